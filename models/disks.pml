@@ -429,7 +429,7 @@ inline follow() {
   // takeBallot. A new link repeats the last vote, so the leader may seem to be a candidate still.
   counts = counts || (IS_QUORUM(heard | ONLY(other)) && stoodWith[one] >= best);
 #ifdef WITHOUT_NEW_DISK_FOLLOWS_QUORUM
-  // lateSupporters and reconsider, without mayHavePromisedAfter.
+  // lateSupporters and reconsider, without mayHaveAcceptedEpochAfter.
   counts = counts || (IS_QUORUM(heard | ONLY(other)) && SHOWN(one) >= best);
 #endif
 #ifdef ANY_VOTES

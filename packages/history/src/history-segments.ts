@@ -22,10 +22,10 @@ export interface HistorySegment extends HistorySource {
 
 /** The segments, oldest first. The last is `source` itself. */
 export function historySegments(source: HistorySource): HistorySegment[] {
-  return runNow(historyPartsJob(source))
+  return runNow(historySegmentsJob(source))
 }
 
-export function* historyPartsJob(source: HistorySource): DiskJob<HistorySegment[]> {
+export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegment[]> {
   const { disk } = source
   const current = yield* segmentOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
   const directories = directoriesOf(source)

@@ -14,7 +14,7 @@ import { formatOfName, isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot
 import { DISCARDING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyPartsJob } from './history-segments.ts'
+import { historySegmentsJob } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './point-in-time.ts'
@@ -68,7 +68,7 @@ export class RestorableRangeSearch {
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<RestorableRange | null> {
     const { disk } = this.source
     // A gap may follow each earlier segment.
-    const segments = (yield* uninterruptible(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
+    const segments = (yield* uninterruptible(historySegmentsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
       if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))

@@ -10,7 +10,7 @@ import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyPartsJob } from './history-segments.ts'
+import { historySegmentsJob } from './history-segments.ts'
 import { firstInLog } from './log-times.ts'
 import type { HistoryPoint } from './point-in-time.ts'
 
@@ -143,7 +143,7 @@ export function* findSegmentRetentionHours(
   retainHours: number,
 ): DiskJob<number> {
   const segments =
-    retainHours > 0 ? yield* uninterruptible(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
+    retainHours > 0 ? yield* uninterruptible(historySegmentsJob({ disk, ...directories, journalDirectories: [] })) : []
   if (segments.length < 2) return retainHours
   const nowMs = clock.nowMs()
   const first = yield* logAt(

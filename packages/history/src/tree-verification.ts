@@ -74,7 +74,7 @@ function forEachNode({ tree }: Database, visit: (node: number) => void): void {
   const reserved = tree.findPath('/zookeeper')
   const walk = new TreeWalk(tree, tree.root)
   while (walk.next !== 0) {
-    if (walk.next === reserved) walk.leaveOut()
+    if (walk.next === reserved) walk.skipSubtree()
     else {
       visit(walk.next)
       walk.advance()

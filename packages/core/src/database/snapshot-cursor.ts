@@ -69,7 +69,7 @@ export class SnapshotCursor {
       else if (this.isLeftToLog(walk.next)) {
         // Count a skipped node towards the limit, because skipping also takes time.
         enough -= NODE_FIXED_BYTES
-        walk.leaveOut()
+        walk.skipSubtree()
       } else {
         this.write(walk.next, out)
         walk.advance()

@@ -69,15 +69,15 @@ export class DiskVotingPolicy {
     this.isNew = false
   }
 
-  get mayLackPromises(): boolean {
+  get mayLackAcceptedEpoch(): boolean {
     return this.isCopy
   }
 
   /**
-   * Rule new-disk-follows-quorum. Like `mayLackPromises`, for a new disk and a leader with a history. To have heard from all voters is
+   * Rule new-disk-follows-quorum. Like `mayLackAcceptedEpoch`, for a new disk and a leader with a history. To have heard from all voters is
    * not enough: a winner's votes do not show the epoch for which it has collected ACKEPOCHs.
    */
-  mayHavePromisedAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
+  mayHaveAcceptedEpochAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
     // A leader that does not list this server yet gets no quorum from it.
     return this.isNew && !isNewDiskVote(leader) && isListedByLeader()
   }
@@ -86,7 +86,7 @@ export class DiskVotingPolicy {
   withdraws(proposal: Vote, from: number, vote: CastVote): boolean {
     // The proposed server has led since it sent its vote. A new link repeats the last vote, however old it is.
     const hasLed = vote.state === PeerState.leading && vote.leader === from && vote.peerEpoch > proposal.peerEpoch
-    return this.forgetsBest(from, vote) || (this.mayLackPromises && from === proposal.leader && hasLed)
+    return this.forgetsBest(from, vote) || (this.mayLackAcceptedEpoch && from === proposal.leader && hasLed)
   }
 
   /** Returns true if the vote may let this server support a candidate that it had to refuse before. */

@@ -3,9 +3,9 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 /**
  * How long a search excludes failed candidates, in milliseconds. Other servers may need two seconds to abandon them, too.
  */
-const PASS_OVER_MS = 3000
-/** Replaces `PASS_OVER_MS` if no quorum can be formed without the excluded voters and their supporters. */
-const PASS_OVER_ALONE_MS = 500
+const EXCLUSION_MS = 3000
+/** Replaces `EXCLUSION_MS` if no quorum can be formed without the excluded voters and their supporters. */
+const EXCLUSION_WITHOUT_QUORUM_MS = 500
 
 type VoterTest = (serverId: number) => boolean
 
@@ -39,7 +39,7 @@ export class ExcludedCandidates {
 
   /** When the current search stops excluding voters at the latest. Infinity if it excludes none. */
   get endMs(): number {
-    return this.excluded.size === 0 ? Number.POSITIVE_INFINITY : this.sinceMs + PASS_OVER_MS
+    return this.excluded.size === 0 ? Number.POSITIVE_INFINITY : this.sinceMs + EXCLUSION_MS
   }
 
   forget(): void {
@@ -84,7 +84,7 @@ export class ExcludedCandidates {
   expire(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest, nowMs: number): boolean {
     const { excluded } = this
     const mayContinue = (): boolean => nowMs < this.endMs && this.leavesQuorum(verifier, isAvailable, isLooking)
-    if (excluded.size === 0 || nowMs - this.sinceMs < PASS_OVER_ALONE_MS || mayContinue()) return false
+    if (excluded.size === 0 || nowMs - this.sinceMs < EXCLUSION_WITHOUT_QUORUM_MS || mayContinue()) return false
     // A voter that failed earlier may have recovered. If all returned at once, the one that failed last could win for ever.
     for (const id of excluded) {
       excluded.delete(id)

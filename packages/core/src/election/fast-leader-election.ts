@@ -580,11 +580,11 @@ export class FastLeaderElection {
     if (wasFinalizing && this.phase === 'gathering') this.count()
   }
 
-  private mayHavePromisedAfter(vote: Vote): boolean {
+  private mayHaveAcceptedEpochAfter(vote: Vote): boolean {
     const { announced } = this
     const isListed = (): boolean =>
       announced?.leader !== vote.leader || !this.electorate.omitsVoter(announced.config, this.serverId)
-    return this.disk.mayHavePromisedAfter(vote, isListed)
+    return this.disk.mayHaveAcceptedEpochAfter(vote, isListed)
   }
 
   /** Examines the votes of this round again, because this server may now support one that it had to refuse before. */
@@ -593,7 +593,7 @@ export class FastLeaderElection {
     for (const ballot of this.ballots.votes()) {
       // Former followers may still name this server with a history that it has lost.
       if (ballot.leader === this.serverId && !this.isOwnState(ballot)) continue
-      if (ballot.state !== PeerState.looking && this.mayHavePromisedAfter(ballot)) continue
+      if (ballot.state !== PeerState.looking && this.mayHaveAcceptedEpochAfter(ballot)) continue
       if (this.prefers(ballot, this.proposal)) this.propose(ballot, nowMs)
     }
   }
@@ -672,7 +672,7 @@ export class FastLeaderElection {
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
-    if (this.disk.mayLackPromises || this.mayHavePromisedAfter(vote)) return null
+    if (this.disk.mayLackAcceptedEpoch || this.mayHaveAcceptedEpochAfter(vote)) return null
     const { committed } = this.electorate
     const mayFollow = (id: number): boolean => {
       const ballot = this.ballots.voteOf(id)

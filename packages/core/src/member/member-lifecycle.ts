@@ -87,7 +87,7 @@ export class MemberLifecycle {
   /** The leader under which this server has last served, and those that it has tried to follow since. */
   private readonly formerLeaderIds = new Set<number>()
   /** The leader that a quorum has abandoned since the last election. */
-  private givenUpLeaderId: number | null = null
+  private abandonedLeaderId: number | null = null
 
   constructor(options: MemberOptions, info: MemberShellInfo, effects: MemberEffects) {
     const { config, random, found } = options
@@ -157,8 +157,8 @@ export class MemberLifecycle {
     const participation = { disk, isElectorOnly: info.isElectorOnly, isApproved: mayLead(disk) && info.isApproved }
     info.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
     // The election must not wait for the vote of a leader that has been silent for so long.
-    if (this.givenUpLeaderId !== null) info.election.machine.unreachable(this.givenUpLeaderId)
-    this.givenUpLeaderId = null
+    if (this.abandonedLeaderId !== null) info.election.machine.unreachable(this.abandonedLeaderId)
+    this.abandonedLeaderId = null
     this.effects.looking(mayServeReadOnly(disk))
   }
 
@@ -295,7 +295,7 @@ export class MemberLifecycle {
 
   /** A quorum has lost the leader. The role ends next. */
   leaderAbandoned(): void {
-    this.givenUpLeaderId = this.leaderId
+    this.abandonedLeaderId = this.leaderId
     if (this.leaderId !== null) this.backoff.leaderAbandoned(this.leaderId)
   }
 

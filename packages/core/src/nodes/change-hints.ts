@@ -108,7 +108,7 @@ export class HintCursor {
   }
 
   /** Whether the current change has a hint. */
-  get isThere(): boolean {
+  get hasCurrent(): boolean {
     return this.index >= 0
   }
 
@@ -117,7 +117,7 @@ export class HintCursor {
     return this.index < 0 ? 0 : this.hints.treeNode(this.index)
   }
 
-  /** This getter and the following ones require `isThere`. */
+  /** This getter and the following ones require `hasCurrent`. */
   get hash(): number {
     return this.hints.hash(this.index)
   }

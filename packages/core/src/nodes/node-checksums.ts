@@ -36,7 +36,7 @@ export class NodeChecksums {
   refreshContentCrc(node: number, data: ByteArea, start: number, length: number): void {
     if (!this.isEnabled) return
     const { nodes, hint } = this
-    if (hint.isThere) nodes.setInt(node, CONTENT_CRC, hint.contentCrc)
+    if (hint.hasCurrent) nodes.setInt(node, CONTENT_CRC, hint.contentCrc)
     else nodes.setInt(node, CONTENT_CRC, this.goOn(data, start, length, nodes.getUint(node, PATH_CRC)) | 0)
   }
 

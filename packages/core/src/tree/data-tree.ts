@@ -307,13 +307,13 @@ export class DataTree implements TreeAccess {
 
   /** Like `refreshDigest` for the target of the current change, using the hint's digest if there is one. */
   refreshChangedDigest(node: number): void {
-    if (!this.hint.isThere) this.refreshDigest(node)
+    if (!this.hint.hasCurrent) this.refreshDigest(node)
     else if (this.hasOwnDigest(node)) this.setDigest(node, this.hint.digest)
   }
 
   /** Like `refreshDigest` for the parent in the current create or delete, using the hint's digest if there is one. */
   refreshParentDigest(parent: number): void {
-    if (!this.hint.isThere) this.refreshDigest(parent)
+    if (!this.hint.hasCurrent) this.refreshDigest(parent)
     else if (this.hasOwnDigest(parent)) this.setDigest(parent, this.hint.parentDigest)
   }
 
@@ -360,7 +360,7 @@ export class DataTree implements TreeAccess {
     const created = nodes.compact.add(source, nameStart, nameLength, dataStart, dataLength, node.zxid, node.timeMs)
     if (!this.checksums.isEnabled) return created
     const { hint } = this
-    const digest = hint.isThere
+    const digest = hint.hasCurrent
       ? hint.digest
       : nodes.compact.digest(created, this.checksums.contentCrcOf(source, pathStart, pathLength, dataStart, dataLength))
     this.digest.replace(0, digest)

@@ -40,7 +40,7 @@ export class PointInTimeWalk implements TreeCursor {
   }
 
   /** Visits the node now, if it is in the range and has not been visited. */
-  meetNow(node: number): void {
+  visitNow(node: number): void {
     if (this.range.has(node) && this.isDue(node)) this.meet(node)
   }
 

@@ -41,7 +41,7 @@ export class QuotaCount implements TreeCursor {
   }
 
   nodeChanging(node: number): void {
-    this.walk.meetNow(node)
+    this.walk.visitNow(node)
   }
 
   private add(node: number): void {

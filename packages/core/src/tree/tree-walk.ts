@@ -26,7 +26,7 @@ export class TreeWalk implements TreeCursor {
   }
 
   /** Advances past the descendants of the next node. */
-  leaveOut(): void {
+  skipSubtree(): void {
     this.next = nextAfterSubtree(this.tree.nodes, this.next, this.top)
   }
 
@@ -36,7 +36,7 @@ export class TreeWalk implements TreeCursor {
   }
 
   nodeRemoved(node: number): void {
-    if (node === this.next) this.leaveOut()
+    if (node === this.next) this.skipSubtree()
   }
 
   /**

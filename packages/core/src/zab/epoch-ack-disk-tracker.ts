@@ -120,7 +120,7 @@ export class EpochAckDiskTracker {
   }
 
   /** The voters whose first ACKEPOCH for this epoch was lost with a connection, or went to another leader. They can never count in it. */
-  lostPromises(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): number[] {
+  votersWithLostEpochAck(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): number[] {
     return [...this.with('repeated')].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
   }
 

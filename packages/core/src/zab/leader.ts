@@ -38,7 +38,7 @@ export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over
 /** A replaced disk's wait is reported after this many heartbeats. A normal wait is much shorter. */
 const FENCE_REPORT_BEATS = 3
 /** The minimum wait for a follower's ACKEPOCH. It needs a disk sync, however short `tickTime` is. */
-const PROMISE_WAIT_MIN_MS = 2000
+const ACK_EPOCH_WAIT_MIN_MS = 2000
 
 /**
  * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the shell sends and receives the
@@ -490,14 +490,14 @@ export class Leader<Link extends object> {
     if (this.diskZxidOf(sid) === 0) this.closeOlderLinkOf(sid, link)
     // The learner's last vote may not have arrived yet.
     const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
-    if (this.turnsAwaySurvivor(link, sid, adoptedEpoch)) return
+    if (this.refusesPreRestoreDisk(link, sid, adoptedEpoch)) return
     if (epochOf(zxid) < this.proposedEpoch) this.fence.forget(sid)
     learner.sid = sid
     learner.greetedAt = ++this.greetingCount
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
-    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
+    else if (this.hasAcceptedLaterEpoch(sid, epochOf(zxid)) && !this.hasForeignDisk(sid, adoptedEpoch)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
         // The next epoch must not overtake a foreign disk's. An implausible epoch is ignored too, so an operator can remove it.
@@ -511,7 +511,7 @@ export class Leader<Link extends object> {
    * leader resigns to start a later one. That cannot repeat forever, because servers accept an epoch only after a quorum has
    * connected.
    */
-  private isBound(sid: number, acceptedEpoch: number): boolean {
+  private hasAcceptedLaterEpoch(sid: number, acceptedEpoch: number): boolean {
     return acceptedEpoch > this.proposedEpoch && acceptedEpoch < EPOCH_MAX && this.configs.committed.voters.has(sid)
   }
 
@@ -520,7 +520,7 @@ export class Leader<Link extends object> {
    * quorum contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble.
    * The leader sends its epoch as usual, and the voter then disconnects.
    */
-  private isOutsider(sid: number, adoptedEpoch: number): boolean {
+  private hasForeignDisk(sid: number, adoptedEpoch: number): boolean {
     if (this.state !== 'leading' || adoptedEpoch <= this.proposedEpoch) return false
     this.effects.reportForeignDisk(sid, adoptedEpoch, this.proposedEpoch)
     return true
@@ -529,7 +529,7 @@ export class Leader<Link extends object> {
   /**
    * If a learner's disk is from an epoch that a restore has skipped, sends it an earlier epoch, so that it disconnects in every release.
    */
-  private turnsAwaySurvivor(link: Link, sid: number, adoptedEpoch: number): boolean {
+  private refusesPreRestoreDisk(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options
     const epoch = restore === undefined ? null : epochForForeignDisk(restore, this.proposedEpoch, adoptedEpoch)
     if (epoch === null) return false
@@ -609,7 +609,7 @@ export class Leader<Link extends object> {
     const lastZxid = history.zxid
     learner.history = this.isBeyondEpoch(lastZxid) ? { ...history, relation: 'other' } : history
     if (this.state !== 'leading' && history.relation === 'other') {
-      this.refuseStranger(link, learner)
+      this.refuseDivergedLearner(link, learner)
       return
     }
     this.disks.ackEpochReceived(sid, currentEpoch, history, this.state !== 'promises')
@@ -644,7 +644,7 @@ export class Leader<Link extends object> {
    * Refuses a learner whose history contradicts this leader's. Only a quorum can decide which history is the ensemble's. Until
    * then the leader must not synchronise such learners, because that would overwrite their data.
    */
-  private refuseStranger(link: Link, learner: LearnerState): void {
+  private refuseDivergedLearner(link: Link, learner: LearnerState): void {
     const { sid, isObserver } = learner
     this.close(link, 'its history contradicts that of this server, and no quorum has decided between the two yet')
     if (sid === null || isObserver) return
@@ -662,7 +662,7 @@ export class Leader<Link extends object> {
 
   /** Resigns if the quorum needs a server that is ahead. A follower whose ACKEPOCH is outstanding for over a tick may have failed. */
   private yieldLeadership(): void {
-    const limitMs = Math.max(this.options.tickTimeMs, PROMISE_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
+    const limitMs = Math.max(this.options.tickTimeMs, ACK_EPOCH_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, { sid, owesPackets, silentBeats }] of this.learners)
       if (sid !== null && !(owesPackets && silentBeats * this.heartbeatMs > limitMs)) inTouch.add(sid)
@@ -911,7 +911,7 @@ export class Leader<Link extends object> {
       if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
       this.yieldLeadership()
     }
-    const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
+    const uncounted = this.state === 'promises' ? this.disks.votersWithLostEpochAck(this.quorum.verifiers, this.quorum.acks) : []
     // A follower with a slow disk may still send an ACKEPOCH that makes up for the lost one.
     const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
     if (uncounted.length > 0 && !isPromiseDue) {

@@ -133,7 +133,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
         },
     ),
   'new-disk-supports-anyone': always(DiskVotingPolicy, 'maySupport', true),
-  'new-disk-joins-replaced-leader': unfenced(always(DiskVotingPolicy, 'mayHavePromisedAfter', false)),
+  'new-disk-joins-replaced-leader': unfenced(always(DiskVotingPolicy, 'mayHaveAcceptedEpochAfter', false)),
   'new-disk-never-forgets': always(DiskVotingPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
     patchMethod(
@@ -148,8 +148,8 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
     ),
   'copied-disk-promises': always(EpochAckDiskTracker, 'coversWithout', true),
   'copied-disk-confirms': unfenced(always(EpochAckDiskTracker, 'isConfirmed', true)),
-  'lost-promise-awaited': always(EpochAckDiskTracker, 'lostPromises', []),
-  'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackPromises', false)),
+  'lost-promise-awaited': always(EpochAckDiskTracker, 'votersWithLostEpochAck', []),
+  'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackAcceptedEpoch', false)),
   'no-late-supporters': always(FastLeaderElection, 'lateSupporters', null),
   'nobody-is-passed-over': always(FastLeaderElection, 'excludeCandidate'),
   'replaced-machine-is-answered': always(MemberReplacements, 'whyFormerMachine', null),

@@ -44,7 +44,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
     'survivor-joins',
     'a disk from a skipped epoch joins and gives up its data',
     Leader,
-    'turnsAwaySurvivor',
+    'refusesPreRestoreDisk',
     () => () => false,
   ),
 ].map((bug) => ({ ...bug, needsDisaster: true }))

@@ -46,7 +46,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     'later-epoch-wins',
     'a leader resigns for a member whose foreign disk has a later epoch',
     Leader,
-    'isOutsider',
+    'hasForeignDisk',
     () => () => false,
   ),
   {

@@ -37,7 +37,7 @@ export async function* exportTree(top: string, { tree, reader, pause, ended }: T
         walk.advance()
       } else {
         skippedLength += SKIPPED_LENGTH + path.length
-        walk.leaveOut()
+        walk.skipSubtree()
       }
       if (text.length + skippedLength < CHUNK_LENGTH) continue
       if (text !== '') yield text

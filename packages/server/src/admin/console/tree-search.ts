@@ -46,7 +46,7 @@ export async function searchTree(text: string, { tree, reader, pause, ended }: T
       if (isReadable) walk.advance()
       else {
         lockedCount++
-        walk.leaveOut()
+        walk.skipSubtree()
       }
       if (budget > 0) continue
       await pause()

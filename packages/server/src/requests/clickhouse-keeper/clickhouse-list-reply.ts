@@ -53,7 +53,7 @@ export interface ClickHouseListReplyDeps {
 /** A tree walk that also visits a node just before its data or Stat changes. */
 export class ContentWalk extends PointInTimeWalk {
   nodeChanging(node: number): void {
-    this.meetNow(node)
+    this.visitNow(node)
   }
 }
 

@@ -57,10 +57,10 @@ async function search(
     for (outer.advance(); outer.next !== 0 || inner !== null; work++) {
       const node: number = (inner ?? outer).next
       if (inner === null) {
-        if (node === tree.findPath('/zookeeper')) outer.leaveOut()
+        if (node === tree.findPath('/zookeeper')) outer.skipSubtree()
         else if (isOpen(database, node)) outer.advance()
         else {
-          outer.leaveOut()
+          outer.skipSubtree()
           inner = new TreeWalk(tree, node)
           below = tree.path(node)
         }
