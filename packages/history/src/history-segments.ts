@@ -2,7 +2,7 @@
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-history'
-import { listSetAsideJob } from '@tskeeper/storage/directory/quarantine-folder'
+import { listQuarantineJob } from '@tskeeper/storage/directory/quarantine-folder'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'
@@ -32,7 +32,7 @@ export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegme
   let lastZxid = Number.POSITIVE_INFINITY
   const earlierSegments = yield* readEarlierSegments(disk, directories)
   const folders = new Map(
-    earlierSegments.length === 0 ? [] : (yield* listSetAsideJob(disk, directories)).map(({ name, paths }) => [name, paths]),
+    earlierSegments.length === 0 ? [] : (yield* listQuarantineJob(disk, directories)).map(({ name, paths }) => [name, paths]),
   )
   const segments: HistorySegment[] = []
   for (const earlier of earlierSegments.reverse()) {

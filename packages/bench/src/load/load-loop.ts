@@ -215,7 +215,7 @@ export class LoadLoop implements SessionHandler {
     for (;;) {
       const dueMs = this.nextDueMs()
       if (dueMs > nowMs || dueMs >= this.endMs || !this.mayIssue()) return
-      const session = this.sessionWithRoom()
+      const session = this.sessionWithCapacity()
       if (session === null) return
       this.issue(session, dueMs)
       session.flush()
@@ -226,7 +226,7 @@ export class LoadLoop implements SessionHandler {
     return this.startMs + (this.operationsIssued * 1000) / (this.plan.ratePerS ?? 1)
   }
 
-  private sessionWithRoom(): Session | null {
+  private sessionWithCapacity(): Session | null {
     const count = this.sessions.length
     for (let tried = 0; tried < count; tried++) {
       const index = this.nextSession

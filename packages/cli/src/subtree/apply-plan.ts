@@ -89,7 +89,7 @@ class PlanExecution {
   private hasConflict = false
   /** The error that the command ends with, after it has tried the other steps of the same stage. */
   private refusal: Error | null = null
-  private hasFreedRoom = false
+  private hasFreedSpace = false
   private hasOpenedParents = false
 
   constructor(client: ZooKeeper, plan: ChangePlan, context: ChangeContext) {
@@ -261,7 +261,7 @@ class PlanExecution {
     const isUnreadable = code === 'NO_AUTH' && guard === 'check'
     const isGuardInTheWay = isUnreadable ? unit.type === 'set' && unit.acl !== null : guard !== null && !CONFLICT_CODES.has(code)
     if (isGuardInTheWay) await this.dropGuards(unit, isUnreadable ? units : [])
-    else if (code === 'QUOTA_EXCEEDED' && !this.hasFreedRoom) await this.freeQuota(units, error)
+    else if (code === 'QUOTA_EXCEEDED' && !this.hasFreedSpace) await this.freeQuota(units, error)
     else if (code === 'NO_AUTH' && !isUnreadable && plan.mayOpenParents === true && !this.hasOpenedParents)
       await this.openParents()
     else if (code === 'NO_NODE' && this.mayBeGone(unit)) await this.dropGone(unit, units)
@@ -289,7 +289,7 @@ class PlanExecution {
    * `error` without a change if they cannot free enough quota for the refused items.
    */
   private async freeQuota(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
-    this.hasFreedRoom = true
+    this.hasFreedSpace = true
     const deletions = this.plan.steps.filter((step) => step.type === 'delete')
     const shorter = this.plan.steps
       .filter((step) => step.type === 'set')

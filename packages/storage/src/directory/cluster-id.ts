@@ -19,10 +19,10 @@ export function newClusterId(random: Random): number {
 
 /** Returns 0 if the file is missing or invalid. */
 export function readClusterId(disk: Disk, directory: string): number {
-  return runNow(readLineageIdJob(disk, directory))
+  return runNow(readClusterIdJob(disk, directory))
 }
 
-export function* readLineageIdJob(disk: Disk, directory: string): DiskJob<number> {
+export function* readClusterIdJob(disk: Disk, directory: string): DiskJob<number> {
   const id = Number(yield* readTextIfExists(disk, `${directory}/${CLUSTER_ID_FILE}`))
   return Number.isSafeInteger(id) && id > 0 ? id : 0
 }

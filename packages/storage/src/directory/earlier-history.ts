@@ -14,10 +14,10 @@ import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { readLogNow } from '../log/read-log.ts'
-import { readClusterId, readLineageIdJob } from './cluster-id.ts'
+import { readClusterId, readClusterIdJob } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat-file.ts'
-import { listSetAsideJob } from './quarantine-folder.ts'
+import { listQuarantineJob } from './quarantine-folder.ts'
 
 const EARLIER_HISTORY_FILE = 'earlierHistory'
 
@@ -56,8 +56,8 @@ export function* readEarlierSegments(disk: Disk, directories: DataDirectories): 
   if (earlier === null) return []
   const isKnown = (name: string): boolean =>
     earlier.folders.includes(name) || /-(truncated|damaged|swapped|saved)(-\d+)?$/.test(name)
-  if (!(yield* listSetAsideJob(disk, directories)).every(({ name }) => isKnown(name))) return []
-  const id = yield* readLineageIdJob(disk, directories.snapshotDirectory)
+  if (!(yield* listQuarantineJob(disk, directories)).every(({ name }) => isKnown(name))) return []
+  const id = yield* readClusterIdJob(disk, directories.snapshotDirectory)
   return earlier.parts.slice(earlier.parts.findLastIndex(({ historyId }) => historyId !== 0 && historyId !== id) + 1)
 }
 

@@ -139,10 +139,10 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
 
 /** Lists all quarantine folders, oldest first. */
 export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantinedHistory[] {
-  return runNow(listSetAsideJob(disk, directories))
+  return runNow(listQuarantineJob(disk, directories))
 }
 
-export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
+export function* listQuarantineJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
   const withData = new Set<string>()
   const found = new Map<string, string[]>()
   for (const base of new Set([dataDir, dataLogDir])) {
@@ -179,7 +179,7 @@ function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
 
 /** Like `listQuarantineFolders`, without the folders that hold no data. */
 export function* listQuarantinedHistories(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
-  return (yield* listSetAsideJob(disk, directories)).filter(({ hasData }) => hasData)
+  return (yield* listQuarantineJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 
 /** Lists the files and directories of a folder. Removing the files and then the directories, in order, deletes the folder. */
