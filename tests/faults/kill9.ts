@@ -17,7 +17,7 @@ import {
 } from '../support/server-process.ts'
 import { History, RecordedSession } from './history.ts'
 import { LoadWriter, prepareTree } from './load.ts'
-import { type Damage, damageTail, flipByte, lastShownEntry } from './log-damage.ts'
+import { type Damage, damageTail, flipByte, lastShownEntry } from './log-corruption.ts'
 import { compareTree, type Judgement, judgeLog } from './oracle.ts'
 import { delay, expect, type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
 import { FailingMount, failDiskUnder } from './temporary-mount.ts'

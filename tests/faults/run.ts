@@ -11,6 +11,7 @@ import {
   UsageError,
 } from '../../packages/bench/src/command-line.ts'
 import { ServerStartError, type ServerTarget } from '../support/server-process.ts'
+import { sideJobsSuite } from './background-tasks.ts'
 import { ensembleSuite } from './ensemble.ts'
 import { ensembleLinksSuite } from './ensemble-links.ts'
 import { ensembleMembersSuite } from './ensemble-members.ts'
@@ -29,7 +30,6 @@ import { nonReaderSuite } from './non-reader.ts'
 import { recoverySuite } from './recovery.ts'
 import { retriedWritesSuite } from './retried-writes.ts'
 import { scaleSuite } from './scale.ts'
-import { sideJobsSuite } from './side-jobs.ts'
 import { silentSuite } from './silent.ts'
 import { type FaultCase, type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
 
