@@ -1,7 +1,7 @@
 // Opens one log, reads it and closes it. Corruption is returned as a value, because it means something else to each caller.
 
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, performDiskCall, runNow } from '../disk/disk-job.ts'
 import { uninterruptible } from '../disk/disk-queue.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH, type LogBuffer, LogCursor } from './log-cursor.ts'
@@ -37,9 +37,7 @@ export function readLog<T>(source: LogSource, read: (cursor: LogCursor) => DiskJ
 /** `readLog` for callers that may block. */
 export function readLogNow<T>(source: LogSource, read: (cursor: LogCursor) => T): T | CorruptLogError {
   return runNow(
-    readLog(source, function* (cursor) {
-      return read(cursor)
-    }),
+    readLog(source, (cursor) => performDiskCall<T>({ now: () => read(cursor), later: (done) => done(null, read(cursor)) })),
   )
 }
 
