@@ -38,7 +38,7 @@ const STDOUT = 1
 const STDERR = 2
 /** Standard output and error by file descriptor, each opened on first use. */
 const outputs = new Map<number, ProcessOutput>()
-/** With `log.format=json`, formats all other output too, because supervisors put both streams into one log. */
+/** With `log.format=json`, this logger wraps non-log output in JSON too, because supervisors merge stdout and stderr. */
 let printer: ConsoleLogger | null = null
 
 const HELP = `Usage: tskeeper serve CONFIG
@@ -150,7 +150,7 @@ function makeLogger(launch: LaunchArguments, format: LogFormat, usualLevel: LogL
   return logger
 }
 
-/** Also takes over the streams that Node's warnings, the console of any thread and preloaded modules write to. */
+/** Switches the log to JSON. Also wraps writes to stdout and stderr: Node's warnings, any thread's console, preloaded modules. */
 function useJson(logger: ConsoleLogger): void {
   logger.format = 'json'
   printer = logger

@@ -85,7 +85,7 @@ export interface Backup {
   readonly sizeBytes: number
   /** The size without compression. `openBackup` always sets it. */
   readonly plainBytes?: number
-  /** `openBackup` always sets this field and `origin`. See `EphemeralChecksums.markOf`. */
+  /** The checksums of each session's ephemeral nodes: see `EphemeralChecksums.markOf`. `openBackup` always sets this and `origin`. */
   readonly marks?: { markOf(sessionId: bigint): string }
   readonly origin?: BackupOrigin
   /** Streams the snapshot, for upload to a server. */
@@ -247,7 +247,7 @@ class SummaryTarget implements SnapshotTarget {
     const { origin } = this
     const czxid = numberAt(view, end - CZXID_FROM_END)
     if (sliceLength <= 0) origin.rootCreateCount = view.getInt32(end - CVERSION_FROM_END)
-    // Servers create their own nodes without a transaction.
+    // A czxid of 0 marks a built-in node, which servers create without a transaction.
     else if (czxid === 0) {
       if (pathOf(reader) === ReservedPath.config) origin.restoredAt = numberAt(view, end - PZXID_FROM_END)
     } else if (bytes.lastIndexOf(SLASH, sliceStart + sliceLength - 1) === sliceStart)

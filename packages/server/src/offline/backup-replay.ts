@@ -122,7 +122,7 @@ async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directo
   )
 }
 
-/** Like `replay`, for a snapshot file. Only the digests can show that the logs belong to this snapshot. */
+/** Like `replayDirectory`, for a snapshot file. Only the digests can show that the logs belong to this snapshot. */
 export async function replayOntoSnapshotFile(
   disk: Disk,
   file: { readonly path: string; readonly zxid: number },

@@ -44,7 +44,7 @@ const START_ATTEMPTS_MAX = 5
 export interface VerifyOptions {
   /** All paths are absolute. */
   readonly path: string
-  /** `path` is the copy of a stream, which may have been cut between two sections. */
+  /** True if `path` holds a backup read from a pipe, which may be truncated between two snapshot sections. */
   readonly isPiped?: boolean
   readonly logPath: string | null
   readonly configPath: string | null
@@ -60,7 +60,7 @@ export interface NeededSetting {
   readonly key: string
   readonly value: string
   readonly reason: string
-  /** Null without a configuration. */
+  /** Whether the configuration has this setting; null if no configuration was given. */
   readonly isSet: boolean | null
   readonly isLossWithout: boolean
 }
@@ -221,7 +221,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
   const warn = (line: string): void => void warnings.push(line)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   try {
-    // The providers that the flags require may be named only in the file, and vice versa.
+    // Check authentication only with all settings: the `-D` flags may need providers from the config file, and vice versa.
     if (hasAllSettings) checkAuthentication(config, silentLogger)
     if (!config.isDistributed) checkForMisplacedData({ disk, directories, logger: silentLogger })
     const { replica } = await loadReplica({

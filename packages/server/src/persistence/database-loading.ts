@@ -23,7 +23,7 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { findOpenSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024
-/** Digests cannot tell these causes apart, so a mismatch never prevents startup. */
+/** The possible causes of a digest mismatch. Digests cannot tell them apart, so a mismatch never prevents startup. */
 const MISMATCH_CAUSES =
   'If files were copied into the data directory, or only one of two volumes was mounted or restored, the tree may mix unrelated data. ' +
   "Harmless causes are logs of Apache's server with non-ASCII paths, a large session that ended during a snapshot of Apache's server " +
@@ -92,7 +92,7 @@ export async function recoverDatabase(
   })
   const { database, lacksFirstSnapshot, isSnapshotNeeded } = recovery
   if (config.isDistributed && lacksFirstSnapshot && !isSnapshotNeeded && database.isDigestDifferent) {
-    // The tree lacks nodes. With its zxid, this member would seem up to date to a leader that has them.
+    // Discard the tree, which lacks nodes. With its zxid, this member would seem up to date to a leader that has those nodes.
     const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0 }
     return { ...recovery, ...nothing, database: createFresh(false) }
   }

@@ -80,14 +80,14 @@ export class DiskIntegrity implements TxnLogListener {
   verdict: DiskVerdict = { kind: 'whole' }
   readonly record: DiskRecordWriter
   readonly store: HistoryStore
-  /** For background jobs in the two directories. They are one queue if the directories are one. */
+  /** The queues for background I/O in the snapshot and log directories. They are the same queue if the directory is shared. */
   readonly snapshotQueue: DiskQueue = new DiskQueue()
   readonly logQueue: DiskQueue
   readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
   private readonly deps: DiskIntegrityDeps
   private readonly inspected: InspectedDisk
   private readonly scrubber: FileScrubber
-  /** Null once the disk has been found intact. */
+  /** The startup check of the log directory's location. Null once the disk has been found intact. */
   private logLocation: LogLocation | null
   private replica: RepairTarget | null = null
   private repair: Repair | null = null
@@ -96,7 +96,7 @@ export class DiskIntegrity implements TxnLogListener {
   private isClaiming = false
   private isStopped = false
   private writtenZxid = 0
-  /** For each log that has no name yet, the last zxid before it. */
+  /** For each new log file that is not yet renamed, maps its first zxid to the last zxid of the previous log. */
   private readonly predecessors = new Map<number, number>()
 
   constructor(deps: DiskIntegrityDeps, directories: DataDirectories, logLocation: LogLocation) {
@@ -203,7 +203,7 @@ export class DiskIntegrity implements TxnLogListener {
       this.report(`${snapshotDirectory}/${name} was corrupt or missing, and has been written again`)
   }
 
-  /** `epochEnds` may be older than the record, as after an upgrade. */
+  /** Marks the disk as intact up to `zxid`, and adds `epochEnds` to the disk record. They may predate it, as after an upgrade. */
   private markIntact(zxid: number, epochEnds: readonly number[] = []): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
@@ -275,7 +275,7 @@ export class DiskIntegrity implements TxnLogListener {
     // The server exits if it cannot create a log, so recreate a deleted directory.
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
-    // A server without transactions should rather exit, and restart with the files that the operator has put there.
+    // Quarantine a foreign file at this path. A server without transactions exits instead, to restart with the operator's files.
     if (this.writtenZxid > 0) this.attempt(() => this.quarantineIfForeign(path))
   }
 
@@ -305,7 +305,7 @@ export class DiskIntegrity implements TxnLogListener {
     this.record.synced(zxid)
   }
 
-  /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
+  /** Call before renaming a snapshot to `path`. During a repair, quarantines any file that an operator has put there. */
   vacateSnapshotPath(path: string): void {
     if (this.repair !== null) this.quarantineIfForeign(path)
     this.scrubber.expectSnapshot(path)
@@ -396,7 +396,7 @@ export class DiskIntegrity implements TxnLogListener {
     return this.swap
   }
 
-  /** A member with incomplete data has nothing to protect, and the operator may just have supplied the data. It exits to load it. */
+  /** True for a running member that has joined and has all its data. An incomplete one exits on a directory swap, to load the new data. */
   private get isMemberWithHistory(): boolean {
     const hasJoined = (this.record.current?.currentEpoch ?? 0) > 0
     return this.inspected.member !== null && this.replica !== null && this.loss === null && hasJoined

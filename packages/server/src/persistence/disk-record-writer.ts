@@ -52,7 +52,7 @@ export class DiskRecordWriter {
   private syncedZxid = 0
   /** The accepted epoch in the last synced write of the copy in the epoch files' directory. */
   private securedEpoch: number
-  /** False while the disk is incomplete. The record then keeps naming what was lost. */
+  /** Whether the disk record tracks the log. False while the disk is incomplete, so that the record still shows the loss. */
   private isFollowing = false
 
   constructor(deps: DiskRecordWriterDeps, record: DiskRecord | null) {
@@ -66,7 +66,7 @@ export class DiskRecordWriter {
     this.securedEpoch = record?.acceptedEpoch ?? 0
   }
 
-  /** Null if the disk had no record, and has not been intact since. */
+  /** The up-to-date disk record. Null if the disk had none at startup, and has not been intact since. */
   get current(): DiskRecord | null {
     const { record, syncedZxid: floor } = this
     if (record === null || !this.isFollowing) return record
@@ -124,7 +124,7 @@ export class DiskRecordWriter {
     this.loggedZxid = Math.max(this.syncedZxid, Math.min(this.loggedZxid, change.floor))
   }
 
-  /** Call before the epochs are stored in their own files. A newer accepted epoch there would invalidate a record that lacks it. */
+  /** Call before writing the epoch files. A newer accepted epoch in those files would invalidate a disk record that lacks it. */
   epochsChanging(epochs: Epochs): void {
     if (!this.differsFrom(epochs) || (this.isFollowing && epochs.currentEpoch >= (this.record?.currentEpoch ?? 0))) return
     this.change(epochs)
@@ -152,7 +152,7 @@ export class DiskRecordWriter {
     return this.record !== null && (this.record.acceptedEpoch !== acceptedEpoch || this.record.currentEpoch !== currentEpoch)
   }
 
-  /** `writeFile` stores the id in its own file. A record that lags must name no id, or a start would bring the old one back. */
+  /** Clears the old cluster ID from the disk record before `writeFile` stores the new one, or a restart could restore the old ID. */
   changeClusterId(clusterId: number, writeFile: () => void): void {
     if (this.record === null) return writeFile()
     if (this.record.clusterId !== 0) {
@@ -232,7 +232,7 @@ export class DiskRecordWriter {
     )
   }
 
-  /** Throws a `DiskError` on failure. */
+  /** Writes every copy of the disk record, blocking. Throws a `DiskError` on failure. */
   writeNow(): void {
     for (const copy of this.copies) this.replace(copy)
   }
@@ -251,7 +251,7 @@ export class DiskRecordWriter {
     this.record = null
   }
 
-  /** A start takes the later of the two copies, so one is better than none. */
+  /** Runs `step` on each copy of the disk record, even if one fails. Startup uses the newer copy, so one success helps. */
   private tryEach(step: (copy: Copy) => void): void {
     for (const copy of this.copies) {
       try {

@@ -53,7 +53,7 @@ export function freeSpaceForSnapshot(
       lackingBytes() <= quarantinedBytes || (quarantinedBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
     )
   } catch (error) {
-    // The attempt to write reports what is wrong with the disk.
+    // Ignore disk errors here: writing the snapshot will report them.
     if (error instanceof DiskError) return true
     throw error
   }

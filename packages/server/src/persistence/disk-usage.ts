@@ -5,7 +5,7 @@ import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-jo
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 
-/** A full pass costs a call for each file, and a server that never purges has thousands. So the pause grows with their number. */
+/** The minimum ticks between full size scans. The interval grows with the file count: without purging, a scan stats thousands. */
 const TICKS_PER_SIZE_MIN = 10
 const FILES_PER_TICK = 20
 

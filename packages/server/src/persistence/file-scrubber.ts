@@ -17,7 +17,7 @@ import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 /** A pass reads about 2.6 MB a second. */
 const SLICE_BYTES = 64 * 1024
 const SLICE_PAUSE_MS = 25
-/** A trip through the thread pool costs more than checking a slice, so one read of a long log serves several. */
+/** The largest read from a long log. It covers several slices, because a thread pool call costs more than checking one slice. */
 const READ_BYTES_MAX = 8 * SLICE_BYTES
 /** The pause between two passes is a tenth of the server's uptime, within these limits. */
 const PASS_PAUSE_MS_MIN = 5000
@@ -61,7 +61,7 @@ export class FileScrubber {
     this.deps.ownFiles.forgetAll()
   }
 
-  /** The newest log stays needed, because it may be open, and a start reads it. */
+  /** Monitors a new snapshot instead of the files that it covers. The newest log is kept: it may be open, and startup reads it. */
   snapshotStored(path: string, zxid: number, mayBlock = true): void {
     const before = this.files
     this.logs = this.logs.filter((log) => log.lastZxid > zxid || log === this.logs.at(-1))
@@ -69,7 +69,7 @@ export class FileScrubber {
     this.snapshot = this.needed(path, zxid, mayBlock)
   }
 
-  /** A new snapshot may have the name of the present one, and must not be taken for a foreign file. */
+  /** Unpins `path`, so that a new snapshot that overwrites the current one is not mistaken for a foreign file. */
   expectSnapshot(path: string): void {
     this.deps.ownFiles.unpin(path)
     if (this.snapshot?.path === path) this.snapshot.size = 0
@@ -85,7 +85,7 @@ export class FileScrubber {
     if (log !== undefined) log.lastZxid = lastZxid
   }
 
-  /** The intact logs that have transactions after this one. */
+  /** The paths of the intact logs that have transactions after `zxid`. */
   logsAfter(zxid: number): string[] {
     return this.logs.filter((log) => log.lastZxid > zxid).map(({ path }) => path)
   }
@@ -243,7 +243,7 @@ export class FileScrubber {
   }
 }
 
-/** Other disk errors, such as a lack of descriptors, say nothing about the file. */
+/** The message of an error that shows corruption. Null for other disk errors, such as running out of file descriptors. */
 function problemOf(error: unknown): string | null {
   if (isDamage(error) || error instanceof UnusableSnapshotError) return messageOf(error)
   if (error instanceof DiskError) return null

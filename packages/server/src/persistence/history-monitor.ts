@@ -16,11 +16,11 @@ import type { DiskIntegrity, DiskIntegrityDeps } from './disk-integrity.ts'
 /** Records when the archive began. Without it, a young archive would look like one that has lost its oldest files. */
 const START_FILE = 'archiveStart'
 const HOUR_MS = 3_600_000
-/** A result is reused for this multiple of the time that its search took, within the limits. */
+/** A scan's result is cached for this multiple of the scan's duration, clamped to the two limits below. */
 const REST_PER_SEARCH = 100
 const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
-/** Readers get the cached result, so the search also runs without a request, this long after that result has expired. */
+/** If nobody requests a scan, one starts this long after the cached result has expired, so that readers get a recent one. */
 const UNASKED_MS = 10_000
 /** Corruption does not change a file's size. So all files are read again after this multiple of the time that reading them took. */
 const REST_PER_READING = 500
@@ -53,7 +53,7 @@ export class HistoryMonitor {
     this.search = new RestorableRangeSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
   }
 
-  /** Null without `history.retain`, and until the first search has ended. */
+  /** Returns the cached restorable range, and starts a scan if one is due. Null without `history.retain`, or before the first result. */
   read(): HistoryReadings | null {
     const { config, runtime } = this.deps
     const isDue = config.historyRetainHours > 0 && this.state === 'idle' && runtime.clock.monotonicMs() >= this.pausedUntilMs

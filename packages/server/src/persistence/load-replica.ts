@@ -80,7 +80,7 @@ export function acceptLoss(replica: Replica, config: ServerConfig): void {
   assert(loss !== null, 'only an incomplete disk has a loss')
   store.logger.warn(`An operator has accepted that ${formatDataLoss(loss)}`)
   if (!config.isDistributed) {
-    // Clients have seen the lost zxids, as after a restore. A member gets a later epoch from its next election.
+    // Skip to the next epoch as after a restore, because clients have seen the lost zxids. For a member, the next election does that.
     const zxid = epochStart(epochOf(loss.missingZxid) + 1) + 1
     markRestored(database, { zxid, backupZxid: loss.lastZxid, endsSessions: true, skipsEpochs: false })
     database.lastZxid = zxid

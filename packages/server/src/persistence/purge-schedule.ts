@@ -67,7 +67,7 @@ export class PurgeSchedule {
     queue.run(job, () => this.rest(), isCancelled)
   }
 
-  /** No file disappears after this call. A removal in progress cannot be recalled, so it is completed, blocking. */
+  /** Stops the running purge, so that no file disappears after this call. A removal in progress is completed, blocking. */
   interrupt(): void {
     if (this.removing !== null) runNow(orNull(io(this.deps.runtime.disk, 'remove', this.removing)))
     if (this.job !== null) this.rest(RETRY_MS)

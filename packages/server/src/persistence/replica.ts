@@ -47,7 +47,7 @@ import { HistoryMonitor } from './history-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
-/** A member that stays away for longer than this has lost its clients. */
+/** How long the committed window stays extended. A member that is away for longer has lost its clients anyway. */
 const EXTENDED_WINDOW_MS = 15_000
 
 export const OPEN_ROOT_ADVICE =
@@ -76,7 +76,7 @@ export class Replica {
   readonly history: HistoryMonitor
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
-  /** A learner that keeps connecting to a server with a hung disk must not use up the thread pool. */
+  /** Queues the log reads for learners, so that a reconnecting learner cannot exhaust the thread pool while the disk hangs. */
   readonly learnerReads: DiskQueue = new DiskQueue()
   database: Database
   log: TxnLog
@@ -485,7 +485,7 @@ export class Replica {
     const isCut = this.cutLogs(zxid, appliedZxid)
     this.log = this.openLog()
     if (!isCut) return false
-    // A tree that was loaded from a snapshot with truncated changes has them too, even if its log ended before them.
+    // The tree must be reloaded if the truncation removed its snapshot, which may hold truncated changes beyond the log's end.
     const isTreeValid = appliedZxid <= zxid && this.countSnapshots(sourceZxidMax) === snapshotCount
     if (isTreeValid && !isEpochStart(zxid)) {
       this.keepUnapplied(this.unapplied.upTo(zxid))
@@ -508,7 +508,7 @@ export class Replica {
     try {
       return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
     } catch (error) {
-      // The logs are read before anything is changed.
+      // Corruption is safe to report as a refusal, because `truncateLogs` reads the logs before it changes any file.
       if (!isDamage(error) || error instanceof DiskError) throw error
       deps.logger.warn('The log cannot be truncated', { error })
       return false

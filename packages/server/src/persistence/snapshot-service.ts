@@ -75,7 +75,7 @@ export function* snapshotSteps(writer: SnapshotWriter, pauseMs: () => number = (
   while (writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
 }
 
-/** Any other error is a bug, after which the server cannot trust its state. */
+/** True for disk errors and aborted backups. Any other error is a bug, after which the server cannot trust its state. */
 function isRecoverableFailure(error: unknown): error is Error {
   return error instanceof DiskError || error instanceof BackupAbortedError
 }
@@ -238,7 +238,7 @@ export class SnapshotService {
     }
   }
 
-  /** If `take` has requested the snapshot, it is an exact backup. */
+  /** Starts writing a snapshot. If `take` has requested it, it is an exact backup instead of a fuzzy snapshot. */
   private write(): void {
     if (this.writer !== null) return
     const { runtime, metrics, logger } = this.deps
@@ -267,7 +267,7 @@ export class SnapshotService {
         if (isBackup) metrics.backgroundTasks.succeeded('backup', logger)
         const requests = this.takeWaiting()
         for (const [index, file] of files.entries()) requests[index]?.resolve({ zxid: options.source.zxid, file })
-        // The server asked for a snapshot when this one was already being removed.
+        // Write another snapshot if the server requested one while this download-only backup was being deleted.
         if (this.isWanted) this.write()
       })
       this.start(writer, () => this.waiting.length + this.waitingForNext.length > 0)
@@ -276,7 +276,7 @@ export class SnapshotService {
     }
   }
 
-  /** The tree may be ahead of the log. A start that found only the snapshot would take the logs for those of an older history. */
+  /** Waits for the log's sync. If a snapshot were ahead of the log, startup would mistake the logs for those of an older history. */
   private awaitLog(done: Done): void {
     this.deps.log().whenSynced(done)
   }

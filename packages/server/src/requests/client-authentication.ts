@@ -106,7 +106,7 @@ export class ClientAuthentication {
     const { logger, metrics, authentication } = this.deps
     metrics.security.authFailures++
     logger[isRepeat === true ? 'debug' : 'warn'](`Authentication failed for scheme: sasl from ${connection.name}: ${failure}`)
-    // Clients give up after a refusal, but reconnect after a closed connection.
+    // After a temporary failure, close without a reply: clients give up after a refusal, but reconnect after a close.
     if (isTemporary === true) return false
     if (authentication.keepsSaslFailedClients) {
       this.writeHeader(connection, xid, 0, ErrorCode.OK, NULL_TOKEN)

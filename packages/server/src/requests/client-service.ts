@@ -77,7 +77,7 @@ export class ClientService implements ConnectionService {
     this.deps.threads?.beginChange()
   }
 
-  /** Call afterwards. Sends the replies, and resumes the connections that were waiting. */
+  /** Call after applying a batch of writes. Sends the replies, and resumes the connections that were waiting. */
   committed(): void {
     this.flusher.flushAll()
     this.deps.threads?.endChange()

@@ -27,7 +27,7 @@ const HOLD_MS = 5
  */
 const BACKLOG_TURNS_MIN = 32
 const BATCH_MS = 50
-/** A script that has closed only its sending side looks like a client that has left. This many still get their new sessions. */
+/** The most half-closed connections that may wait for a new session. A script that half-closes looks like a departed client. */
 const HALF_CLOSED_MAX = 16
 
 export interface ConnectQueueDeps {
@@ -73,7 +73,7 @@ export class ConnectQueue {
   private readonly newcomers = new Lane()
   private lane = this.newcomers
   private readonly held = new ConnectionList<Entry>()
-  /** These start only when no other request waits. */
+  /** The connect requests of half-closed connections. They start only when no other request waits. */
   private readonly halfClosed = new ConnectionList<Entry>()
   private readonly byConnection = new Map<ClientConnection, Entry>()
   private readonly bySession = new Map<bigint, Entry>()
@@ -100,7 +100,7 @@ export class ConnectQueue {
     return this.deps.sessionsPerCommit / this.deps.memberCount()
   }
 
-  /** A member also gets the capacity that the others do not use. All see the same log, so their fractions add up to about 1. */
+  /** This member's limit of concurrent connects, including capacity that others do not use. The fractions add up to about 1. */
   private get windowSize(): number {
     return Math.max(this.equalShare, this.deps.sessionsPerCommit * this.fraction)
   }
@@ -133,7 +133,7 @@ export class ConnectQueue {
       this.start(attempt)
       return true
     }
-    // If the older attempt started later, it would take the session from this one.
+    // Drop an older queued attempt for the same session, which could start later and take the session back.
     const older = this.bySession.get(sessionId)
     if (older !== undefined) this.drop(older.connection)
     const lane = isReturning ? this.returning : this.newcomers
@@ -175,7 +175,7 @@ export class ConnectQueue {
     this.leavingCount = nowMs < this.leavingUntilMs ? this.leavingCount + 1 : 1
     this.leavingUntilMs = nowMs + LEAVING_GAP_MS
     const entry = this.byConnection.get(connection)
-    // A late resumption would take the session from its client's next connection.
+    // Drop a queued session resumption, because it could take the session from the client's next connection.
     if (entry?.sessionId !== 0n) return this.drop(connection)
     entry.list?.delete(entry)
     this.halfClosed.add(entry)
@@ -216,12 +216,12 @@ export class ConnectQueue {
     if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), Priority.HIGH)
   }
 
-  /** Measures over a whole window, because a member's requests reach the log in bursts. */
+  /** Updates this member's fraction of all connects. It samples a whole window, because requests reach the log in bursts. */
   private measure(): void {
     const { sample } = this
     const [local, all] = [this.window.doneCount, this.deps.connectCount()]
     if (sample === null || local - sample.local < this.windowSize) return
-    // Not every leader logs resumptions.
+    // Cap the fraction at 1, because not every leader logs session resumptions.
     this.fraction = Math.min((local - sample.local) / (all - sample.all), 1)
     this.sample = { local, all }
   }

@@ -233,7 +233,7 @@ export class Handshake {
     // Later requests belong to other sessions, unless the connection of an earlier revalidation opens. On a busy server, waiting for
     // them would take a second commit.
     if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.deps.writes)
-    // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
+    // Delay the session's earlier connections until this reply closes them, or their writes would be logged after this resumption.
     else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
   }
 

@@ -44,7 +44,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private chunksBytes = 0
   /** The long list of the latest op, while it is being built. */
   private late: DeferredList | null = null
-  /** Built when the tree first changes. */
+  /** Finds the remaining ops by path. Built when the tree first changes. */
   private index: OpIndex | null = null
   /** The early answers, by the position of their op in the request. */
   private readonly early: Map<number, EarlyResult> = new Map()

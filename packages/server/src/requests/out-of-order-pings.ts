@@ -20,7 +20,7 @@ export function answerPingsEarly(
 ): void {
   const { input, queue, socket, statistics } = connection
   const endMs = clock.monotonicMs() + durationMs
-  // Repeats the zxid of the last reply. A later one would tell the client that it has the events behind the slot.
+  // Repeat the zxid of the last reply. A newer zxid would imply that the client has received the watch events still held back.
   const zxid = Math.max(statistics.lastZxid, 0)
   const check = (): void => {
     const { session } = connection

@@ -8,12 +8,12 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
 import { MultiReadOpCursor } from './multi-read-format.ts'
 
-/** A write waits while the reads in front of it cost more. */
+/** A write waits while the reads queued before it cost more than this, in expected reply bytes. */
 const READ_COST_MAX = 8 * 1024 * 1024
 /** This many reads of any size may precede a write. */
 export const LARGE_READS_MAX = 16
 const LARGE_COST = READ_COST_MAX / LARGE_READS_MAX
-/** Even the smallest reads take time, in which other clients wait. This allows about as many as `globalOutstandingLimit` does by default. */
+/** The minimum cost of a read, since even tiny ones delay other clients. It allows about the default `globalOutstandingLimit`. */
 const LEAST_COST = READ_COST_MAX / 512
 const OP_COST = 1024
 const CHILD_COST = 64
@@ -42,7 +42,7 @@ export function areReadsTooCostly({ readCost, frameCount }: RequestQueue, deferr
   return frameCount > LARGE_READS_MAX && readCost * deferredReads > 2 * READ_COST_MAX * frameCount
 }
 
-/** Consumes the request's record. `writeBytesMax` is the size to which a write in flight may bring any node. */
+/** Estimates a read's reply size, and consumes its record. `writeBytesMax` is the largest data that a pending write may set. */
 export function costOfRead(
   tree: DataTree,
   connection: ClientConnection,

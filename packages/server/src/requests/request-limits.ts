@@ -23,7 +23,7 @@ const TURN_COST_MIN = 16 * 1024
  */
 const HELD_TIMEOUT_SHARE = 1 / 6
 const OVERDUE_CHECK_MS = 50
-/** An echo (the latency probe of `WriteBudget`) that was sent at once could overtake the proposals of the writes in front of it. */
+/** Delays an echo (the latency probe of `WriteBudget`), so that it cannot overtake the proposals of earlier writes. */
 const ECHO_DELAY_MS = 5
 
 export interface RequestLimitsDeps {
@@ -131,7 +131,7 @@ export class RequestLimits {
   /** Call after answering a write and the reads behind it. */
   writeAnswered(connection: ClientConnection, cost: number): void {
     this.budget.answered(cost)
-    // Do not wait for the load to drop, because other connections may keep it high indefinitely.
+    // Resume a connection once its own writes are answered, because other connections may keep the load high indefinitely.
     if (connection.queue.writeCount === 0 && connection.pause.has(PauseReason.OUTSTANDING_LIMIT)) this.readAgain(connection)
   }
 
@@ -200,7 +200,7 @@ export class RequestLimits {
     }
   }
 
-  /** Each round has at least one turn, because the writes of many quiet clients can use up the budget for good. */
+  /** Resumes held connections while the write budget lasts, and at least one per round: many quiet clients could starve them. */
   private giveTurns(nowMs: number, isNewRound: boolean): void {
     const { budget, held } = this
     let isOwed = isNewRound
@@ -220,7 +220,7 @@ export class RequestLimits {
     }
   }
 
-  /** The last write of a turn may exceed `available`. */
+  /** Lets a held connection submit writes that cost up to `available`. Its last write may exceed that. */
   private giveTurn(connection: ClientConnection, available: number, nowMs: number): void {
     this.held.delete(connection)
     this.overdue.delete(connection)

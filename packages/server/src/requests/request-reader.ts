@@ -110,7 +110,7 @@ export class RequestReader {
   /** Handles buffered requests if the connection may proceed. `ended` is a pause reason that no longer applies. */
   continue(connection: ClientConnection, ended: PauseReason | 0 = 0): void {
     if (connection.isHandlingInput) {
-      // The running loop continues by itself. A second one would handle its requests again.
+      // The running `handleFrames` loop continues by itself. Re-entering it would handle the same requests twice.
       connection.pause.remove(ended)
       return
     }
@@ -167,7 +167,7 @@ export class RequestReader {
   private updatePause(connection: ClientConnection): void {
     if (!connection.isOpen) return
     const { pause, input, state } = connection
-    // A paused socket would hide that the client has given up its connect request.
+    // Keep reading during the handshake, up to a limit: a paused socket would hide that the client has disconnected.
     pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= READ_AHEAD_BYTES)
     // Being queued for the next turn of the event loop continues a measured wait, but does not start one.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
@@ -246,7 +246,7 @@ export class RequestReader {
         pause.add(PauseReason.WRITE_WAITS)
         break
       }
-      // A connect request has already waited to be accepted.
+      // Defer the request to the next turn, unless it is a connect request, which has already waited in the accept queue.
       if (share.isTurnFull && connection.state !== ConnectionState.FRESH) {
         share.enqueue(connection, pause)
         break

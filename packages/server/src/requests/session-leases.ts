@@ -84,7 +84,7 @@ export class SessionLeases {
    * silent leader.
    */
   private interval = 0
-  /** Oldest first. */
+  /** The lease renewals that the leader has not confirmed yet, oldest first. */
   private unconfirmed: Renewal[] = []
   private timer: TimerHandle | null = null
   private heartbeatTimer: TimerHandle | null = null
@@ -175,7 +175,7 @@ export class SessionLeases {
       this.interval++
       this.closeUnconfirmed()
       const { tracker, silent } = this.deps
-      // Silent sessions outlast their connections, so their renewals would pile up for as long as the member has no leader.
+      // Skip the renewal without a leader or clients. Idle sessions outlast their connections, so their renewals would pile up.
       if (this.grantor === NO_LEADER && tracker.size + this.active.length === 0) return
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is partitioned.
       if (tracker.size + silent.size > 0) this.renew([], false)

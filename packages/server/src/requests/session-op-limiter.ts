@@ -26,7 +26,7 @@ export class SessionOpLimiter {
     return Math.ceil(this.size()) - this.inProcess.count
   }
 
-  /** Call right after submitting the work. */
+  /** Counts one operation until it is applied. Call right after submitting it. */
   add(): void {
     const { inProcess } = this
     inProcess.count++

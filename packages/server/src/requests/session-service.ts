@@ -25,7 +25,7 @@ export interface SessionAuthority {
 }
 
 export interface SessionServiceDeps extends WaitingSessionKeepaliveDeps, ConnectQueueDeps {
-  /** Null unless this server is a member of an ensemble. */
+  /** The idle times of sessions, which are carried across a failover. Null unless this server is an ensemble member. */
   readonly silent: SessionIdleTimes | null
   readonly logger: Logger
   readonly metrics: ServerMetrics
@@ -119,7 +119,7 @@ export class SessionService {
     this.isLeaderless = false
   }
 
-  /** This also voids the expiries and closes that the lost leader has not committed. */
+  /** Drops sessions without an open connection. That also cancels expiries and closes that the lost leader has not committed. */
   private forgetUnconnected(): void {
     const { tracker } = this.deps
     for (const session of [...tracker.sessions()]) {

@@ -61,7 +61,7 @@ export class WaitingSessionKeepalive {
     this.placeholders.set(session.id, session)
   }
 
-  /** Also call this when the session moves on, because a later report would give it the placeholder's timeout again. */
+  /** Removes a session's placeholder. Also call it when the session moves, or a later report would restore the old timeout. */
   dropPlaceholder(sessionId: bigint): void {
     const session = this.placeholders.get(sessionId)
     if (session !== undefined) session.attachment = null

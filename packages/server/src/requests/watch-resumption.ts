@@ -34,7 +34,7 @@ export class WatchResumption {
     database.recent.settle(database.lastZxid)
   }
 
-  /** `input` is at the record of a valid setWatches. Writes nothing unless that asks for outcomes. */
+  /** Writes the outcomes of the session's unanswered writes, if the valid setWatches record at `input` asks for them. */
   writeOutcomes({ session, identities }: ClientConnection, input: ByteReader, out: ByteWriter): void {
     const since = decodeResumePoint(input.readLong())
     if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
@@ -43,7 +43,7 @@ export class WatchResumption {
     this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
   }
 
-  /** `input` is at the record of a valid setWatches2. Its watches have just been set, so no event can be lost in between. */
+  /** Writes the missed events for the valid setWatches2 record at `input`. Its watches were just set, so no event is lost. */
   writeEvents(connection: ClientConnection, input: ByteReader, out: ByteWriter, nowMs: number): void {
     const { session, identities } = connection
     const since = decodeResumePoint(input.readLong())

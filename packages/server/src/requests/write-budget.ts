@@ -94,7 +94,7 @@ abstract class Window {
       const limit = this.measure(mark, this.passed - mark.from, nowMs)
       this.marks.shift()
       this.passedUpTo(mark.sentMs, mark.loggedBytes)
-      // A low rate without a queue shows only that the clients had little to write.
+      // Do not lower the limit while latency is on target: a low rate then means only that clients had little to write.
       if (limit < this.limit && latencyMs <= this.targetMs && !this.isOutdated(this.measuredMs, nowMs)) continue
       this.setLimit(Math.ceil(limit), nowMs)
     }
@@ -115,7 +115,7 @@ abstract class Window {
     this.measuredMs = nowMs
   }
 
-  /** A window grows only by whole writes. Without the rounding, one large write at a time would never become two. */
+  /** Extra bytes that round a growing window to whole writes. Without them, a window of one large write would never reach two. */
   protected rounding(growth: number, bytes: number): number {
     return growth > 1 ? Math.min(bytes, this.lastCost) / 2 : 0
   }
@@ -140,7 +140,7 @@ class LinkWindow extends Window {
   /** The proposals up to this value of `loggedBytes` were ahead of an echo that has returned. */
   private echoedBytes = 0
 
-  /** The minimum is small, because the windows of all busy members add up. A first burst, before any measurement, may be larger. */
+  /** The window size in bytes. Its minimum is small, because all members' windows add up. It is larger until the first measurement. */
   protected get limit(): number {
     return this.measuredLimit === 0
       ? Math.floor(2 * SLOWEST_BYTES_PER_MS * this.targetMs)
@@ -187,7 +187,7 @@ const TARGET_BASES = 4
 const BATCH_MS = 200
 /** Up to this latency, the minimum window allows 60 MB a second. A larger window would only follow noise. */
 const QUICK_MS = 50
-/** The size of other members' writes is unknown, and small ones commit the fewest bytes in a millisecond. */
+/** The assumed commit rate of other members' writes. Their size is unknown, so this is the rate of small writes, the slowest. */
 const OTHER_BYTES_PER_MS = 4000
 /** The longest queue for a throttled disk. It is well below `syncLimit`, and lets the window double at syncs of 600 ms. */
 const DISK_QUEUE_MS = 2500

@@ -294,7 +294,7 @@ class StandaloneServer implements RunningServer {
         }
       } catch (failure) {
         if (!(failure instanceof DiskError)) throw failure
-        // The error's path has the time in it, so each attempt would get a line in the log.
+        // Use only the error code. The error's path contains a timestamp, so each retry would be logged as a new problem.
         const problem = `The server has stopped serving, because ${reason}. It cannot save its tree in ${replica.directories.dataDir} (${failure.code})`
         if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
         const advice =

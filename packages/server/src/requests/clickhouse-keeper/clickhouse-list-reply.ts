@@ -12,7 +12,7 @@ import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader
 const NODES_PER_CHILD = 4
 /** A child that is left out counts like the shortest name, so that the budget also bounds the work. */
 const SKIPPED_CHILD_BYTES = 5
-/** Every change of the tree is shown to each unfinished list, so a request may not have many. */
+/** The most unfinished child lists per request. Each one must be notified of every change to the tree. */
 const OPEN_LISTS_MAX = 256
 
 const STAT_WRITER = new ByteWriter(STAT_BYTES)
@@ -31,7 +31,7 @@ export class ListBudget {
     this.memory = memory
   }
 
-  /** `isEarly` bytes are copied during a write, before the connection can report them, so the memory guard is asked first. */
+  /** Charges `bytes` to the budget. `isEarly` bytes need the memory guard's approval: a write copies them before they can be reported. */
   take(bytes: number, isEarly: boolean): boolean {
     this.byteCount += bytes
     if (this.byteCount > this.bytesMax || this.openCount > OPEN_LISTS_MAX) this.code = ErrorCode.MARSHALLING_ERROR
@@ -170,7 +170,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
 /** A count and its entries, kept in chunks so that a long one is never copied as a whole. */
 class Vector {
   private readonly chunks: Uint8Array[] = []
-  /** Made for the first entry, because a request may hold very many empty lists. */
+  /** Allocated lazily, because a request may hold very many empty lists. */
   private out: ByteWriter | null = null
   private count = 0
 

@@ -36,9 +36,9 @@ const FLAGS = Uint8Array.of(FLAG_BITS >> 8, FLAG_BITS & 0xff)
 const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FLAGS.length)
 
 const MULTI_READ_OPCODES = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
-/** One slice of a multiRead answers so many ops that each may visit only this share of a slice's nodes. */
+/** A list is built at once only if it has at most `sliceNodes` / this many children, because one multiRead slice has many ops. */
 const LISTS_PER_SLICE = 256
-/** More than the 65,409 rows of a block, which ClickHouse reads with one request. Each op may have to be answered during a write. */
+/** The op limit of a multiRead, since a write may have to answer all ops first. It fits ClickHouse's blocks of 65,409 rows. */
 const OPS_MAX = 100_000
 /** Fits the values of one ClickHouse block, at 16 KB each. The memory guard may refuse smaller replies too. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
@@ -147,7 +147,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     const { tree } = this.database
     const node = tree.find(view, pathStart, pathLength)
     const code = this.refusalOf(part, node, identities)
-    // Keeper answers a filtered list with the type of the list whose reply it shares.
+    // ClickHouse Keeper labels the reply to a filtered list as getChildren2, which has the same format.
     const opType = op === KeeperOp.filteredList ? Op.getChildren2 : op
     if (code === ErrorCode.OK && op !== Op.exists && op !== Op.getData)
       return this.writeList(this.beginList(node, part, identities, { budget, limit, opType }, isEarly), part, out)
@@ -175,7 +175,7 @@ export class ClickHouseReadHandler extends ReadHandler {
       : ErrorCode.OK
   }
 
-  /** A short list is completed at once. So is an early one of up to a slice, because a request may leave only few lists open. */
+  /** Starts a child list. Short lists complete at once, as do `isEarly` lists of up to a slice, because open lists are limited. */
   private beginList(
     node: number,
     part: MultiReadOpCursor,
@@ -194,7 +194,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     return list
   }
 
-  /** Appends a complete list, and returns any other. Counts it as read traffic. */
+  /** Appends the list to `out` if it is complete, and otherwise returns it as deferred. Counts it as read traffic. */
   private writeList(
     list: ClickHouseListReply,
     { view, pathStart, pathLength }: MultiReadOpCursor,

@@ -48,7 +48,7 @@ export class Archive {
   private readonly deps: Omit<MemberDeps, 'endpoints'>
   private readonly localHistory: LocalHistory
   private verdict: ArchiveLeaderVerdict = 'wait'
-  /** Undefined for a leader that does not know archives. */
+  /** The cluster ID from LEADERINFO; undefined if the leader does not support archives. */
   private leaderClusterId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
   private origin: TreeOrigin | null = null
@@ -62,7 +62,7 @@ export class Archive {
     return this.verdict === 'compare'
   }
 
-  /** Hides the epoch and the version. A new, empty ensemble would continue after that epoch, and so serve the clients of the lost one. */
+  /** Reports zxid and config version 0. A new, empty ensemble would otherwise continue this epoch, and serve the lost one's clients. */
   introduce(_zxid: number, _version: number): { readonly zxid: number; readonly version: number } {
     return { zxid: 0, version: 0 }
   }
@@ -95,7 +95,7 @@ export class Archive {
   snapshotLoaded(database: Database): string | null {
     const refusal = this.judge(database)
     try {
-      // The leader may give up before UPTODATE brings the id. Without it, each further attempt would need another snapshot.
+      // Adopt the cluster ID now. The leader may give up before UPTODATE, and each retry without the ID would need a new snapshot.
       if (refusal === null) this.localHistory.adoptClusterId(this.leaderClusterId ?? this.localHistory.id)
     } catch (error) {
       this.deps.onFailure(asError(error))

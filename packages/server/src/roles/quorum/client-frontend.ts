@@ -103,7 +103,7 @@ export class ClientFrontend {
 
   // --- the reply to a reconfig -----------------------------------------------------------------
 
-  /** After the reply, an operator may switch off the removed servers. A restart would need them until a member has stored the activation. */
+  /** Holds a reconfig's reply until the new config is stored. Until then a restart needs the removed servers, so they must stay up. */
   private holdReply(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
@@ -125,7 +125,7 @@ export class ClientFrontend {
       const reason = this.awaitingDisk.get(connection)
       this.awaitingDisk.delete(connection)
       if (this.reconfigs.delete(slot)) slot.close()
-      // A TCP reset could discard the reply.
+      // Close gracefully, because a TCP reset could discard the reply.
       if (reason != null) this.close(connection, reason, 'end')
     }
     if (membership.committed.member(serverId) === null && !membership.endsRole) return grantor.confirm([], release)

@@ -58,7 +58,7 @@ export class EpochStore {
     return epochs
   }
 
-  /** Blocks, so it is only for rare events. */
+  /** Stores an epoch durably. This blocks, so use it only for rare events. */
   storeNow(name: keyof Epochs, epoch: number): void {
     const epochs = this.prepare(name, epoch)
     writeEpochFile(this.disk, this.directory, name, epoch)
@@ -91,7 +91,7 @@ export class EpochStore {
     return this.pending !== null
   }
 
-  /** The next vote or role must wait for this, or a late write could overtake its own. */
+  /** Calls `onIdle` once no epoch write is pending. The next vote or role must wait, or a late write could overwrite its epoch. */
   whenIdle(onIdle: () => void): void {
     if (this.pending === null) onIdle()
     else this.pending.onIdle = onIdle

@@ -41,7 +41,7 @@ export interface LocalHistoryDeps {
 }
 
 export class LocalHistory {
-  /** Set from a truncation that the files do not allow until the snapshot that replaces them. */
+  /** The join attempt whose TRUNC could not be applied to the files. Cleared when the leader sends a snapshot. */
   refusedTruncation: JoinContext | null = null
   /** The cluster ID; 0 if the ensemble has none. */
   id: number
@@ -74,7 +74,7 @@ export class LocalHistory {
     })
   }
 
-  /** Holds a learner's link until `transactionAt` can compare the marks in the data of its ACKEPOCH without the disk. */
+  /** Pauses a learner's link, and preloads the transactions named in its ACKEPOCH, so that `transactionAt` need not block. */
   lookUpMarks(link: QuorumLink, ackEpoch: Uint8Array, deliver: (data: Uint8Array) => void): void {
     const data = new Uint8Array(ackEpoch)
     // The history info follows the 4-byte epoch.
@@ -99,7 +99,7 @@ export class LocalHistory {
 
   /** Returns marks of recent transactions, newest first. Empty if this server has no log. */
   *latestMarks(leadersLastZxid?: number): DiskJob<TransactionMark[]> {
-    // The usual failover must not wait for the logs.
+    // Use only the marks in memory if the leader's zxid is close, so that a typical failover does not wait for the disk.
     if (leadersLastZxid !== undefined && this.isCloseTo(leadersLastZxid)) return this.marksInMemory()
     return yield* this.fromDisk(this.collectMarks(), [])
   }
@@ -133,7 +133,7 @@ export class LocalHistory {
   *lastMark(): DiskJob<TransactionMark | null> {
     const { window } = this.deps
     const logged = window.size === 0 ? yield* this.fromDisk(this.marksOfLastLog(), []) : []
-    // A transaction may have come meanwhile.
+    // Check the window again, because a transaction may have arrived during the disk read.
     return window.size === 0 ? (logged[0] ?? null) : this.markAt(window.size - 1)
   }
 

@@ -44,7 +44,7 @@ export class NewDiskPermission {
     return this.isGiven
   }
 
-  /** Call each second. */
+  /** Checks in the background whether the file `initialize` exists. Call once a second. */
   poll(queue: DiskQueue, isServing: () => boolean): void {
     if (this.isPolling) return
     this.isPolling = true

@@ -150,7 +150,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   // --- the disk --------------------------------------------------------------------------------
 
-  /** Returns false if the write has failed, which stops the server. A start throws instead. */
+  /** Runs a disk write. If it fails, stops the server and returns false; during startup, throws instead. */
   private store(write: () => void): boolean {
     if (!this.member.isStarting) return storeOrFailServer({ onFailure: (error) => this.fail(error) }, write)
     write()
@@ -204,7 +204,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (this.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
   }
 
-  /** Votes and new roles describe the data by their last zxid and epochs alone. */
+  /** Checks the invariants between roles, because votes and new roles describe the data only by its last zxid and epochs. */
   private assumeAtRest(): void {
     const observer = this.metrics.stateObserver
     if (observer === null) return
@@ -321,7 +321,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.components.moves.synchronised(leader)
   }
 
-  /** The leader accepts writes from the next turn on. */
+  /** Expires all existing sessions in the next turn of the event loop, when the leader begins to accept writes. */
   private endInheritedSessions(): void {
     const ids = [...this.replica.database.sessions.keys()]
     this.options.runtime.timers.soon(() => {

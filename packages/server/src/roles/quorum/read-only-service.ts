@@ -26,7 +26,7 @@ export class ReadOnlyService {
     clients.drop()
     this.stack = new ServingStack({
       ...stackDepsOf(deps),
-      // Clients cannot change anything, and the end of the log may never be committed.
+      // No audit log: clients cannot change anything, and the end of the transaction log may never be committed.
       auditLog: null,
       local: localSessionsOf(deps, 'pass'),
       isReadOnly: true,

@@ -74,7 +74,7 @@ export interface Leadership {
 export interface Role {
   /** Null for a learner. */
   readonly leadership: Leadership | null
-  /** Null unless the role serves. */
+  /** The servers that this role is in sync with. Null unless the role serves. */
   readonly contact: SyncedLearners | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null

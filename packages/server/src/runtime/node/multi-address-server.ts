@@ -11,7 +11,7 @@ import type { ListenOptions } from '../network.ts'
 const FOREIGN_ADDRESS_CODES: ReadonlySet<string> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
- * The kernel caps this at its own limit. With Node's default of 511, most clients of a large burst would have to retry seconds
+ * The default accept backlog; the kernel caps it. With Node's 511, most clients of a large burst would have to retry seconds
  * later.
  */
 const BACKLOG_MAX = 65535

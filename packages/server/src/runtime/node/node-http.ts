@@ -283,7 +283,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
     this.reply.once('close', () => socket.off('end', act))
   }
 
-  /** A client that has disconnected answers the first write with a reset, and the next write then fails. */
+  /** Writes padding repeatedly to detect a disconnect: the first write causes a TCP reset, and the next one fails. */
   private sendFiller(filler: string, pauseMs: number): void {
     const { reply } = this
     if (this.ended.aborted || reply.writableEnded) return

@@ -27,7 +27,7 @@ export function startThread(module: URL, options: WorkerOptions, on: ThreadHandl
   return { post: (message, moved) => worker.postMessage(message, moved), stop: () => void worker.terminate() }
 }
 
-/** Null in the main thread. */
+/** The message channel from a worker to its parent thread. Null in the main thread. */
 export function parentChannel(): OwnThread | null {
   const { parentPort, receiveMessageOnPort, workerData } = process.getBuiltinModule('node:worker_threads')
   if (parentPort === null) return null

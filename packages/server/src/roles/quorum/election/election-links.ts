@@ -268,11 +268,11 @@ export class ElectionLinks {
     peer.attempt = this.runtime.network.connect(options, noopConnectionHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {
-        // The link was only slow. A new one would be no faster, and the votes on their way would be lost.
+        // Keep the old link, which was only slow. A new one would be no faster, and the votes in flight would be lost.
         if (link !== null && peer.link !== null && peer.hasAnswered) return this.closeGracefully(connection)
-        // Limited, because a pause or a partition may have lengthened the attempt.
+        // Cap the wait for the peer to connect back, because a process pause or a partition may have inflated the connect time.
         const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
-        // On a quick network, another connection attempt costs little, and shows at once whether the server has crashed.
+        // Wait for the peer only on a slow network. On a fast one, a retry is cheap and shows at once whether the peer has crashed.
         if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
           peer.awaitedUntilMs = clock.monotonicMs() + callBackMs
         return this.dialled(peer, connection, address.host)

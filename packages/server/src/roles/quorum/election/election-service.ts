@@ -95,7 +95,7 @@ const HEARD_IDS_MAX = 1024
 export class ElectionService {
   /** The servers that have sent this process a notification, also those that are not members. */
   readonly heardIds: Set<number> = new Set()
-  /** `restart` replaces it, so do not keep it. Inputs that need the clock or the links go through the service. */
+  /** The election state machine. Do not cache it: `restart` replaces it. Inputs that need the clock or links go through the service. */
   machine: FastLeaderElection
   private readonly serverId: number
   private readonly settings: ElectionSettings

@@ -385,7 +385,7 @@ export class ActiveLeader {
     }
   }
 
-  /** The member that sent the reconfig sends it again to the next leader, whose epoch exceeds the one that this server accepts. */
+  /** Transfers leadership if a reconfig needs a later epoch, and returns true. The sender retries it with the next leader. */
   private skipsEpochs(): boolean {
     const { epochs, logger } = this.deps
     const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)

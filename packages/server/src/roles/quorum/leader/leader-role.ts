@@ -49,9 +49,9 @@ import { LookingVoterTracker } from './looking-voter-tracker.ts'
 
 /** The phases of the role, in their order. */
 type Phase =
-  /** Until the quorum port is bound. */
+  /** The phase until the quorum port is bound. */
   | { readonly name: 'binding'; readonly serving: null }
-  /** Until a quorum has this server's history. */
+  /** The phase until a quorum has this server's history. */
   | { readonly name: 'gathering'; readonly serving: null; readonly disloyalVoters: LookingVoterTracker }
   /** `sinceMs` is a monotonic time. */
   | { readonly name: 'serving'; readonly serving: ActiveLeader; readonly sinceMs: number }

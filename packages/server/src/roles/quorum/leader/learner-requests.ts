@@ -107,14 +107,14 @@ export class LearnerRequests {
       const session = tracker.get(sessionId)
       if (session !== null) claim(session, owner)
       const check = session === null ? SessionCheck.UNKNOWN : tracker.check(session, owner)
-      // The reply needs no lease, yet it restarts the client's own timeout. The learner's next report could come too late for that.
+      // Touch the session now: the reply needs no lease but restarts the client's timeout, and the next report may come too late.
       if (session !== null && check === SessionCheck.OK) tracker.touch(session, arrivedMs)
       const isLocalElsewhere = check === SessionCheck.UNKNOWN && this.mayBeFromLocalSession(request)
       pipeline.submitChecked(null, request, isLocalElsewhere ? ErrorCode.OK : codeOfCheck(check))
     }
   }
 
-  /** An unknown session may also be a global one that has ended. Nothing would ever delete a new ephemeral node of either kind. */
+  /** Whether to accept an unknown session's write as local. It may have expired, so refuse ephemerals, which nothing would delete. */
   private mayBeFromLocalSession({ sessionId, op, record }: RequestCursor): boolean {
     if (!this.deps.mayBeLocalElsewhere(sessionId)) return false
     const { position } = record

@@ -247,7 +247,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   // --- ObserverUpstream ------------------------------------------------------------------------
 
   forward(packet: Uint8Array): void {
-    // An observer's report must stay ahead of its write.
+    // Report sessions first, so that an observer's session report reaches the leader before its write.
     this.reportSessions()
     this.beginRequest()?.writeBytes(packet)
   }

@@ -26,7 +26,7 @@ export class LearnerHistoryReporter {
   /** Only tskeeper leaders compare histories. */
   private comparesHistories = false
   private wasApproved = false
-  /** Null until the logs are read. That happens while the accepted epoch is stored. */
+  /** The comparison with the leader's history. Null until the logs are read, which overlaps with storing the accepted epoch. */
   private comparison: Comparison | null = null
   private onCompared: (() => void) | null = null
 

@@ -106,7 +106,7 @@ export class LearnerMasterConnector {
   /** Returns the observer masters in random order, or null if this server connects to the leader directly. */
   private mastersToTry(): Member[] | null {
     const { config, isObserver, membership, runtime } = this.deps
-    // Only the leader sends old logs, and measures the lag of an archive.
+    // An archive skips observer masters, because only the leader sends old logs and measures an archive's lag.
     if (!isObserver || config.quorum.isArchive || config.quorum.observerMasterPort === null) return null
     const masters: Member[] = []
     for (const id of membership.committed.voters) {

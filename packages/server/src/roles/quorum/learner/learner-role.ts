@@ -37,7 +37,7 @@ type Phase =
   | { readonly name: 'greeted'; readonly serving: null }
   | { readonly name: 'loading'; readonly serving: null; readonly receiver: SnapshotReceiver }
   | { readonly name: 'truncating'; readonly serving: null }
-  /** Until UPTODATE. */
+  /** The phase from the start of the synchronisation until UPTODATE. */
   | { readonly name: 'syncing'; readonly serving: ActiveLearner; hasWrittenSnapshot: boolean }
   /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
   | { readonly name: 'awaitingWrites'; readonly serving: ActiveLearner }
@@ -118,7 +118,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     })
   }
 
-  /** The end is final, even if it comes in the middle of a transition. */
+  /** Switches to `phase`, unless the role has ended, which can happen in the middle of a transition. */
   private enter(phase: Phase): void {
     if (this.phase.name !== 'over') this.phase = phase
   }
@@ -481,7 +481,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.deps.member.joinFailed()
   }
 
-  /** The tree is only in memory, so the member drops it. If most members fail like this, they elect one of their own. */
+  /** Leaves the leader, and drops its tree, which could not be stored. If most members fail like this, they elect one of their own. */
   private snapshotFailed(): void {
     if (this.phase.name === 'over') return
     this.deps.member.joinFailed()
@@ -583,7 +583,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     // All transactions that overlap the snapshot were sent before UPTODATE, so digests are valid from the next one on.
     replica.database.endOverlap(this.learner.lastReceivedZxid)
     this.deps.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
-    // That call writes to the disk, and may have failed.
+    // `member.synchronised` writes to the disk, and a failure ends the role.
     if (this.phase.name === 'over') return
     this.upstream.probeLimit(this.observerMasterId ?? String(this.deps.leaderId), this.openedLink())
     if (clients.stack.writes.unanswered.hasWritesAt(this.learner.leaderEpoch)) this.upstream.sendSync(0n)

@@ -11,7 +11,7 @@ type ConfigDeps = Pick<RoleDeps, 'config' | 'membership' | 'onFailure'>
 export class ProposedConfigs implements ConfigEffects {
   private readonly deps: ConfigDeps
   private readonly byZxid = new Map<number, QuorumVerifier>()
-  /** The last seen configuration may be newer than this one, if the leader has since proposed a reconfiguration. */
+  /** The configuration from NEWLEADER. The last seen one is newer if the leader has since proposed a reconfiguration. */
   private fromNewLeader: QuorumVerifier | null = null
   private designatedLeader: number | null = null
 

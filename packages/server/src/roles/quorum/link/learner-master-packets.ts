@@ -68,7 +68,7 @@ export function writeFastHeartbeat(out: ByteWriter, round: number, isFailoverAll
   endDataPacket(out, start)
 }
 
-/** Apache's leaders never add data to a PING. */
+/** Whether the packet is a PING with data, which Apache's leaders never send. */
 export function isFastHeartbeat({ type, dataLength }: QuorumPacketSpan): boolean {
   return type === QuorumPacketType.ping && dataLength > 0
 }

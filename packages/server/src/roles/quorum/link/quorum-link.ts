@@ -75,7 +75,7 @@ export class QuorumLink implements ConnectionHandler {
   private readonly host: LinkHost
   private readonly timers: Timers
   private lengthMax: number
-  /** This many bytes may always wait. */
+  /** The output backlog, in bytes, that is allowed however small the committed window is. */
   private readonly waitingBytesMin: number
   /** The peak size of the uncommitted proposals while this link had a backlog. */
   private burstBytes = 0

@@ -76,7 +76,7 @@ interface PendingRestore {
   readonly database: Database
   readonly backupZxid: number
   readonly role: Leadership
-  /** Null until the sessions are ended. */
+  /** The writer of the restored snapshot. Null until `endRestoredSessions` has finished. */
   writer: SnapshotWriter | null
   /** Releases the held writes if the snapshot takes too long. */
   release: TimerHandle | null
@@ -178,14 +178,14 @@ export class EnsembleRestore implements RestoreTarget {
   private *write(pendingRestore: PendingRestore, closePolicy: SessionClosePolicy): TaskSteps {
     const { runtime, replica, initLimitMs } = this.member
     const { database, role } = pendingRestore
-    // A lock that changed hands while the snapshot is written would be missed. The restore would undo those writes anyway.
+    // Hold writes during the snapshot, or a lock that changes owner would be missed. The restore would undo those writes anyway.
     const holdsWrites = sharesSessions(database, replica.database, closePolicy)
     while (holdsWrites && this.pendingRestore === pendingRestore && !role.holdWrites(true)) yield HOLD_WAIT_MS
     const steps = endRestoredSessions(database, replica.database, closePolicy, database.lastZxid)
     while (this.pendingRestore === pendingRestore && steps.next(true).done !== true) yield
     if (this.pendingRestore !== pendingRestore) return
     const beganMs = runtime.clock.monotonicMs()
-    // From then on the restore will be refused, and the writer only finds out how much time it needs.
+    // Release the writes at the deadline. The restore is then refused, and the snapshot continues only to measure its duration.
     pendingRestore.release = runtime.timers.after(initLimitMs / WRITING_MARGIN + HOLD_WAIT_MS, () => role.holdWrites(false))
     const publish = (path: string, name: string): void => {
       pendingRestore.file = { path, name }

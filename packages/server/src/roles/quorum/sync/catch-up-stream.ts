@@ -13,7 +13,7 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 
 /** The polling interval for a new log file, which becomes visible only when its first sync renames it. */
 const POLL_INTERVAL_MS = 20
-/** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
+/** Chunks sent per turn of the event loop. A learner catches up only if it gets more per turn than the leader commits. */
 const CHUNKS_PER_TURN = 32
 /** The bytes of the log in one chunk, rounded up to a whole entry. */
 const CHUNK_BYTES = 128 * 1024

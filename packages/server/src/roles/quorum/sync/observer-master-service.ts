@@ -339,7 +339,7 @@ class SessionHolders {
     this.holders.delete(sessionId)
   }
 
-  /** The sessions of this observer have no holder now. Other observers must still not write for those that exist. */
+  /** Releases the sessions of a disconnected observer. Other observers still may not write for those that exist. */
   linkClosed(link: QuorumLink, existing: ReadonlyMap<bigint, number>): void {
     for (const [sessionId, holder] of this.holders) {
       if (holder !== link) continue

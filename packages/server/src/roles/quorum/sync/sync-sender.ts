@@ -243,7 +243,7 @@ export class SyncSender implements SyncSink {
   private pause(resume: () => void): void {
     const { link } = this
     this.deps.leader.progressed(link)
-    // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
+    // Send a heartbeat, or the learner leaves after `initLimit`. Apache's learners accept no packet before DIFF, TRUNC or SNAP.
     if (this.deps.learnerLimit.hasLeases) {
       writeFastHeartbeat(link.out, 0, true, false)
       link.flushLater()
