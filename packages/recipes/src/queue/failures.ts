@@ -23,7 +23,7 @@ export function failureReasonPath(queuePath: string, entry: EntryName): string |
   return name === null ? null : `${queuePath}/reasons/${name}`
 }
 
-/** `stat` is that of the failed entry. */
+/** Reads the reason and time of a job's failure. `stat` is the Stat of the failed entry. */
 export async function readFailure(zk: ZooKeeper, reasonPath: string | null, stat: Stat): Promise<Failure> {
   const node = reasonPath === null ? null : await readNode(zk, reasonPath, null).catch(unlessForbidden)
   return { reason: node === null ? null : decodeText(node.data), failedAtMs: (node?.stat ?? stat).ctime }
@@ -35,8 +35,8 @@ function unlessForbidden(error: unknown): null {
 }
 
 /**
- * Sweeps now and then, if there are more reasons than entries. Only failures add reasons, so calling this after each of them bounds
- * the leftovers.
+ * Occasionally deletes orphaned failure reasons, if they outnumber the entries. Only failures add reasons, so a call after each
+ * failure bounds the number of orphans.
  */
 export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   if (zk.runtime.random.next() * FAILURES_PER_SWEEP >= 1) return

@@ -67,7 +67,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
     // A consumer may have finished the job meanwhile.
     return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
   }
-  // A name shows either the creation order or the due time, and the two cannot be compared.
+  // Stat the oldest job by sequence number and by due time separately, because a name gives only one and they cannot be compared.
   const ages = await Promise.all([
     ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
     ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),
@@ -88,7 +88,7 @@ export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | u
   )
 }
 
-/** The jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
+/** Yields only the jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
 export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
   const failed = new EntryQueue(...queue.failed)
   const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>

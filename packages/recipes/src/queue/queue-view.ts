@@ -17,11 +17,11 @@ import { isSessionOver, isTransient, retryAcrossSessions } from '../session/retr
 import { watchChildren } from '../session/shared-watch.ts'
 import { Backlog } from './backlog.ts'
 
-/** A list of fewer entries costs less than the events of other consumers' claims. */
+/** A queue with this many entries gets a watched view. Listing a shorter one costs less than the events of other consumers' claims. */
 const LONG_FROM = 100
 /** The largest backlog that has been measured. */
 const BACKLOG_TESTED_MAX = 200_000
-/** Half of the longest reply that a client accepts by default. Long keys reach this first. */
+/** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused view ends after one or two of these periods. */
 const UNUSED_MS = 120_000
@@ -36,14 +36,14 @@ interface Listing {
 /** The views of long queues, by client and by path on the server. */
 const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
 /**
- * The directory listings in progress. Callers that arrive meanwhile share one more read, because a list for each could take the session's
- * time.
+ * The directory listings in progress. Callers that arrive meanwhile share one follow-up listing, because one listing per caller could
+ * take longer than the session timeout.
  */
 const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 
-/** A retry would wrap the request's promise, which would then settle after later events. Without zxids, that costs a new list. */
+/** Disables retries, whose wrapper promise would settle after later watch events. Without event zxids, that forces a new listing. */
 const AT_THE_REPLY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
@@ -55,7 +55,7 @@ export async function readBacklog(zk: ZooKeeper, directory: string, signal: Abor
   const key = zk.chroot + directory
   const running = lists.get(key)
   if (running !== undefined) {
-    // The listing in progress may be older than this call.
+    // Wait for a new listing, because the one in progress may be older than this call.
     running.next ??= Promise.allSettled([running.result]).then(() => readBacklog(zk, directory, null))
     return await unlessAborted(signal, running.next)
   }
@@ -80,17 +80,17 @@ export async function watchBacklog(
   const list = await watchChildren(zk, directory, signal)
   if (list === null) return null
   const value = backlogOf(zk, directory, list.value)
-  // On Apache's servers before 3.9, the view's persistent watch would silence this one.
+  // If a view was just created, report a change at once: on Apache's servers before 3.9, its persistent watch silences this child watch.
   return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
-/** Keeps the view of an idle consumer. Otherwise the next change would make all of them list the queue at once. */
+/** Keeps an idle consumer's view from expiring. Otherwise the next change would make all idle consumers list the queue at once. */
 export function retainQueueView(zk: ZooKeeper, directory: string): void {
   const view = viewOf(zk, directory)
   if (view !== undefined) view.isUsed = true
 }
 
-/** `nameLength` is that of all entries together. */
+/** Warns if the queue has too many entries, or if their names are too long. `nameLength` is the total length of all names. */
 export function warnIfTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
   const excess =
@@ -103,7 +103,7 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
   return viewsOfClient.get(rootClientOf(zk))?.get(zk.chroot + directory)
 }
 
-/** Makes a backlog from a list, and keeps a long one for the next call. */
+/** Builds a backlog from entry names. For a long queue, also creates a `QueueView` that later calls reuse. */
 function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): Backlog {
   const backlog = new Backlog()
   backlog.replace(names)
@@ -123,7 +123,7 @@ class QueueView {
   readonly #backlog: Backlog
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
-  /** The directory that `#backlog` shows: null if it is missing, and undefined unless all later events are in `#events`. */
+  /** The directory's Stat as of `#backlog`. Null if the directory is missing; undefined if `#events` may lack later events. */
   #stat: Stat | null | undefined
   #events: WatchEvent[] = []
   isUsed = true
@@ -144,7 +144,7 @@ class QueueView {
     })
   }
 
-  /** Settles at the next change, or when the view can no longer tell. */
+  /** Resolves at the queue's next change, or when the view drops its watch. */
   get changed(): Promise<void> {
     return (this.#changed ??= new Promise((resolve) => (this.#wake = resolve)))
   }
@@ -180,7 +180,7 @@ class QueueView {
     )
   }
 
-  /** Without a watch, the view ends, and the client lists the queue each time. */
+  /** Sets the persistent watch. If the server refuses it, the view ends, and the client lists the queue at each call. */
   async #addWatch(): Promise<void> {
     if (this.#end.signal.aborted) return
     try {
@@ -199,7 +199,7 @@ class QueueView {
     if (this.#watch !== null) this.#stat = stat
   }
 
-  /** Applies the events if they explain the Stat. */
+  /** Applies the collected events to the backlog. Returns false instead if they do not account for the directory's new Stat. */
   #catchUp(stat: Stat | null): boolean {
     const [before, events] = [this.#stat, this.#takeEventsUntil(stat)]
     if (before === undefined || before?.czxid !== stat?.czxid) return false
@@ -227,7 +227,7 @@ class QueueView {
     else this.#notify()
   }
 
-  /** The next update starts again from a list. */
+  /** Removes the watch and the collected events, so that the next update lists the directory again. */
   #unwatch(): void {
     // A failure is harmless: the server drops the watch with the connection.
     this.#watch?.remove().catch(() => undefined)

@@ -47,7 +47,7 @@ const ATTEMPTS_MAX = rules.rule(
 const OPTIONS = rules.options<QueueOptions>(
   {
     attemptsMax: rules.lenient('attemptsMax', rules.numeric(ATTEMPTS_MAX)),
-    // A schema of zod has `encode` and `decode`, too, but would fail every job.
+    // Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
     codec: rules.rule(
       'a codec such as textCodec or schemaCodec(schema)',
       (value) =>
@@ -58,7 +58,7 @@ const OPTIONS = rules.options<QueueOptions>(
   { instead: rules.sameAdviceFor(ATTEMPTS, 'attemptsMax') },
 )
 const NO_ATTEMPTS = rules.sameAdviceFor('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
-/** Keys are part of the entries' names, and consumers keep those in memory. */
+/** Deduplication keys are limited in length, because they are part of the entries' names, which consumers keep in memory. */
 const KEY_LENGTH_MAX = 200
 const KEY = {
   deduplicationKey: rules.rule(
@@ -184,7 +184,7 @@ abstract class Queue<T> implements TakeSide {
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
     return withServerDeadline(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
-      // Counting visits every job.
+      // Concurrent calls share one count, because counting visits every job.
       coalesce(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
         ([counts]) => ({ ...counts }),
       ),

@@ -16,7 +16,7 @@ import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 const RESERVE = 3
 /** With this many free nodes, a new entry or a reason leaves the reserve free, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
-/** Enough to stay above a nearly full quota while consumers delete entries. */
+/** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
 /** The most sibling queues in which a consumer looks for claims. */
 const SIBLINGS_MAX = 256
@@ -31,7 +31,7 @@ export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<n
     : await hooks.quotaRoom(path).catch(() => null)
 }
 
-/** Whether new nodes would use up the reserve. If the quota is exhausted, the servers decide. */
+/** Whether new nodes would use up the consumers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
 export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
   const capacity = await remainingNodeQuota(zk, path)
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
@@ -42,7 +42,7 @@ export async function mayExceedCountQuota(zk: ZooKeeper, path: string): Promise<
   return spareNodes(await remainingNodeQuota(zk, path)) < 0
 }
 
-/** Reasons must not use up the reserve. Beyond the quota the servers decide, because they may not enforce it. */
+/** Whether a failure reason fits without using the consumers' reserve. Also true above the quota, which servers may not enforce. */
 export async function hasQuotaForFailureReason(zk: ZooKeeper, path: string): Promise<boolean> {
   const capacity = await remainingNodeQuota(zk, path)
   return capacity === null || capacity < 0 || capacity >= AMPLE_CAPACITY
@@ -63,7 +63,7 @@ export function withQuotaAdvice(cause: unknown, path: string, action: string): u
 
 /** The error for a `put` that would use the reserve, or null. An empty queue only leaves one node for a claim, so that tiny quotas work. */
 export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
-  // A `put` needs no permission to read these nodes.
+  // Ignore errors, because a `put` must work without permission to read these nodes.
   const stats = await Promise.all(
     [`/${layouts.ENTRIES_DIRECTORY}`, `/${layouts.RECEIPTS_DIRECTORY}`, ''].map((name) =>
       zk.exists(queue + name).catch(() => undefined),
@@ -81,13 +81,13 @@ export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: n
       1
   )
     return null
-  // `isEnforced` may have created these.
+  // Delete the empty directories that the probe in `isEnforced` may have created.
   if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS_DIRECTORY}`, ...(stats[2] === null ? [queue] : [])])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
   return withQuotaAdvice(error, queue, 'add an entry')
 }
 
-/** Servers without `enforceQuota` ignore hard quotas, and no request tells. So each client exceeds a nearly full quota once, briefly. */
+/** Whether the servers enforce hard quotas (`enforceQuota`). No request reports that, so each client briefly exceeds a quota once. */
 async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]): Promise<boolean> {
   const known = enforcesQuotas.get(rootClientOf(zk))
   if (known !== undefined) return known
@@ -96,7 +96,7 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
   const options = { mode: 'ephemeral', acl } as const
   const once = { retry: retries.none }
   try {
-    // Without the permission to delete, this fails before any node stays.
+    // Create and delete one node first, so that a client without the delete permission fails without leaving nodes behind.
     const attempt = () => zk.transaction().create(last, '', options).delete(last)
     await createInDirectory(zk, receipts, acl, null, () =>
       paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
@@ -119,7 +119,7 @@ function familyOf(queue: string): [main: string, failed: string] {
   return [main, `${main}/${layouts.DEAD_LETTER_DIRECTORY}`]
 }
 
-/** The claims whose release frees quota for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
+/** Whether the queue, or a sibling below the same quota, has claims whose release would free quota. `zxids` changes with the claims. */
 export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentOf(family[0]) || '/'
@@ -161,7 +161,7 @@ async function deleteEmpty(zk: ZooKeeper, paths: readonly string[]): Promise<num
   const remove = async (path: string): Promise<number> => {
     const stat = await zk.exists(path)
     if (stat?.numChildren !== 0 || stat.dataLength !== 0) return 0
-    // Apache's servers do not tell a node's type. Nothing is lost with an open node that everybody may create again.
+    // Apache's servers do not report a node's type. There, delete it only if it and its parent are open, so anybody can recreate it.
     if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentOf(path) || '/'))))) return 0
     await zk.delete(path)
     return 1

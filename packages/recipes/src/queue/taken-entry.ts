@@ -355,7 +355,7 @@ export class TakenEntry implements AsyncDisposable {
     await ensureDirectory(this.#zk, parentOf(path), acl, null)
   }
 
-  /** The ACL with which the new nodes at `targets` get that of `path`. */
+  /** Returns the ACL to pass when creating `targets`, so that they end up with the ACL of `path`. */
   async #copyAcl(path: string, ...targets: readonly (string | undefined)[]): Promise<readonly Acl[]> {
     const acl = await lastingAcl(this.#zk, path)
     // Servers hide the hashes of passwords from clients without the permission `admin`.

@@ -54,7 +54,7 @@ interface PeriodRecord {
   readonly nextMs: number | null
 }
 
-/** Writes the record. Without `nextMs`, it asks the schedule. */
+/** Writes the job's `PeriodRecord`. `nextMs` defaults to the schedule's next period. */
 type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>
 
 /** The longest sleep. The wall clock may be adjusted, and timers cannot wait longer than 24 days. */
@@ -132,7 +132,7 @@ export class ScheduledJob {
   }
 
   /**
-   * Takes part until the signal is aborted, the client is closed or the schedule ends. Then resolves when a running handler has
+   * Competes to run periods until the signal is aborted, the client closes or the schedule ends. Resolves once a running handler has
    * finished. Errors of the handler go to the client's logger. Rejects if the schedule throws or returns an invalid time, if the
    * servers refuse a request, and with `SESSION_EXPIRED` if the client lacks `renewSession`.
    */
@@ -256,8 +256,8 @@ export class ScheduledJob {
   }
 
   /**
-   * The record after the periods from `dueMs` to `missedMs` were missed. It goes from period to period for as long as they are
-   * logged, because a schedule that is asked during a period's jitter answers with the following period.
+   * Returns the record that skips the periods from `dueMs` to `missedMs`. It steps through them one by one while they are being
+   * logged, because calling the schedule with a time inside a period's jitter would skip that period.
    */
   #skip(dueMs: number, missedMs: number, log: (timeMs: number) => boolean): PeriodRecord {
     for (let timeMs: number | null = dueMs; timeMs !== null && log(timeMs); ) {
@@ -280,14 +280,14 @@ export class ScheduledJob {
     if (this.#couldDraw(nextMs, firstMs, lastMs)) return stored
     if (nextMs !== null && nextMs < Math.min(dueMs, nowMs))
       this.#logSkip(nextMs, 'the schedule has changed, or depends on the clock instead of its argument')
-    // Like a new job, a changed schedule owes no periods from the time before it existed.
+    // Like a new job, a changed schedule does not make up periods from before it existed.
     const beginMs = Math.min(nowMs, (nextMs ?? Number.POSITIVE_INFINITY) - 1)
     if (lastMs >= beginMs) {
       // A period that fails must be in the record, or its retry would find the schedule changed again and skip it.
       if (firstMs < lastMs || this.#makesUp) await record(timeMs, Math.max(dueMs, beginMs))
       return { timeMs, nextMs: Math.max(dueMs, beginMs) }
     }
-    // A nearby time is the same period, which the new schedule has only moved forward, as when it has less jitter.
+    // Keep the record if its time is near: the new schedule has only made the same period earlier, for example with less jitter.
     if (
       this.#makesUp &&
       nextMs !== null &&
@@ -314,7 +314,7 @@ export class ScheduledJob {
     }
   }
 
-  /** The earliest and the latest draw for the period of `drawnMs`. Stops drawing once they enclose `wantedMs`. */
+  /** Samples the schedule for the earliest and latest jittered time of `drawnMs`'s period. Stops once they enclose `wantedMs`. */
   #range(afterMs: number, drawnMs: number, wantedMs: number | null): [number, number] {
     let [firstMs, lastMs] = [drawnMs, drawnMs]
     for (let count = 1; count < DRAWS_MAX && (wantedMs === null || wantedMs < firstMs || wantedMs > lastMs); count++) {
@@ -324,7 +324,7 @@ export class ScheduledJob {
     return [firstMs, lastMs]
   }
 
-  /** Random samples miss the extremes of the jitter. So a time near their range also counts, unless a period begins in between. */
+  /** Whether the jitter could yield `timeMs`. Samples miss the extremes, so a time near their range counts if no period lies between. */
   #couldDraw(timeMs: number | null, firstMs: number, lastMs: number): boolean {
     if (timeMs === null) return false
     const distanceMs = Math.max(firstMs - timeMs, timeMs - lastMs)
@@ -358,7 +358,7 @@ export class ScheduledJob {
     throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
   }
 
-  /** Looks ahead. An error there must not keep the current period from running or being recorded; `#next` reports it afterwards. */
+  /** Like `#next`, but returns null on an error, so that the current period still runs and is recorded. `#next` throws it later. */
   #peek(afterMs: number): number | null {
     try {
       return this.#next(afterMs)
@@ -395,7 +395,7 @@ export class ScheduledJob {
         await fenced().create(this.#recordPath, data, { acl: this.#acl }).commit()
       }
     })
-    // A session in doubt may be alive, and the write then saves a finished period from running again. Only a shutdown gives up.
+    // If the lease is lost, wait until shutdown: the session may be alive, and the write keeps a finished period from running again.
     await unlessAborted(lease.signal, writing).catch(() => unlessAborted(shutdown, writing))
   }
 }

@@ -33,7 +33,7 @@ export function logLoopFailure(zk: ZooKeeper, what: string, error: unknown): voi
   if (zk.state !== 'closed' && !isZooKeeperError(error, 'CLOSED')) loggerOf(zk).error(`${what} has stopped`, { error })
 }
 
-/** Unlike `pause`, never rejects, and also ends with the client's last session, so that no long timer outlives the client. */
+/** Sleeps until the delay passes, the signal aborts or the client terminates, so no timer outlives the client. Never rejects. */
 export function sleepWhileOpen(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {

@@ -44,7 +44,7 @@ export interface WaitQueueSummary {
   readonly waiterCount: number
 }
 
-/** Lets a call find the call that has passed its signal on to it. */
+/** Maps each combined signal to its `Cancellation`, so that a nested call can find its outer call. */
 const bySignal = new WeakMap<AbortSignal, Cancellation>()
 
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
@@ -53,7 +53,7 @@ export class Cancellation implements Disposable {
   lastSeenWaitQueue: WaitQueueSummary | null = null
   /** Whether the head of an inner call's wait queue waits, too, as in a semaphore. */
   isHeadWaiting = false
-  /** The latest call that waits on behalf of this one. Its view of the wait queue counts if this one has none. */
+  /** The latest nested call that was given this signal. Its wait queue summary is used if this call has none. */
   inner: Cancellation | null = null
   /** Whether a deadline of this call or of an outer one may need the wait queue's state for its error. */
   isTimed: boolean
@@ -81,7 +81,7 @@ export class Cancellation implements Disposable {
     if (this.#outer?.aborted === true) this.#onAbort()
   }
 
-  /** Its reason, once aborted, is a `ZooKeeperError` with the code `ABORTED` or `TIMEOUT`. */
+  /** The combined signal. Once it is aborted, its reason is a `ZooKeeperError` with the code `ABORTED` or `TIMEOUT`. */
   get signal(): AbortSignal {
     return this.#controller.signal
   }
@@ -103,7 +103,7 @@ export class Cancellation implements Disposable {
   }
 }
 
-/** Null if the options cannot end the wait, which saves a signal and its listeners. */
+/** Creates a `Cancellation`, or returns null if the options have no signal or deadline, which saves a signal and its listeners. */
 export function cancellationOf(zk: ZooKeeper, what: string, options: WaitOptions | undefined): Cancellation | null {
   return isLimited(options) ? new Cancellation(zk, what, options) : null
 }
@@ -203,7 +203,7 @@ export async function withCancellation<T>(
   return await task(cancellation.signal)
 }
 
-/** The signals that the handlers of jobs have got. A short outage must not cost a job its attempt. */
+/** The signals given to job handlers. Calls with one get no default deadline, so that a short outage does not cost a job its attempt. */
 export const jobSignals: WeakSet<AbortSignal> = new WeakSet()
 
 /** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless it belongs to another recipe's call or a job. */

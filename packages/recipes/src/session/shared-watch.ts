@@ -117,7 +117,7 @@ function sweep(zk: ZooKeeper, watches: ClientWatches): void {
   const abandoned = [...watches.byKey.values()].filter(isAbandoned)
   for (const { path, fire } of abandoned.slice(0, -ABANDONED_MAX)) {
     checks.hooksOf(zk)?.forgetWatch(path, fire)
-    // A caller that has read the node and is about to wait must read it again.
+    // Fire the watch, so that a caller that has read the node and is about to wait reads it again.
     fire()
   }
   // A sweep visits all watches, so the interval grows with their number.

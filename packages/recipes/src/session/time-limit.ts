@@ -46,7 +46,7 @@ export async function runWithTimeLimit(
     isRunning = false
     ending?.[Symbol.dispose]()
   }
-  // A handler may react to its signal by returning early.
+  // Throw if the signal was aborted, because the handler may have returned early without finishing its work.
   if (ending !== null || lease.isOver !== false) signalOf().throwIfAborted()
 }
 

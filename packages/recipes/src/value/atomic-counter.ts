@@ -19,7 +19,7 @@ const OPTIONS = rules.options(
   { initial: rules.withDefault(0n, integerOrDigitsRule), ...ACL_OPTION_RULES },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
-/** To ignore another step would lose counts. */
+/** Detects a step other than 1 passed to `increment` or `decrement`. It is rejected, because ignoring it would lose counts. */
 const isOtherStep = (value: unknown): boolean => rules.isNumeric(value) && Number(value) !== 1
 const BY_ONE = waitOptionsRule(
   {},

@@ -42,9 +42,9 @@ import { type Codec, encodeChecked, textCodec } from './codec.ts'
 const MARKER_PREFIX = '_u_'
 /** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
 const MARKERS_MIN = 4
-/** The limit grows up to this number, by one each time that an object needs its marker again. */
+/** The highest limit on markers per path. The limit grows by one each time that an object recreates a dropped marker. */
 const MARKERS_MAX = 256
-/** The limit on the paths at which a client keeps markers. It grows in the same way. */
+/** The initial limit on the paths at which a client keeps markers. It grows by one each time that a dropped marker is recreated. */
 const MARKED_PATHS_MIN = 64
 const MARKED_PATHS_MAX = 16_384
 
@@ -55,7 +55,7 @@ interface Markers {
   readonly limit: number
 }
 
-/** By client, and by path on the server. */
+/** The marker nodes of each client, by the value's path on the server. */
 const markersOfClient = new WeakMap<ZooKeeper, Map<string, Markers>>()
 const pathLimitOfClient = new WeakMap<ZooKeeper, number>()
 
@@ -242,7 +242,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   /** Deletes the marker between two writes. The next write creates it again. */
   readonly #dropMarker = (): void => {
     this.#wasDropped = true
-    // A client that may not delete markers should not try that at each further path.
+    // If the delete fails, raise the path limit to its maximum, so that a client without permission does not retry at each new path.
     this.#queue = this.#deleteMarker().catch(() => void pathLimitOfClient.set(rootClientOf(this.#zk), MARKED_PATHS_MAX))
   }
 
@@ -287,7 +287,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
     } finally {
-      // A failed call may have written, too.
+      // Pin the container even after an error, because a failed call may have written the value.
       if (isFirstValue && changes.count > 0 && !this.#pinner.isTypeKnown && (await this.#isDirectory(null)))
         await pinContainer(this.#zk, this.path, this.#acl)
     }
@@ -392,7 +392,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 }
 
-/** A codec in JavaScript may also return text. */
+/** Copies encoded bytes. A string, which a codec written in JavaScript may return, is passed through. */
 function copyOf(data: Uint8Array): Uint8Array {
   return rules.isBytes(data) ? new Uint8Array(data) : data
 }

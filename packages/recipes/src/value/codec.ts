@@ -60,7 +60,7 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 /** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
 export function encodeChecked<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
   const encoded = codec.encode(value)
-  // The write may leave much later, and a codec may reuse its buffer.
+  // Copy the bytes, because the write may be sent much later and the codec may reuse its buffer.
   const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded
   const report = (error: unknown): void =>
     loggerOf(zk).error(
@@ -160,7 +160,7 @@ function refuseMisreadNulls(value: unknown, readBack: unknown, parse: (json: Uin
     return 1
   })
   if (unplacedCount === 0 || nullCount(readBack) >= nullCount(value)) return
-  // The schema has stripped these values, or has renamed and converted them. Only stripping gives the same result for a 1.
+  // The schema has stripped these values, or renamed and converted them. Parse again with 1 in their place: only stripping ignores that.
   if (!checks.inspected(() => JSON.stringify(parse(encodeText(probe))) === JSON.stringify(readBack), false))
     throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
 }

@@ -148,7 +148,7 @@ export async function findBlockingNode(
 ): Promise<SequentialName | null> {
   const { zk, options, listing } = contender
   contender.listing = null
-  // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
+  // Use the pipelined listing if it has our node, and so all nodes ahead. Otherwise list again: the create may have been resent.
   const early = listing ? scanWaitQueue(contender, blocker, await unlessAborted(signal, listing)) : null
   const survey =
     early ?? scanWaitQueue(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
@@ -177,8 +177,8 @@ interface Survey {
 }
 
 /**
- * Null if the contender is not among the names. Takes one pass: sorting a long wait queue would cost more than the rest of passing the lock
- * on.
+ * Finds the nearest node that blocks the contender; null if the contender is not among the names. Takes one pass, because sorting a
+ * long wait queue would cost more than the rest of a lock handoff.
  */
 function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: readonly string[]): Survey | null {
   const { kinds } = contender.options
@@ -190,8 +190,8 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
   let isDecided = ownName >= 0 && ownName < SEQUENCE_MAX
   const ownDigits = contender.name.slice(-SEQUENCE_DIGITS)
   for (const name of names) {
-    // When the lock is passed on, nearly all nodes are behind this one. With a leading zero, their numbers are positive and compare as
-    // text.
+    // Skip later nodes without parsing them; at a lock handoff that is nearly all nodes. Sequence numbers with a leading zero are
+    // positive and compare as text.
     const digits = name.slice(-SEQUENCE_DIGITS)
     if (isDecided && digits > ownDigits && digits[0] === '0') continue
     const entry = parseSequentialName(name, kinds)
@@ -263,7 +263,7 @@ export function warnOfMixedRecipes(zk: ZooKeeper, path: string, names: readonly 
   checks.warn(message, zk)
 }
 
-/** The children of a directory; none without the permission to read it, which a recipe must not need only for a warning. */
+/** Lists a directory, or returns no names on `NO_AUTH`, so that a check that only warns needs no read permission. */
 export async function childrenIfReadable(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
   try {
     return await listDirectory(zk, path, signal)

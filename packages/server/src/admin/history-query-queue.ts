@@ -17,7 +17,7 @@ const TOO_SLOW = `the answer was read at less than 1 MB a second for ${LAG_MS_MA
 const WAITED = `other queries have kept this server busy for ${WAIT_MS_MAX / 1000} s: try again, or ask another member`
 
 interface QueuedQuery {
-  /** Only such queries are aborted when memory runs short. The others need little. */
+  /** The query may build a past tree. Only these queries are aborted when memory runs short, because the others need little. */
   readonly mayNeedTree: boolean
   readonly stop: AbortController
   /** Resumes the query when it reaches the head of the queue. */

@@ -59,7 +59,7 @@ export class LoadMeter {
     this.scheduler = Scheduler.of(deps.runtime)
   }
 
-  /** Returns null if the server does not serve at the end, or has replaced its tree. */
+  /** Measures the load, and returns the part that the caller may see. Null if the server stops serving or replaces its tree. */
   async report(access: Access): Promise<TopReport | 'too many callers' | null> {
     if (this.callerCount >= CALLERS_MAX) return 'too many callers'
     this.callerCount++
@@ -98,7 +98,7 @@ export class LoadMeter {
     let hidden: SubtreeFigures | null = null
     for (const entry of figures) {
       const [path, first, second] = entry
-      // The ACL of a node that has been deleted since the measurement is unknown.
+      // Omit nodes that were deleted since the measurement, because their ACL is unknown.
       const isThere = path !== null && database.find(path) !== 0
       if (isThere && access.maySee(path, '/')) displayed.push(entry)
       else if (isThere) hidden = [null, first + (hidden?.[1] ?? 0), second + (hidden?.[2] ?? 0)]
@@ -155,7 +155,7 @@ export class LoadMeter {
     metrics.pathSampler = null
     const growth = endGrowth()
     const seconds = Math.max(runtime.clock.monotonicMs() - startMs, 1) / 1000
-    // An open connection without a session may be a probe that has not yet sent its four-letter word.
+    // Skip connections without a session: they may be probes that have not yet sent their four-letter word.
     await this.eachConnection((connection) => connection.session !== null && connection.isOpen && count(connection))
     listener.onClosed = null
     const report = {
@@ -206,7 +206,7 @@ export class LoadMeter {
     return tally.list(SUBTREES_MAX)
   }
 
-  /** The walk of a large tree outlasts the measurement that starts it, and serves a later one. */
+  /** Recomputes the cached subtree sizes if they are stale. For a large tree, the result is ready only for a later measurement. */
   private async refreshSizes(tree: DataTree): Promise<void> {
     const { clock } = this.deps.runtime
     const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
@@ -231,7 +231,7 @@ export class LoadMeter {
   }
 }
 
-/** A binary search, because a request may name a missing path with thousands of levels. */
+/** The path itself or its nearest existing ancestor. Uses binary search, because a missing path may have thousands of levels. */
 function deepestExisting(path: string, database: Database): string {
   if (path.startsWith('/') && database.find(path) !== 0) return path
   const names = path.split('/')

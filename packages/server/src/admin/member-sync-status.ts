@@ -7,19 +7,19 @@ export interface SyncReport {
   readonly id: number | null
   readonly role: string | null
   readonly zxid: number | null
-  /** The epoch that it leads or follows. Until that epoch's first write, `zxid` may belong to an earlier one. */
+  /** The epoch in which the member leads or follows. Until that epoch's first write, `zxid` may belong to an earlier one. */
   readonly epoch: number | null
   readonly leaderId: number | null
   /** The leader or observer master that this member syncs from. */
   readonly masterId: number | null
-  /** The learners that it has synchronised and is in contact with. */
+  /** The learners that this member has synchronised and is in contact with. */
   readonly learnerIds: readonly number[] | null
   /** The number of synchronised followers, from a leader that does not name them. */
   readonly followerCount: number | null
 }
 
 export class SyncJudge {
-  /** The newest leader, because a deposed one may not have noticed it yet. */
+  /** The leader with the highest zxid. Several members may report that role, if one has not yet noticed that it was deposed. */
   readonly leader: SyncReport | null
   private readonly reports: readonly SyncReport[]
 
@@ -67,7 +67,7 @@ export class SyncJudge {
     return leaderZxid !== null && (zxid >= leaderZxid || (isEpochStart(leaderZxid) && this.hasJoined(member)))
   }
 
-  /** A member that serves in the leader's epoch has all transactions of the earlier ones. */
+  /** Whether the member serves in the leader's epoch, and so has all transactions of earlier epochs. */
   private hasJoined(member: SyncReport): boolean {
     const { leader } = this
     if (leader === null) return false
@@ -75,7 +75,7 @@ export class SyncJudge {
     return member.epoch === null && member.id !== null && leader.learnerIds?.includes(member.id) === true
   }
 
-  /** An observer may learn from a follower instead of the leader. */
+  /** Whether the member is in contact with the leader, directly or, for an observer, through a follower. */
   private isHeard(id: number, { role, masterId }: SyncReport): boolean {
     if (this.leader?.learnerIds?.includes(id) === true) return true
     if (role === 'follower') return false

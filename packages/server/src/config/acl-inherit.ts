@@ -19,7 +19,7 @@ export function parseAclInheritPaths(paths: readonly string[], origin: string): 
 function problemOf(path: string): string | null {
   if (path === '/') return "/ is not allowed, because the root's ACL would lock programs out of the nodes that they create"
   if (`${path}/`.startsWith('/zookeeper/')) return `${path} is not allowed, because /zookeeper belongs to the servers`
-  // Such a text is a valid path, but it would protect none of the subtrees that were meant.
+  // Reject a trailing comment or a wrong separator. The text would be a valid path, but protect none of the intended subtrees.
   if (/\s[#/]|;\s*\//.test(path)) return 'it has a comment, or a separator other than a comma'
   const problem = validatePath(path)
   return problem === null ? null : `"${path}" is not a path (${problem})`

@@ -63,7 +63,7 @@ export function portClashOf(membership: Membership): string | null {
   const owners = new Map<string, number>()
   for (const member of membership.members.values()) {
     const { id, client, addresses } = member
-    // Members behind one forwarding host may each use the wildcard address.
+    // Skip wildcard addresses, because several members behind one forwarding host may each use the same one.
     if (client !== null && client.port !== 0 && !isAnyAddress(client.host)) {
       const addressText = `${addresses[0]?.host} ${client.host}:${client.port}`
       if (owners.has(addressText))

@@ -39,7 +39,7 @@ function readAddress(settings: Settings, logger: Logger, portKey: string, port: 
   return [port, isAnyAddress(host) ? '' : host]
 }
 
-/** Drops the addresses that a rewrite of the main file would have removed. */
+/** Drops the client addresses in zoo.cfg that this server's `server.N` line replaces, as rewriting that file would have done. */
 export function withoutAddressesOf(local: Member | null, listener: ListenerAddresses): ListenerAddresses {
   return {
     ...listener,

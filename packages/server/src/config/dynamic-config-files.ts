@@ -28,7 +28,7 @@ export interface DynamicConfigFilesOptions {
   readonly serverId: number
 }
 
-/** Used only with `reconfigEnabled`. Other servers never modify their configuration files. */
+/** Writes the dynamic configuration files. Used only with `reconfigEnabled`; other servers never modify their configuration files. */
 export class DynamicConfigFiles {
   private readonly options: DynamicConfigFilesOptions
   readonly nextPath: string
@@ -43,7 +43,7 @@ export class DynamicConfigFiles {
   /** Backs up a main file that lists the members inline, because the first reconfiguration moves them out. Called at startup. */
   *backUpMainFile(): DiskJob {
     const { disk, configPath, logger } = this.options
-    // The copy keeps comments and overridden lines, which may hold passwords.
+    // Mark the backup as secret, because it keeps comments and overridden lines, which may hold passwords.
     yield* replaceFile(disk, `${configPath}.bak`, yield* io(disk, 'readFile', configPath), { like: configPath, isSecret: true })
     logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
   }

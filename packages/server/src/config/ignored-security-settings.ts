@@ -42,14 +42,14 @@ const HARMLESS = anyOf(
 const SECURITY_WORDS =
   /sasl|kerberos|(trust|key) ?store|\b(ssl|m?tls|https|x ?509|cert(ificate)?s?|ciphers?|crl|ocsp|secure|security|auth|auth[nz]|authenticat\w+|authoriz\w+|login|jaas|krb5?|gssapi)\b/
 
-/** Throws `ConfigError` for the first such line or flag. */
+/** Throws `ConfigError` for the first line or flag that asks for TLS or authentication but would be ignored. */
 export function rejectIgnoredSecuritySettings(settings: Settings, config: ServerConfig): void {
   for (const ignored of settings.ignored) checkIgnoredKey(ignored, settings, config)
   checkSwitches(settings, config)
   checkJavaSettings(settings, config)
 }
 
-/** Warns of each valid protection that another setting, or the lack of one, leaves without effect. */
+/** Warns of each valid security setting that has no effect because of another setting, or a missing one. */
 export function warnOfIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
@@ -114,7 +114,7 @@ type Idleness = readonly [keys: string, isIdle: boolean, reason: string]
 
 function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
   const { key, hasPrefix } = withoutPrefix(name)
-  // x509 is the only scheme for certificates, so it is in effect anyway.
+  // Accept a misplaced `authProvider=x509`: x509 is the only scheme for certificates, so it is in effect anyway.
   if (text === '' || HARMLESS.test(key) || /authProvider=x509$/i.test(`${key}=${text}`)) return
   const nearest = isIgnoredSetting(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
   const meant = nearest === null ? null : entryOfFileKey(nearest)
@@ -200,7 +200,7 @@ function isInUse(key: string, config: ServerConfig): boolean {
   return !key.startsWith('metricsProvider.') || metricsEndpoint.isEnabled
 }
 
-/** Every value but `true` counts as false, so `yes` or `ture` would turn a protection off. */
+/** Rejects values such as `yes` or `ture` for boolean security settings, because every value but `true` would turn them off. */
 function checkSwitches(settings: Settings, config: ServerConfig): void {
   for (const { key } of configEntries) {
     const text = SWITCHES.test(key) ? (settings.given(key) ?? '') : ''
@@ -209,7 +209,7 @@ function checkSwitches(settings: Settings, config: ServerConfig): void {
   }
 }
 
-/** A JVM takes its trusted authorities and revocation checks from other places, too. This server would trust the web's authorities. */
+/** Rejects JVM-only trust store and revocation settings. Ignoring them would trust public CAs or accept revoked certificates. */
 function checkJavaSettings(settings: Settings, config: ServerConfig): void {
   const flag = (name: string): string => settings.systemProperties.get(name) ?? ''
   const listeners: [string, TlsSettings | null][] = [

@@ -400,7 +400,7 @@ function readCompression(settings: Settings): SnapshotCompression {
   return method === 'gz' || method === 'snappy' ? method : 'none'
 }
 
-/** Older configuration files exist only with `reconfigEnabled` and a dynamic file. */
+/** Finds this server's entry in older configuration files, which exist only with `reconfigEnabled` and a dynamic file. */
 function findFormerMember(
   { disk, workingDirectory }: ConfigSources,
   { path: configPath }: Origin,
@@ -511,7 +511,7 @@ const REASONS_FOR_PATHS: typeof REASONS = [
 function warnOfStrayText(lines: readonly Property[], fileName: string, logger: Logger): void {
   for (const { key, value } of lines) {
     const entry = entryOfFileKey(key)
-    // A password may contain any characters.
+    // Skip secrets, because a password may contain any characters.
     if (entry?.isSecret === true) continue
     const reasons = entry?.type === 'path' ? REASONS_FOR_PATHS : REASONS
     const reason = reasons.find(([pattern]) => pattern.test(value.trim()))?.[1]

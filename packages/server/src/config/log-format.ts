@@ -31,15 +31,15 @@ export function launcherLogIn(format: LogFormat): LauncherLog {
 
 function valueIn(path: string): string | null {
   try {
-    // A pipe can be read only once.
+    // Read only regular files. A pipe can be read only once, and loading the configuration needs it.
     if (!isRegularFile(path)) return null
-    // A mistake in another line must not hide this one.
+    // Parse only the lines with `log.format`, so that a syntax error elsewhere does not hide the setting.
     const lines = readText(new NodeDisk().readFile(path), path)
       .split(/[\r\n]/)
       .filter((line) => line.includes(KEY))
     return lastValueByKey(readPropertyLines(lines.join('\n'), path)).get(KEY) ?? null
   } catch {
-    // Loading the configuration reports the reason.
+    // Ignore the error here: `loadConfig` reports it later.
     return null
   }
 }

@@ -1,4 +1,4 @@
-// The file `membership.json` in the data directory. It exists only while the configuration files lack a reconfiguration.
+// The file `membership.json` in the data directory. It holds a reconfiguration until that can be written to the configuration files.
 
 import { ConfigError, formatMembership, type Membership, parseMembershipText } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -22,8 +22,8 @@ export function isSameMemberList(one: Membership, other: Membership): boolean {
 }
 
 /**
- * False if an operator has edited the list. A write that failed halfway may have left the committed list in the files, or one that was
- * committed before it. An edit keeps the version or drops it.
+ * Whether the record still overrides the configured member list: false after an operator's edit, which keeps or drops the version.
+ * The committed list, or one committed before it, is no edit: a write that failed halfway may have left it in the files.
  */
 export function isMembershipRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
   const isBetween = inFiles.version < listed.version && listed.version < committed.version

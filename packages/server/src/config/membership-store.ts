@@ -31,7 +31,7 @@ export interface MembershipStoreDeps extends DynamicConfigFilesOptions {
   readonly timers: Pick<Timers, 'after'>
   readonly backgroundTasks: BackgroundTaskMonitor
   readonly dataDir: string
-  /** Null until the member has adopted its leader's epoch. */
+  /** Returns the transaction log to pause during background writes; null until the member has adopted its leader's epoch. */
   readonly servingLog: () => HeldLog | null
   /** Called if a background write fails. A synchronous write throws instead. */
   readonly onFailure: (error: Error) => void
@@ -69,10 +69,10 @@ export class MembershipStore {
     this.inFiles = this.record === null ? committed : (runNow(this.listInFiles()) ?? this.record.inFiles)
   }
 
-  /** `isInline` says that the main file lists the members itself. */
+  /** Syncs the directories at startup, and backs up the main file if it lists the members itself (`isInline`). */
   start(isInline: boolean): void {
     const { disk, configPath, dataDir } = this.deps
-    // A killed process may have left a rename only in the page cache.
+    // Sync the directory, because a killed process may have left a rename only in the page cache.
     const sync = io(disk, 'syncDirectory', directoryOf(configPath))
     // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
     runNow(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
@@ -154,12 +154,12 @@ export class MembershipStore {
     this.failed(failure)
   }
 
-  /** Only a new reconfiguration supersedes an operator's edit. One that this member merely receives again does not. */
+  /** The configured member list that the record overrides. Only a new reconfiguration overrides an operator's edit, not a resent one. */
   private *supersededList(): DiskJob<Membership> {
     const { record, committed, next } = this
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
     const listed = yield* this.listInFiles()
-    // After a failed sync, the files may show a committed list and still lose it.
+    // Keep the recorded list: after a failed sync, the files may show a committed list that is not durable.
     if (record !== null && listed !== null && isMembershipRecordActive(record, listed)) return record.inFiles
     return listed === null || isSameMemberList(listed, committed) ? this.inFiles : listed
   }
@@ -223,7 +223,7 @@ export class MembershipStore {
     if (!this.isStopped) this.timer = this.deps.timers.after(RETRY_MS, () => this.retry())
   }
 
-  /** Null if the files cannot be read. */
+  /** Reads the member list from the configuration files; null if they cannot be read. */
   private *listInFiles(): DiskJob<Membership | null> {
     const { configPath, disk } = this.deps
     try {

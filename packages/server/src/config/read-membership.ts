@@ -120,7 +120,7 @@ function* readDynamicFile(sources: MembershipSources, path: string, hasVersionIn
   if (!(yield* io(sources.disk, 'exists', path)))
     throw new ConfigError(`Error processing ${path}`, 'the file is missing; dynamicConfigFile names it')
   const bytes = yield* io(sources.disk, 'readFile', path)
-  // A power failure can leave a file of zeros.
+  // Treat a file of zeros, which a power failure can leave, as empty.
   const lines = bytes.every((byte) => byte === 0) ? [] : readPropertyLines(readText(bytes, path), path)
   const properties = lastValueByKey(lines)
   for (const key of properties.keys()) {

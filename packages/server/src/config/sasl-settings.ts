@@ -27,7 +27,7 @@ export interface SaslSettings {
   readonly quorum: QuorumSaslSettings | null
 }
 
-/** They are checked, and have an effect, only if a login section asks for Kerberos. */
+/** The Kerberos settings. They are validated and used only if a JAAS login section asks for Kerberos. */
 export interface KerberosSettings {
   /** The absolute path of `krb5.conf`; null selects the system's file. */
   readonly configFile: string | null
@@ -81,7 +81,7 @@ function readQuorum(settings: Settings): QuorumSaslSettings {
   }
 }
 
-/** Java also accepts a `file:` URL, and a leading `=` that excludes other login files. */
+/** Resolves a path as Java does, which also accepts a `file:` URL, and a leading `=` that excludes other login files. */
 function readJavaPath(text: string | null, workingDirectory: string): string | null {
   const path = (text ?? '').replace(/^=/, '').replace(/^file:(?:\/\/)?/, '')
   return path === '' ? null : resolvePath(workingDirectory, path)

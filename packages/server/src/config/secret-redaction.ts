@@ -25,7 +25,7 @@ const JOINED_SECRET = /\.(?:password|superDigest)\s*=/i
 
 /** The value with any secrets hidden. `entry` is null for an unknown key. */
 export function shownValue(entry: ConfigEntry | null, value: string): string {
-  // These keys are meant for other programs, so we cannot tell whether they hold secrets.
+  // Also hide the values of unknown and catch-all keys: they are meant for other programs, and may hold secrets.
   if (entry === null || entry.isSecret || (entry.type === 'pattern' && entry.status === 'no effect')) return REDACTED
   return upToStrayText(value, entry.key === 'X509AuthenticationProvider.superUser' ? STRAY_TEXT_IN_SUBJECT : STRAY_TEXT)
 }
@@ -45,7 +45,7 @@ export function isKeySafeToDisplay({ key, value }: Property): boolean {
   return /^[\w.-]+$/.test(key) && !/^=*$/.test(value)
 }
 
-/** The name of an unknown flag, which includes the value if the `=` was mistyped or left out. */
+/** Hides a value inside the name of an unknown flag, where it ends up if the `=` was mistyped or left out. */
 export function redactFlagName(name: string): string {
   return upToStrayText(name, /[^\w.-]|(?:password|superDigest)(?!Path)(?=[\w.-])/i)
 }

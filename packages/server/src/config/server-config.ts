@@ -86,7 +86,7 @@ export interface ServerConfig {
   readonly juteMaxBufferExtraSize: number
   /** The longest transaction in bytes that a member is assumed to accept if it does not announce its limit. */
   readonly silentReadableBytes: number
-  /** True if the configuration sets that limit, so that no probe may raise it. */
+  /** True if `jute.maxbuffer.others` is set, so that no probe may raise `silentReadableBytes`. */
   readonly isSilentLimitSet?: boolean
   readonly globalOutstandingLimit: number
   /** 0 or less turns the request throttle off. */
@@ -112,10 +112,10 @@ export interface ServerConfig {
   readonly multiReadMaxOps: number
   /** 0 or less means no limit. */
   readonly multiReadMaxResponseBytes: number
-  /** `keeper.extensions`. */
+  /** Whether the server offers ClickHouse Keeper's extra operations (`keeper.extensions`). */
   readonly hasKeeperExtensions: boolean
   readonly largeRequestMaxBytes: number
-  /** -1 turns the check off. */
+  /** The size in bytes from which a request counts as large; -1 turns the check off. */
   readonly largeRequestThreshold: number
   readonly enforceQuota: boolean
   /** 0 means the system's limit, a negative value no limit. */
@@ -126,7 +126,7 @@ export interface ServerConfig {
   readonly isExtendedTypesEnabled: boolean
   readonly emulate353TtlNodes: boolean
   readonly containerCheckIntervalMs: number
-  /** `Infinity` unless it is set. */
+  /** The most containers and TTL nodes deleted per minute; `Infinity` unless it is set. */
   readonly containerMaxPerMinute: number
   /** 0 keeps containers that never had a child. */
   readonly containerMaxNeverUsedIntervalMs: number

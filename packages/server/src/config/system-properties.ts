@@ -71,7 +71,7 @@ function addProperty(properties: Map<string, string>, item: string): boolean {
   return true
 }
 
-/** Scripts often quote a value inside the variable, where the shell does not remove the quotes. */
+/** Removes enclosing quotes. Scripts often quote a value inside a variable, where the shell does not remove them. */
 function unquote(value: string): string {
   const quote = value.at(0)
   const isQuoted = value.length >= 2 && (quote === '"' || quote === "'") && value.endsWith(quote)
@@ -86,7 +86,7 @@ export function warnOfJavaAgents(agents: readonly string[], config: ServerConfig
   for (const agent of agents) logger.warn(`${agent} has no effect: this server has no JVM and no JMX. ${metricsAdvice(config)}`)
 }
 
-/** Null if no valid level is set. */
+/** The log level from `ZOO_LOG_LEVEL` or the logging properties; null if no valid level is set. */
 export function logLevelOf(
   { properties }: LaunchArguments,
   environment: Readonly<Record<string, string | undefined>>,

@@ -109,7 +109,7 @@ export function readAdminTls(settings: Settings): HttpTlsSettings | null {
     ...ofPeers,
     ...(hasTwoTrustStores ? { trustStore, outgoing: null } : {}),
     clientCertificate: settings.boolean('admin.needClientAuth') ? 'need' : 'none',
-    // Operators connect from arbitrary hosts.
+    // Do not match the certificate against the client's host, because operators connect from arbitrary hosts.
     isClientNameChecked: false,
     isPlainAccepted: !isForced,
   }
@@ -134,7 +134,7 @@ export function readMetricsTls(settings: Settings, isPlainAccepted: boolean): Ht
     cipherSuites: settings.list(`${prefix}ciphersuites`),
     clientCertificate: isNeeded ? 'need' : settings.boolean(`${prefix}want.client.auth`) ? 'want' : 'none',
     isServerNameChecked: true,
-    // Scrapers connect from arbitrary hosts.
+    // Do not match the certificate against the client's host, because scrapers connect from arbitrary hosts.
     isClientNameChecked: false,
     areNamesLookedUp: false,
     isRevocationChecked: false,

@@ -40,7 +40,7 @@ export class ChildrenCache {
   byteCount = 0
   private readonly tree: DataTree | TreeReader
   private readonly limits: ChildrenCacheLimits
-  /** By record number, the oldest first. */
+  /** The cached child lists by the node's record number, oldest first. */
   private readonly lists: Map<number, CachedList> = new Map()
 
   constructor(tree: DataTree | TreeReader, limits: ChildrenCacheLimits) {

@@ -51,7 +51,7 @@ export class ClientTls {
     return new ClientTls(network, renewal, watch)
   }
 
-  /** Does not close the listeners, which belong to the caller. */
+  /** Stops reloading and monitoring the certificates. The listeners stay open, because they belong to the caller. */
   stop(): void {
     this.renewal.stop()
     this.watch.stop()

@@ -105,7 +105,7 @@ export class IncrementalReplies {
         fillWithError(frame, ErrorCode.SYSTEM_ERROR, slot)
       } else if (work !== null) connection.replies().writeBytes(frame)
       else if (sizeError() !== ErrorCode.OK) {
-        // The client sees only "marshalling error", which does not point to a size.
+        // Log the cause, because the client sees only "marshalling error", which does not mention the size.
         if (sizeError() === ErrorCode.MARSHALLING_ERROR)
           logger.warn(`A read of ${connection.name} fails because its reply is too long. Read fewer nodes with each request`)
         fillWithError(frame, sizeError(), slot)

@@ -34,7 +34,7 @@ export class RequestTimeBudget {
   private queuedCount = 0
   /** The scheduler is continuing a connection, within its own budget. */
   private isScheduled = false
-  /** The monotonic time from which the current turn is measured; -1 if it is not. */
+  /** The monotonic time at which timing of the current event loop turn began; -1 if this turn is not timed. */
   private turnSinceMs = -1
   /** The work since the last measured turn, counted in quick requests. */
   private unmeasuredWork = 0
@@ -64,7 +64,7 @@ export class RequestTimeBudget {
   private hasTime(nowMs: number): boolean {
     const { limits, timers } = this.scheduler
     if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * REQUEST_BUDGET_FACTOR
-    // Detecting the end of a turn costs a callback, which a lone client would pay with each request. So light work is only counted.
+    // Time a turn only after enough work: detecting its end costs a callback, which a lone client would pay with each request.
     this.unmeasuredWork += CHUNK_WORK
     if (this.unmeasuredWork < this.requestsPerClockRead) return true
     this.turnSinceMs = nowMs
@@ -128,7 +128,7 @@ export class RequestTimeBudget {
   resumeLater(resume: () => void): void {
     this.streaming = null
     const action = (): void => this.runScheduled({ continueInput: resume })
-    // A full turn can stop thousands of connections. As tasks, only one would continue per turn while events use up the tasks' budget.
+    // Queue a connection that still has time. A full turn can stop thousands, and as tasks only one per turn might resume under load.
     if (this.hasUsedShare()) this.scheduler.defer(action, Priority.NORMAL)
     else this.queue.add(action)
   }

@@ -23,7 +23,7 @@ export interface ChildPage {
   readonly hasMore: boolean
 }
 
-/** Returns null if the parent is deleted meanwhile. `pause` yields to the event loop. */
+/** Lists one page of children, sorted by name; null if the parent is deleted meanwhile. `pause` yields to the event loop. */
 export async function pageOfChildren(
   tree: DataTree,
   parent: number,

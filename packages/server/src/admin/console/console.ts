@@ -65,7 +65,7 @@ export class Console {
     }
   }
 
-  /** `path` is relative to `/console/`. */
+  /** Serves a static file or an API call. `path` is relative to `/console/`. */
   async answer(request: HttpRequest, path: string): Promise<HttpResponse> {
     if (!path.startsWith(API_PREFIX))
       return request.method === 'GET' ? this.serveFile(path) : textResponse(405, '', { Allow: 'GET' })
@@ -85,10 +85,10 @@ export class Console {
     return response(200, file.type, file.bytes, { 'Cache-Control': caching })
   }
 
-  /** `name` is the method and the call, such as `GET node`. */
+  /** Authenticates and dispatches an API call. `name` is the method and the call, such as `GET node`. */
   private async handleCall(request: HttpRequest, name: string): Promise<HttpResponse> {
     const { method, query, ended } = request
-    // A closed tab must stop its reads, also those that it has caused on other members.
+    // Abort reads when the client half-closes, so that a closed browser tab stops its queries here and on other members.
     if (method === 'GET' || name === 'POST member') request.endAtHalfClose?.()
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
     const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
@@ -96,7 +96,7 @@ export class Console {
       const begun = await this.entrance.signIn(request, bodyString(body, 'password'))
       return jsonResponse(200, describeOperatorSession(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
     }
-    // The session may have ended while the body was being read.
+    // Look the session up again, because it may have ended while the body was being read.
     const consoleSession = await this.entrance.findSession(request)
     if (consoleSession === null) throw new Refused('signed out', 'Sign in to see this.')
     if (name === 'POST sign-out') return jsonResponse(200, {}, { 'Set-Cookie': this.entrance.signOut(request, consoleSession) })
@@ -139,7 +139,7 @@ export class Console {
     return { ...answer, body: chunks(body) }
   }
 
-  /** Before sign-in a body holds only a password. Afterwards it may hold a node's data, which base64 makes a third longer. */
+  /** The size limit of a request body: enough for a password before sign-in, and afterwards for a node's data in base64. */
   private bodyBytesMax(consoleSession: ConsoleSession | null): number {
     return BODY_BYTES_MAX + (consoleSession === null ? 0 : Math.ceil((this.deps.config.juteMaxBuffer * 4) / 3))
   }

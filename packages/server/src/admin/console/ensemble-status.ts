@@ -88,7 +88,7 @@ function statusOf(
   }
 }
 
-/** Clamped to 0, because a follower that answered later can appear to be ahead. Null if the epochs differ. */
+/** How many transactions a member trails the leader; null if the epochs differ. At least 0, as a later reply can appear ahead. */
 function lagBehind(leaderZxid: number, zxid: number): number | null {
   const isSameEpoch = epochOf(leaderZxid) === epochOf(zxid)
   return isSameEpoch ? Math.max(leaderZxid - zxid, 0) : null
@@ -103,7 +103,7 @@ async function queryMember(view: ServerView, ensemble: EnsembleView, member: Mem
   const endpoint = endpointOf(view, ensemble, member)
   const address = endpoint === null || endpoint.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(endpoint)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
-  // A server without a plain port must not be told to open one.
+  // In a TLS-only setup, the messages below must not advise adding a plain client port.
   const isTlsOnly = member.secureClient !== null || view.clientPort < 0
   if (endpoint === null) {
     const problem = isTlsOnly

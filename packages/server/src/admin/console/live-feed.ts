@@ -5,7 +5,7 @@ import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { type MetricSeries, SERIES_INTERVAL_MS } from '../../telemetry/metrics/metric-series.ts'
 import type { LiveEvents, Overview, Sample } from './api.ts'
 
-/** Enough for several operators with several tabs each. */
+/** The most pages that may follow the feed at once: enough for several operators with several tabs each. */
 const READERS_MAX = 32
 /** The pause between two surveys. */
 const SURVEY_PAUSE_MS = 2500

@@ -7,10 +7,10 @@ import type { RecipeReply } from './api.ts'
 import { Refused } from './refused-error.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
 
-/** The holders that the page lists, and likewise the waiters, the running jobs and the failed jobs. */
+/** The most holders that the page lists. The same limit applies to waiters, running jobs and failed jobs. */
 const LISTED_MAX = 50
 const SHARDS_MAX = 500
-/** An open page repeats its request, so the names that one request lists are limited. */
+/** The most child names that one request lists. An open page repeats its request, so each must be cheap. */
 const NAMES_MAX = 100_000
 /** The names listed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
@@ -96,7 +96,7 @@ class TreeSource implements RecipeSource {
     if (this.deps.ended.aborted) throw new Refused('not allowed', 'The request has ended.')
   }
 
-  /** ACLs may have changed during the pauses. */
+  /** Throws `Refused` if a node that was read has become unreadable, because ACLs may change while the request yields. */
   async checkAgain(): Promise<void> {
     for (const [index, path] of [...this.revealed].entries()) {
       if (index > 0 && index % SLICE_NAMES === 0) await this.pause()

@@ -74,7 +74,7 @@ export function listSessions(deps: SessionListDeps, filter: string, order: Sessi
   }
 }
 
-/** Returns null for an unknown session. A session can have a million paths, so `pause` is called to yield to the event loop. */
+/** Describes a session with its ephemerals and watches; null if unknown. `pause` yields, as a session can have a million paths. */
 export async function describeSession(
   deps: SessionListDeps,
   id: string,
@@ -194,7 +194,7 @@ async function pathsView(tree: TreeReader, paths: Iterable<string>, pause: () =>
     if (first.length >= 4 * PATHS_MAX) first = first.sort().slice(0, PATHS_MAX)
     if (total % SLICE_PATHS > 0) continue
     await pause()
-    // ACLs may have changed during the pause.
+    // Drop the cached visibility, because ACLs may have changed during the pause.
     parent = null
   }
   return { total, paths: first.sort().slice(0, PATHS_MAX), hiddenCount }

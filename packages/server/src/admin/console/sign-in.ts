@@ -20,7 +20,7 @@ export class SignIn {
    * sign-in.
    */
   private readonly wrongCookies: PasswordThrottle
-  /** Null unless `console.password` is set. A generated token is valid only for the process that made it. */
+  /** Signs cookies and sign-in tokens. Null without `console.password`, because a generated password is valid for one process only. */
   private readonly signer: TokenSigner | null
   private readonly openedMs: number
   /** Resumed sessions that have signed out since the restart. Their cookies are still correctly signed, but must be refused. */

@@ -37,7 +37,7 @@ export async function* streamSubtreeChanges(
   try {
     yield* follow(path, who, ended, deps)
   } catch (error) {
-    // The page reconnects, and then gets an error message if there is no leader.
+    // End the stream quietly if the connection is lost. The page reconnects, and then gets an error message if there is no leader.
     if (!(error instanceof InnerConnectionLost)) throw error
   }
 }

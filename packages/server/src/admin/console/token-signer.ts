@@ -49,7 +49,7 @@ export class TokenSigner {
     const [given, right] = [utf8Bytes(signedToken.slice(end + 1)), utf8Bytes(await this.sign(signedToken.slice(0, end)))]
     if (given.length !== right.length || !process.getBuiltinModule('node:crypto').timingSafeEqual(given, right)) return null
     const writtenMs = Number(time)
-    // Members' clocks may differ a little.
+    // Compare the absolute age, because another member's clock may be slightly ahead.
     if (Math.abs(this.clock.nowMs() - writtenMs) > ageMsMax) return null
     return { subject: Buffer.from(subject, 'base64url').toString(), writtenMs }
   }
@@ -61,7 +61,7 @@ export class TokenSigner {
     return Buffer.concat([iv, cipher.update(text), cipher.final(), cipher.getAuthTag()]).toString('base64')
   }
 
-  /** Null if it was not sealed with this password for this purpose. */
+  /** Decrypts the output of `seal`. Returns null if it was not sealed with this password for this purpose. */
   async unseal(purpose: string, sealed: string): Promise<string | null> {
     const bytes = Buffer.from(sealed, 'base64')
     if (bytes.length < IV_BYTES + TAG_BYTES) return null

@@ -75,7 +75,7 @@ const REQUEST_HEADER_BYTES = 8
 /** An upper bound on the bytes that a multi with a `Guard` adds to a write, without the path. */
 const GUARD_BYTES = 128
 
-/** The node as the operator saw it. A version alone does not tell it from a node that was created again. */
+/** The expected Stat of the node that the operator saw. A version alone cannot distinguish it from a recreated node. */
 interface Guard extends ExpectedStat {
   readonly path: string
   readonly version: number
@@ -130,7 +130,7 @@ export class TreeEditor {
   ): Promise<void> {
     if ('version' in target) {
       const request = { path, data, version: target.version }
-      // The ACL is part of the check, because another one may have readers whom the operator has not accepted.
+      // Check the ACL version too, because a changed ACL may have readers whom the operator has not accepted.
       const guard = { ...request, czxid: BigInt(target.czxid), aversion: target.aversion }
       const hasCapacity = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
       if (!hasCapacity) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
@@ -218,7 +218,7 @@ export class TreeEditor {
       await this.connect(editor, async (client) => {
         // The list has parents first, so delete in reverse order.
         for (const all of batchesOf(paths.toReversed())) {
-          // Sessions end meanwhile, and servers delete the containers that earlier batches have emptied.
+          // Skip nodes that are already gone: ephemerals of ended sessions, and containers that earlier batches have emptied.
           const batch = all.filter((each) => this.deps.database().tree.findPath(each) !== 0)
           if (batch.length === 0) continue
           const ops = batch.map(
@@ -281,7 +281,7 @@ export class TreeEditor {
   private sendRequest(editor: EditAuthor, op: number, write: Parameters<InProcessClient['request']>[1]): Promise<InProcessReply> {
     const record = new ByteWriter()
     write(record)
-    // The server would close the connection on an oversized request, and the operator would not know the outcome.
+    // Refuse an oversized request here. The server would close the connection, and the operator would not know the outcome.
     const length = REQUEST_HEADER_BYTES + record.position
     const { juteMaxBuffer } = this.deps.config
     if (length > juteMaxBuffer)
@@ -331,7 +331,7 @@ async function commit(
     writeMultiRequest(out, ops)
   })
   if (code !== ErrorCode.OK) return { code, index: -1 }
-  // All results of a failed multi are errors.
+  // Checking the first result is enough, because all results of a failed multi are errors.
   if (body.view.getInt32(body.position) !== Op.error) return { code, index: -1 }
   const codes = readMultiResponse(body).map(codeOf)
   const failed = codes.findIndex((each) => each !== ErrorCode.OK && each !== ErrorCode.RUNTIME_INCONSISTENCY)

@@ -20,7 +20,7 @@ export async function* exportTree(top: string, { tree, reader, pause, ended }: T
   try {
     let text = ''
     let skippedLength = 0
-    // An ancestor's ACL may have changed during a pause.
+    // Access is checked again after each pause, because an ancestor's ACL may have changed meanwhile.
     let hasPaused = true
     while (walk.next !== 0 && !ended.aborted) {
       const node = walk.next

@@ -47,7 +47,7 @@ async function readChildren(deps: ConsoleDeps, call: ApiCall): Promise<ChildrenR
   const request = { after: query.get('after') ?? '', filter: query.get('filter') ?? '', limit }
   const page = await tree.children(node, request, () => deps.scheduler.pause())
   if (page === null) throw noSuchNode(path)
-  // The ACL may have changed during the pauses.
+  // Check read access again, because the ACL may have changed while the listing yielded.
   findReadable(tree, path)
   const children = page.names.flatMap((name) => tree.child(path, name) ?? [])
   const wanted = query.get('wanted') ?? ''

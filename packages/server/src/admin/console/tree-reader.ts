@@ -48,7 +48,7 @@ export class TreeReader {
     return this.deps.database.find(path)
   }
 
-  /** Throws `Refused` if a restore or a leader's snapshot has replaced the tree during a long read. */
+  /** Whether the operator may read the node. Throws `Refused` if a restore or a leader's snapshot has replaced the tree meanwhile. */
   mayRead(node: number): boolean {
     if (!this.access.isCurrent(this.deps.database))
       throw new Refused('not serving', 'The server replaced its data during this request. Try again.')

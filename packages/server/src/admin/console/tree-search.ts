@@ -53,7 +53,7 @@ export async function searchTree(text: string, { tree, reader, pause, ended }: T
       budget = SLICE_BYTES
     }
     const isComplete = walk.next === 0
-    // ACLs may have changed during the pauses.
+    // Filter the results again, because ACLs may have changed while the search yielded.
     const visible = found.filter(({ path, excerpt }) =>
       excerpt === null ? reader.access.mayKnow(path) : reader.access.maySee(path, '/'),
     )

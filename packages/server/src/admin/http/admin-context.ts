@@ -22,7 +22,7 @@ export interface AdminContext {
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl
-  /** Loads the code of `top` at the first call. */
+  /** Returns the load meter of the `top` command, and imports its module at the first call. */
   readonly loadMeter: () => Promise<LoadMeter>
   readonly memory: RequestMemory
   /** Runs the work for long responses in slices. */

@@ -141,7 +141,7 @@ export class HttpAuthorizer {
   }
 }
 
-/** HTTP gives a header one character for each byte. Most tools send UTF-8, and some send Latin-1, which is rarely valid UTF-8. */
+/** Decodes the `Authorization` header as UTF-8, which most tools send, or as Latin-1 if its bytes are not valid UTF-8. */
 function loginsIn(request: HttpRequest): string {
   const header = request.header('authorization') ?? ''
   const text = Buffer.from(header, 'latin1').toString('utf8')

@@ -47,8 +47,8 @@ export function adminRoutes(context: AdminContext): RouteTable {
 }
 
 /**
- * Loads the code of all routes. In a serving member that would delay heartbeats, and an import that fails for lack of
- * descriptors stays failed.
+ * Imports all route modules in advance. Importing them while serving would delay heartbeats, and an import that fails for lack of
+ * file descriptors cannot be retried.
  */
 export async function loadRouteCode(hasConsole: boolean): Promise<void> {
   await import('./commands.ts')

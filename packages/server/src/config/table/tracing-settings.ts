@@ -1,6 +1,6 @@
 import { type ConfigSection, setting } from '../config-entry.ts'
 
-/** Apache's server knows none of these keys. */
+/** The tracing of slow requests. Apache's server has none of these settings. */
 export const tracingSettings: ConfigSection = {
   title: 'Tracing',
   entries: [

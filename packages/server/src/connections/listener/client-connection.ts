@@ -19,7 +19,7 @@ import { type OutputPauseReason, PauseReason, ReadPause } from './read-pause.ts'
 import type { ReplyFlusher } from './reply-flusher.ts'
 import { RequestQueue } from './request-queue.ts'
 
-/** In the order in which a connection goes through them. */
+/** The states of a client connection, in lifecycle order. */
 export const ConnectionState = {
   /** No request has arrived yet. */
   FRESH: 0,
@@ -78,7 +78,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   session: Session<ClientConnection> | null = null
   /** The zxid at which the leader logged that this connection has resumed its session; 0 if there is no such record. */
   localResumptionZxid = 0
-  /** The session's last resumption that was applied since the connect request. If it is a later one, the session has moved. */
+  /** The zxid of the session's latest resumption since the connect request. If above `localResumptionZxid`, the session has moved. */
   lastResumptionZxid = 0
   /** The client has sent closeSession. */
   isCloseRequested = false
@@ -90,7 +90,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   lastHeardMs: number
   /** The monotonic time at which `WaitingSessionKeepalive` last found the client waiting. */
   lastWaitMs: number = Number.NEGATIVE_INFINITY
-  /** This array is replaced but never modified, because pending requests may refer to it. */
+  /** The client's identities. The array is replaced but never modified, because pending requests may refer to it. */
   identities: readonly Identity[]
   lastEventSerial = 0
   watchBytes = 0
@@ -111,7 +111,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The number of pings in `queue` and `input` that `answerPingsEarly` has answered. */
   earlyPingCount = 0
   private readonly output: ClientOutput
-  /** True from `block` until all output has been passed to the socket. */
+  /** The I/O thread must answer no reads. True from `block` until all output has been passed to the socket. */
   private areReadsHeld = false
 
   /** The monotonic time since which requests have been waiting in `input`; -1 if none are. */
@@ -242,7 +242,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     return gathered !== null && gathered.position > bytes
   }
 
-  /** See `ClientOutput`. */
+  /** The length of the output that has not been passed to the socket, without the contents of slots. */
   get unsentBytes(): number {
     return this.output.unsentBytes
   }
@@ -315,7 +315,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     return slot
   }
 
-  /** See `ClientOutput`. */
+  /** Whether a chunk that is added to this slot could be sent at once. */
   waitsOnlyFor(slot: OutputSlot): boolean {
     return this.output.waitsOnlyFor(slot)
   }

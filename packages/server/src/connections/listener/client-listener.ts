@@ -45,7 +45,7 @@ export class ClientListener {
   readonly connections: ConnectionList<ClientConnection> = new ConnectionList()
   /** The service for new connections. */
   service: ConnectionService
-  /** Null unless `top` is measuring. */
+  /** Called for each closed connection while the `top` command is measuring; otherwise null. */
   onClosed: ((connection: ClientConnection) => void) | null = null
   /** Closing connections, and surplus ones that may only send a four-letter word. They do not count against the client limits. */
   private readonly ending: ConnectionList<ClientConnection> = new ConnectionList()
@@ -109,7 +109,7 @@ export class ClientListener {
     })
   }
 
-  /** False before a port is bound, while one moves, after a move has failed, and after `stopAccepting`. */
+  /** Whether all client ports are open. False before binding, during or after a failed address change, and after `stopAccepting`. */
   get isAccepting(): boolean {
     return this.attempts.size > 0 && [...this.attempts.values()].every(({ isOpen }) => isOpen)
   }

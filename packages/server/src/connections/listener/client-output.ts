@@ -233,7 +233,7 @@ export class OutputSlot {
     return bytes
   }
 
-  /** The connection may handle its next requests before this returns. */
+  /** Marks the slot as complete and resumes the output. The connection may handle its next requests before this returns. */
   close(): void {
     this.isClosed = true
     if (this.owner.isOpen) this.owner.continueOutput()

@@ -32,7 +32,7 @@ export interface DescriptorUsers {
   readonly threadCount: number
 }
 
-/** `files` is null where the system does not report a limit. */
+/** Divides the limit of open files among clients, probes and HTTP ports. `files` is null if the system reports no limit. */
 export function descriptorBudget(
   files: OpenFiles | null,
   { memberCount, httpPortCount, threadCount }: DescriptorUsers,

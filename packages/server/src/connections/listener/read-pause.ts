@@ -23,7 +23,7 @@ export const PauseReason = {
 
   // An I/O thread uses `REPLIES_UNREAD`, `TURN_FULL` and the following reasons.
 
-  /** The connection has used up its time, and waits for the scheduler to resume it. */
+  /** The connection has used up its time slice, and waits for the scheduler to resume it. */
   SHARE_USED: 256,
   /** The main thread has paused the connection. */
   PAUSED_BY_MAIN: 512,
@@ -77,7 +77,7 @@ export class ReadPause {
     this.reasons |= reason
   }
 
-  /** Removing 0 does nothing. */
+  /** Clears a pause reason. Passing 0 does nothing. */
   remove(reason: PauseReason | 0): void {
     this.reasons &= ~reason
   }

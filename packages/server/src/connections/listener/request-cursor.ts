@@ -38,7 +38,7 @@ export class RequestCursor implements Requester {
     record.end = end
   }
 
-  /** False if the frame is too short for a header. */
+  /** Reads the xid and opcode. Returns false if the frame is too short for a header. */
   readHeader(): boolean {
     const { frameStart, record } = this
     if (record.end - frameStart < HEADER_BYTES) return false

@@ -8,7 +8,7 @@ import type { Identity } from '@tskeeper/core'
 import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import type { RequestCursor } from './request-cursor.ts'
 
-/** A multi's mark is `MARK` minus the number of its ops. */
+/** Marks a write in the queue, in place of a frame length. A multi stores `MARK` minus the number of its ops. */
 const MARK = -1
 const MARK_BYTES = 8
 /** The prefix of a read: int length, int cost, double arrival time. */

@@ -35,7 +35,7 @@ const HELD_BYTES_MAX = 16 * 1024 * 1024
 /** The length, xid and opcode of a request, which decide whether it is too long. */
 const HEADER_BYTES = 12
 
-/** In the order in which a connection goes through them. */
+/** The states of a connection in an I/O thread, in lifecycle order. */
 const State = {
   OPEN: 0,
   /** The main thread has closed the connection. The remaining output is still sent, and input is discarded. */
@@ -186,10 +186,10 @@ export class IoConnection implements ConnectionHandler {
       const next = at + 4 + length
       const isTooLong =
         length > this.deps.frameLengthMax && !(this.deps.hasKeeperExtensions && mayBeKeeperMultiRead(view, at, end))
-      // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
+      // Check for other protocols too: with a very high `jute.maxbuffer`, their first bytes would pass as a frame length.
       this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && detectForeignProtocol(length) !== null)
       if (this.isRaw || next > end) break
-      // Without a permit, frames are only forwarded. So a connect request does not wait here.
+      // Only connections with a read permit wait for the time budget. Others just forward frames, so a connect request never waits.
       if (this.deps.timeBudget.isTurnFull && this.permit.isGiven) {
         this.deps.timeBudget.enqueue(this, this.readPause)
         break
@@ -232,7 +232,7 @@ export class IoConnection implements ConnectionHandler {
     return this.unansweredCount === 0 && this.frameRest === 0 && !this.hasLostCount
   }
 
-  /** Returns false if the main thread must answer the request. */
+  /** Answers the current request from the shared tree. Returns false if the main thread must answer it. */
   private answer(): boolean {
     if (!this.permit.isGiven || !isSharedRead(request.op)) return false
     const { reads, held, timeBudget } = this.deps
@@ -384,7 +384,7 @@ export class IoConnection implements ConnectionHandler {
     readPause.set(PauseReason.REPLIES_UNREAD, this.output.isBlocked)
     readPause.set(PauseReason.INPUT_UNREAD, this.unreadBytes > UNREAD_BYTES_MAX)
     const isUnapproved = this.unaccountedCount > 0 && this.deps.held.bytes > HELD_BYTES_MAX
-    // Blocked output already bounds the input, and a stalled main thread must not keep a slow reader's pings unread.
+    // Skip this pause while output is blocked: input is bounded then, and a stalled main thread must not delay a slow reader's pings.
     readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !this.output.isBlocked)
     if (state === State.OPEN) readPause.apply(socket, this.input.size)
     else if (state === State.ENDING) readPause.release(socket)

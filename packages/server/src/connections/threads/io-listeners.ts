@@ -13,7 +13,7 @@ import {
 
 export interface IoListenersDeps {
   readonly network: Network
-  /** Without it, TLS is unavailable. */
+  /** The TLS implementation. If it is missing, only plain listeners can be opened. */
   readonly tls?: TlsRuntime
   readonly toMain: MessageSender<ThreadMessage>
   /** Adds a record for the main thread. */

@@ -108,8 +108,8 @@ export class IoThread {
       this.report()
       this.notifyMain(0, ToMainRecordKind.REPORTED)
     }
-    // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
-    // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
+    // Handle waiting pings first, because the main thread expires the sessions that the report omits. Wait two turns: this turn's socket
+    // poll may have preceded a pause of the process, and only the next poll is certain to follow the request.
     const { timers } = this.deps
     timers.soon(() => timers.soon(() => this.connectionDeps.timeBudget.afterQueued(report)))
   }
@@ -157,7 +157,7 @@ export class IoThread {
   }
 
   private accept(listener: number, socket: NetworkConnection): void {
-    // Records have 32 bits for the id.
+    // Wrap the connection id at 32 bits, its size in a record, and skip ids that are in use.
     do this.lastId = (this.lastId + 1) | 0
     while (this.connections.has(this.lastId))
     const id = this.lastId

@@ -241,7 +241,7 @@ export class IoThreads implements Network {
     this.endIfIdle(from)
   }
 
-  /** The I/O thread sends a path instead of an ACL id, because the node's ACL may have changed since the thread read it. */
+  /** Lets the I/O thread serve the node's ACL, if the client may read it. Takes a path, as the ACL may have changed since the request. */
   private grant(connection: IoConnectionProxy | undefined, path: DataView, start: number, end: number): void {
     if (this.database === null) return
     const { tree } = this.database
@@ -323,7 +323,7 @@ function threadProgram(): URL {
   return new URL('./io-thread-main.js', import.meta.url)
 }
 
-/** Null, with a warning, if the runtime does not support I/O threads. */
+/** Returns the launcher of I/O threads. Warns and returns null if the runtime does not support them. */
 export async function threadLauncherOf(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<ThreadLauncher | null> {
   const launcher = (await runtime.clientThreads?.(threadProgram())) ?? null
   if (launcher === null)

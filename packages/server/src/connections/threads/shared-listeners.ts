@@ -78,7 +78,7 @@ export class SharedListeners {
     const listener = this.listeners.get(id)
     if (listener === undefined) return
     listener.port = port
-    // Another program can take a chosen port after the probe. An error from a thread keeps only its message, not its code.
+    // Retry if another program took the auto-assigned port after the probe. Match the message, as errors from threads lose their code.
     if (listener.options.port === 0 && error?.message.includes('EADDRINUSE') === true) {
       this.close(id, () => {})
       this.open(listener)

@@ -17,18 +17,18 @@ const ATTEMPTS_MAX = 3
 const RETRY = 1
 /** A pseudo error code: the main thread must answer the request. */
 const NOT_HERE = 2
-/** For the children cache of each thread. */
+/** The size limit of each I/O thread's children cache. */
 const CACHED_BYTES_MAX = 4 * 1024 * 1024
-/** The server updates its configuration and quota nodes without transactions. */
+/** Reads below this path go to the main thread, which updates the configuration and quota nodes without transactions. */
 const RESERVED = new TextEncoder().encode('/zookeeper')
-/** The main thread may answer for this node although the tree lacks it. */
+/** Reads of Keeper's feature flags go to the main thread, which may answer them although the tree lacks the node. */
 const KEEPER_FLAGS = new TextEncoder().encode(KEEPER_FLAGS_PATH)
 
 export class SharedTreeReader {
   private readonly version: TreeSeqlockReader
   private readonly catchUp: () => void
   private tree = new TreeReader(0)
-  /** The main thread lists more children than this, in slices. */
+  /** The most children that this thread lists. The main thread builds longer lists, in slices. */
   private readonly childCountMax: number
   private readonly cacheLimits: ChildrenCacheLimits
   private children: ChildrenCache
@@ -38,7 +38,7 @@ export class SharedTreeReader {
   /** Zxid of the last reply. */
   lastZxid = 0
   lastReplyBytes = 0
-  /** Null unless `top` is measuring. */
+  /** Samples the paths of reads while the `top` command is measuring; otherwise null. */
   pathSampler: PathSampler | null = null
   /** The position and length of the last request's path. */
   pathStart = 0

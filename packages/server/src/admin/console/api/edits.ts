@@ -17,7 +17,7 @@ export interface CreateNodeReply {
 /** The node that the operator saw. */
 interface SeenNode {
   readonly path: string
-  /** A node that was created again can have the same versions. */
+  /** The creation zxid, which distinguishes the node from a recreated one with the same versions. */
   readonly czxid?: number
 }
 

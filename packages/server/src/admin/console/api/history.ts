@@ -47,7 +47,7 @@ export interface PastData {
 /** The client that owned a session. */
 export interface ClientView {
   readonly session: string
-  /** Null if no journal records it. */
+  /** The client's address; null if no journal records it. */
   readonly address: string | null
   /** The client's logins, such as `digest:app`. */
   readonly users: readonly string[]

@@ -27,7 +27,7 @@ export interface Gathered<Reply> {
 }
 
 export interface MemberAnswer<Reply> {
-  /** Null for a standalone server. */
+  /** The id of the replying server; null for a standalone server. */
   readonly server: number | null
   readonly reply: Reply
 }

@@ -23,7 +23,7 @@ export interface SessionView {
   readonly id: string
   readonly timeoutMs: number
   readonly ephemeralCount: number
-  /** Null if the client is connected to another server, or disconnected. */
+  /** The session's connection to this server; null if the client is connected to another server, or disconnected. */
   readonly connection: SessionConnectionView | null
 }
 

@@ -4,7 +4,7 @@ export type NodeKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 
 export interface ChildView {
   readonly name: string
-  /** Null if the child's ACL does not let the operator read it. */
+  /** The child's kind and size; null if its ACL does not let the operator read it. */
   readonly facts: { readonly kind: NodeKind; readonly childCount: number; readonly dataLength: number } | null
 }
 

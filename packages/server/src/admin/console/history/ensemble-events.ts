@@ -23,7 +23,7 @@ interface Draft {
   readonly sessions: EndedSession[]
 }
 
-/** The limit applies to each event type, so that frequent events such as slow syncs do not displace elections. */
+/** The most events of each type. The limit is per type, so that frequent events such as slow syncs do not displace elections. */
 const EVENTS_MAX = 100
 /** Similar events of several servers or sessions within this time are merged into one. */
 const TOGETHER_MS = 2000

@@ -18,7 +18,7 @@ const MARGIN_MS = 1000
 /** Clients ping after a third of their timeout and disconnect after two thirds, so they survive a stall shorter than a third. */
 const STALL_SHARE_MIN = 1 / 3
 
-/** `client` is the session's last connection, if a journal has it. Returns null if no problem matches. */
+/** Finds the server incident that explains a session's expiry, or null. `client` is its last connection, if a journal has it. */
 export function findExpiryCause(
   expiry: Expiry,
   client: SessionClient | undefined,

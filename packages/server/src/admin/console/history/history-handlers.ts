@@ -23,7 +23,7 @@ import { changeView } from './history-views.ts'
 import { queryEnsembleHistory } from './query-ensemble-history.ts'
 import { CHANGES_PER_PAGE, NODE_DATA_BYTES, queryLocalHistory } from './query-local-history.ts'
 
-/** The page shows only one line of data for each change in a subtree. */
+/** The data bytes sent with each change in a subtree, for which the page shows only one line. */
 const SUBTREE_DATA_BYTES = 256
 
 export function historyHandlers(deps: ConsoleDeps, members: MemberQueryClient): ApiHandlers {
@@ -56,7 +56,7 @@ async function readHistory(deps: ConsoleDeps, members: MemberQueryClient, call: 
 function startOf({ view, runtime }: ConsoleDeps, query: URLSearchParams): ChangePageRequest['start'] {
   if (query.has('zxid')) return { zxid: requiredIntegerParameter(query, 'zxid'), part: requiredIntegerParameter(query, 'part') }
   if (query.has('untilMs')) return { timeMs: requiredIntegerParameter(query, 'untilMs') }
-  // A member without a leader does not know the last zxid of its ensemble.
+  // Start from the current time, because a member without a leader does not know the last zxid of its ensemble.
   if (view.ensemble !== null && view.servingState !== 'serving') return { timeMs: runtime.clock.nowMs() }
   // Stop at the last applied zxid. Later log entries are proposals that may never be committed.
   return { zxid: view.lastZxid }

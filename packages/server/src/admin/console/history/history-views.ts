@@ -7,7 +7,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientView, PastChange, PastDeed } from '../api.ts'
 import { aclView } from '../tree-reader.ts'
 
-/** `journalBySession` has the journals' entries by session. */
+/** Converts a logged change to its API form, and identifies its client from the journal entries in `journalBySession`. */
 export function changeView(change: PagedChange, journalBySession: ReadonlyMap<string, readonly ServerEntry[]>): PastChange {
   const { zxid, part, path, timeMs, sessionId, ending, isBeforeLogs } = change
   const view = { zxid, part, path, timeMs, deed: mutationView(change) }

@@ -144,7 +144,7 @@ function presentNode(deps: ConsoleDeps, call: ApiCall, path: string): NodeReply 
   return null
 }
 
-/** Use the node's last ACL. An earlier one could expose a protected node or make an old password valid again. */
+/** The kind and ACL for recreating a node. Uses its last ACL: an earlier one could expose the node or revive an old password. */
 function restorableShape({ shape }: NodeVersion, path: string): NodeShape {
   if (shape === null || shape.lastAcl === null)
     throw new Refused('conflict', `The history no longer has the ACL of ${path}. Create it as a new child.`)

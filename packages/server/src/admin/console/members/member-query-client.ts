@@ -24,7 +24,7 @@ type Result<Name extends keyof MemberQueryReplies> = MemberAnswer<MemberQueryRep
 
 export class MemberQueryClient {
   private readonly deps: ConsoleDeps
-  /** Null unless `console.password` is set. */
+  /** Sends queries to other members; null unless `console.password` is set. */
   private readonly link: MemberRpc | null
   private last: { readonly overview: Overview; readonly endedMs: number } | null = null
   private surveying: Promise<Overview> | null = null

@@ -38,7 +38,7 @@ type Outcome<Reply> = { readonly reply: Reply } | { readonly refusal: string }
 const QUERY_BYTES_MAX = 64 * 1024
 const REPLY_BYTES_MAX = 8 << 20
 const TIMEOUT_MS = 3000
-/** History queries read from disk and may wait behind other history queries. `top` measures for two seconds. */
+/** The timeout for slow queries: history queries read from disk and may be queued, and `top` measures for two seconds. */
 const SLOW_TIMEOUT_MS = 10_000
 /** Limits the time in which a recorded query can be replayed. A replay only causes work: the attacker cannot read the reply. */
 const AGE_MS_MAX = 5 * 60_000
@@ -47,7 +47,7 @@ export class MemberRpc {
   private readonly deps: ConsoleDeps
   private readonly signer: TokenSigner
   private readonly network: AdminNetwork
-  /** Separate from the sign-in counter, so that a member with a different password does not lock operators out. */
+  /** Throttles members' wrong passwords separately from sign-ins, so that a misconfigured member does not lock operators out. */
   private readonly passwordThrottle: PasswordThrottle
 
   constructor(deps: ConsoleDeps, signer: TokenSigner) {

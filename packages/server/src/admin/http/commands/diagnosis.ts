@@ -23,7 +23,7 @@ import { securityChecklist } from './security-checklist.ts'
 
 /** The reply lists at most this many sequence counters, highest first. */
 const SEQUENCE_COUNTERS_MAX = 20
-/** Under load, members answer at different zxids. This many recorded digests let their answers overlap. */
+/** The most digests in a reply. Under load, members reply at different zxids, and this many lets their lists overlap. */
 const DIGESTS_MAX = 256
 /** Replaces the path of a node that the caller may not see. The command needs no login. */
 const CLOSED_PATH = "a closed node (see the server's log)"
@@ -46,7 +46,7 @@ function infoOf({ config, runtime, view }: CommandContext, access: Access, files
     serving_state: view.areClientPortsOpen ? view.servingState : 'not serving',
     server_state: view.mode,
     reason: readinessProblem(view),
-    // A member without a quorum does not know whether the others have data.
+    // False in read-only mode, because a member without a quorum does not know whether the others have data.
     awaits_restore: view.awaitsRestore && view.mode !== 'read-only',
     leader_id: view.ensemble?.leaderId ?? null,
     phase: view.ensemble?.phase ?? null,
@@ -84,7 +84,7 @@ function infoOf({ config, runtime, view }: CommandContext, access: Access, files
   }
 }
 
-/** A member without a leader reports no digests, because its tree may be half loaded or contain uncommitted changes. */
+/** The replication fields. A member without a leader reports no digests, because its tree may be half loaded or uncommitted. */
 function syncOf(view: ServerView): CommandFields {
   const contact = view.ensemble?.contact ?? null
   const digests = contact === null ? [] : [...view.digestHistory(), ...view.presentDigests()].slice(-DIGESTS_MAX)
@@ -118,7 +118,7 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
   }
 }
 
-/** A list that could not be read is reported as empty, because earlier releases of `doctor` reject null. */
+/** The fields that need disk access. An unreadable list is reported as empty, because earlier releases of `doctor` reject null. */
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const files = { hung_disk: null, disks: lastKnownDisks(config, view), set_aside: [], is_set_aside_read: false }
   const oldest = disk.pending?.[0]
@@ -130,7 +130,7 @@ async function filesOf({ config, runtime: { disk }, view }: CommandContext): Pro
   return files
 }
 
-/** A busy server may miss the deadline for its reads. `restore` and `doctor` must still notice that its disk is full. */
+/** The cached free disk space, so that `restore` and `doctor` notice a full disk even if a busy server's disk reads time out. */
 function lastKnownDisks({ dataDir, dataLogDir }: ServerConfig, { readings }: ServerView): JsonValue {
   const free = new Map(readings.freeDiskBytes())
   return [...new Set([dataDir, dataLogDir])].map((path) => ({
@@ -179,7 +179,7 @@ function* quarantinedIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): Disk
  * the whole uptime.
  */
 function syncTimesOf({ log }: ServerMetrics): JsonObject {
-  // The median, because a busy processor can lengthen single syncs.
+  // Use the median of the latest syncs, because a busy processor can lengthen single ones.
   const recent = Math.max(log.syncTimeMs.percentile(0.99), log.lastSyncsMs.percentile(0.5))
   return {
     count: log.syncTimeMs.count,

@@ -17,7 +17,7 @@ export const moveLeader: Command = {
   name: NAME,
   aliases: [],
   summary: 'hands the leadership to another voter: `POST`, with `?id=2` to choose it',
-  // The usual reply of a server that is not serving has the status 200, which a script would take for success.
+  // Skip the usual "not serving" reply, whose status 200 a script would take for success. `refuseAll` answers with 503 instead.
   isAlwaysReady: true,
   takesPost: true,
   refuseAll: ({ view }) => refuseIfDataStale(NAME, view),

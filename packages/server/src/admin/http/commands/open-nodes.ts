@@ -28,7 +28,7 @@ export const openNodes: Command = {
     const database = accessControl.database()
     return commandResponse(NAME, {
       count,
-      // ACLs may have changed during the pauses.
+      // Filter the paths again, because ACLs may have changed while the search yielded.
       nodes: found.filter(({ path }) => access.mayKnow(path)),
       open_inheriting_paths: config.inheritingPaths.filter(
         (path) => access.mayKnow(path) && isOpen(database, database.find(path)),

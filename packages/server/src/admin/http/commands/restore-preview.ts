@@ -6,7 +6,7 @@ import type { HttpResponse } from '../../../runtime/http.ts'
 import { collectEnsembleStatus } from '../../console/ensemble-status.ts'
 import { type CommandContext, commandResponse } from '../command.ts'
 
-/** `hasMarks` adds the `EphemeralChecksums` of the sessions, which take a walk over all ephemeral nodes. */
+/** Describes the data that a restore would replace. `hasMarks` adds `EphemeralChecksums`, which need a walk of all ephemerals. */
 export async function previewRestore(
   { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,
