@@ -58,13 +58,13 @@ export interface MemoryHolder {
   refuse(reason: string): void
 }
 
-/** A connection that holds less is not reported to the memory guard, so ordinary requests avoid that cost. */
+/** Connections with smaller buffers than this are not reported to the memory guard, so ordinary requests avoid that cost. */
 export const TRACKED_BUFFER_BYTES_MIN: number = 128 * 1024
 
 /** The usable fraction of the old generation. The rest is for growing tables, which briefly hold both their old and their new array. */
 const HEAP_SHARE_MAX = 0.5
 const MIB = 1 << 20
-/** With less free heap than this, garbage in the young generation must not count as used. */
+/** Below this much free heap, a minor collection runs first, so that garbage in the young generation does not count as used. */
 const HEAP_FREE_LOW_BYTES = 16 * MIB
 
 /**
@@ -140,7 +140,7 @@ function readLimits(): Limits {
     Number(new RegExp(`^Max ${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
   const limitBytes = readMemoryMaxBytes()
   const heap = process.getBuiltinModule('node:v8').getHeapStatistics()
-  // The command line overrides the variable.
+  // Command-line flags come last, because they override `NODE_OPTIONS`.
   const flags = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ')
   return {
     machine: { limitBytes, limitedBy: limitBytes < totalmem() ? 'the limit of the container' : 'the memory of the machine' },

@@ -1,11 +1,11 @@
-// Warnings that a peer can cause as often as it can connect. The first of a kind is logged at once. Later ones are counted, and
+// Rate-limits warnings that a peer can cause on every connection. The first of a kind is logged at once. Later ones are counted, and
 // logged as one line for each interval.
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { TimerHandle, Timers } from './runtime.ts'
 
 const INTERVAL_MS = 10_000
-/** A kind may contain a peer's text, such as the name in a certificate. Kinds beyond this number share one count. */
+/** The most warning kinds counted separately; the rest share one count. A kind may contain a peer's text, such as a certificate's name. */
 const KINDS_MAX = 32
 /** The most addresses that a line names. */
 const ADDRESSES_MAX = 5
@@ -17,7 +17,7 @@ type Level = 'info' | 'warn'
 /** The warnings of one kind that have not been logged yet. */
 interface Tally {
   readonly level: Level
-  /** The lines that were logged singly. */
+  /** The number of warnings that got their own log line in this interval. */
   lineCount: number
   count: number
   lastMessage: string

@@ -18,11 +18,11 @@ export interface Runtime {
   readonly random: Random
   readonly network: Network
   readonly disk: Disk
-  /** Without it, the server has no admin server and no metrics endpoint. */
+  /** HTTP support. If it is missing, the server has no admin server and no metrics endpoint. */
   readonly http?: HttpNetwork
   /** Without it, TLS is unavailable. */
   readonly tls?: TlsRuntime
-  /** Without it, a running server cannot answer history queries. */
+  /** Worker threads. If they are missing, a running server cannot answer history queries. */
   readonly threads?: Threads
   /** Returns the URL of an optional package's entry point; null if the package is not installed. */
   readonly findPackage?: (name: string) => string | null
@@ -32,7 +32,7 @@ export interface Runtime {
   readonly canonicalName?: (host: string) => Promise<string | null>
   /** A native CRC-32. Without it, the server uses a JavaScript implementation. */
   readonly crc32?: Crc32
-  /** Without it, the server enforces no memory limit. */
+  /** Measures the process's memory. Without a meter, the server enforces no memory limit. */
   readonly memory?: MemoryMeter
   /** If it is missing or returns null, the server assumes that file descriptors are unlimited. */
   readonly openFiles?: () => OpenFiles | null
@@ -41,7 +41,7 @@ export interface Runtime {
    * clients.
    */
   readonly clientThreads?: (program: URL) => Promise<ThreadLauncher | null>
-  /** Without it, an event is written to each connection separately. */
+  /** Writes one watch event to many connections. If it is missing, each connection is written separately. */
   readonly fanOut?: FanOut
   /** In a Kubernetes pod: whether the process is about to stop. The other pods read it at `/health/member`. */
   readonly intent?: () => string

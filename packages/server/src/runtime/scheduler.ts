@@ -106,7 +106,7 @@ export class Scheduler {
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
-  /** How many turns in a row have had a new client. Unless it is 0, more may be waiting. Only the scheduler changes it. */
+  /** The number of consecutive turns with a new client. If it is above 0, more clients may be waiting. Only the scheduler changes it. */
   admissionTurns = 0
   readonly timers: Timers
   private hasNewClient = false
@@ -198,7 +198,7 @@ export class Scheduler {
     this.runTasks(Priority.LOW, counts)
     this.setBudget(REQUEST_BUDGET_FACTOR)
     this.runTasks(Priority.REQUESTS, counts)
-    // The limit keeps a pause of the process from counting as work.
+    // Cap the pause, so that a stall of the process does not count as time spent on tasks.
     this.pauseMs = Math.min(this.clock.monotonicMs() - beganMs, 2 * REQUEST_BUDGET_FACTOR * this.limits.turnMs)
   }
 

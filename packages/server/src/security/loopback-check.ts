@@ -1,4 +1,4 @@
-// Debian and Ubuntu map a machine's own name to 127.0.1.1. A member binds its peer ports to that name, so no other machine reaches them.
+// Detects peer ports that are bound to loopback only. This happens because Debian and Ubuntu map a machine's own name to 127.0.1.1.
 
 import type { ServerConfig } from '../config/server-config.ts'
 import { isLoopback } from './auth/ip-provider.ts'
@@ -6,10 +6,10 @@ import { isLoopback } from './auth/ip-provider.ts'
 export const LOOPBACK_REMEDY =
   "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
 
-/** The result of this check at startup, when the ports were bound. A later change of /etc/hosts does not rebind them. */
+/** The result of the loopback check at startup, when the ports were bound. A later change of /etc/hosts does not rebind them. */
 export const loopbackAtStart: { reason: string | null } = { reason: null }
 
-/** Null unless this member's name resolves only to loopback, while another member is on another machine. Never rejects. */
+/** Returns a warning if this member's name resolves only to loopback while another member is remote, or else null. Never rejects. */
 export async function whyOnLoopbackOnly(
   { isDistributed, membership, myId, quorum }: Pick<ServerConfig, 'isDistributed' | 'membership' | 'myId' | 'quorum'>,
   addressesOf: (host: string) => Promise<readonly string[]> = lookUp,

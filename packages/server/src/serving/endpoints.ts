@@ -148,7 +148,7 @@ export class Endpoints implements FourLetterWordService {
       connectionsPerAddressMax: config.maxClientCnxns,
       connectionsMax: config.maxCnxns,
       sessionlessTimeoutMs: config.sessionlessConnectionTimeoutMs,
-      // After a pause of the process, timers fire before the pings in the sockets are read.
+      // Read pending input before checking timeouts: after a process pause, timers fire before the waiting pings are read.
       afterReports: (done) => (this.threads === null ? runtime.timers.soon(done) : this.threads.afterReports(done)),
       hasKeepAlive: config.clientTcpKeepAlive,
       backlog: config.clientPortListenBacklog,

@@ -143,7 +143,7 @@ export class LiveBackupControl implements BackupControl {
     }
   }
 
-  /** Node reads megabytes from a socket before it runs a timer. A slow leader would miss its fast heartbeats, and be replaced. */
+  /** Yields to the event loop after each chunk. Otherwise Node reads megabytes, and a slow leader misses heartbeats and is replaced. */
   private async *inTurns(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       yield chunk
@@ -197,7 +197,7 @@ export class LiveBackupControl implements BackupControl {
   }
 }
 
-/** Without extended types, TTL nodes look like the ephemeral nodes of ended sessions, and the restore would delete them. */
+/** Refuses a backup with TTL nodes if extended types are off. The restore would delete them as ephemeral nodes of ended sessions. */
 function refuseLostTtlNodes({ tree, sessions }: Database): void {
   for (const [owner] of tree.ephemerals) {
     if (sessions.has(owner) || ownerKind(owner, { hasExtendedTypes: true, hasOldTtlNodes: false }) !== 'ttl') continue

@@ -96,7 +96,7 @@ export class LiveServerView implements ServerView, MetricReadings {
   /** The connection whose four-letter word is being answered. */
   requester: ClientConnection | null = null
   private readonly deps: LiveServerViewDeps
-  /** In a directory's queue, a command's reads would wait for the syncs of the disk record and of snapshots. */
+  /** A separate queue for admin commands' reads, so that they do not wait behind syncs of the disk record and of snapshots. */
   private readonly reads = new DiskQueue()
   /** The objects that serve clients; null while the server serves none. */
   private stack: ServingStack | null = null

@@ -57,7 +57,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   readonly serverId: number
   /** The server stops reading from connections when this many requests are in process. */
   readonly outstandingLimit: () => number
-  /** See `MemoryGuard`. */
+  /** The bytes of writes that may be in flight: see `MemoryGuard.writeCapacity`. */
   readonly writeCapacity: () => number
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
@@ -85,8 +85,8 @@ export interface ServingStackDeps<Writes extends WritePath> {
   readonly local: LocalSessions | null
   readonly isReadOnly: boolean
   /**
-   * The leader sees an observer master and its observers as one server. If the master is Apache's, nothing stops the old writes of
-   * a session that moves between them.
+   * Whether this server syncs from an observer master. The leader sees a master and its observers as one server, so with an
+   * Apache master, nothing stops the old writes of a session that moves between them.
    */
   readonly isBehindObserverMaster?: () => boolean
   /** For a member of an ensemble: whether its leader has Keeper's extensions. */
@@ -149,7 +149,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       deps.journal?.recordCurrent({
         zxid: Math.max(database.lastZxid, deps.receivedZxid?.() ?? 0),
         timeMs,
-        // The start of an epoch would not show whether deleted logs had transactions.
+        // Record the last real transaction. An epoch's start zxid would not show whether deleted logs had transactions.
         committedZxid: Math.min(database.lastTransactionZxid, deps.heartbeatZxidMax?.() ?? Number.POSITIVE_INFINITY),
       })
     const needsLeader = deps.onMoved !== undefined

@@ -1,7 +1,7 @@
 // Counts the clients that are refused because they have seen a later zxid than this server. That is normal for a moment at a member
 // that lags. If it lasts, the data has been rolled back, and `tskeeper doctor` reports it.
 
-/** Clients that retry with a backoff come back within this time. */
+/** Refusals are forgotten after this time. Clients that retry with a backoff come back sooner. */
 const FORGET_MS = 120_000
 
 export interface FutureZxidRefusal {

@@ -40,7 +40,7 @@ export interface AdminPlace {
   readonly path: string
 }
 
-/** Cheap values are properties. Expensive ones are methods, which are called only when their result is shown. */
+/** The server's state for admin commands. Cheap values are properties; expensive ones are methods, called only when needed. */
 export interface ServerView {
   readonly whitelist: Whitelist
   readonly servingState: ServingState

@@ -62,7 +62,7 @@ export interface StateObserver extends DatabaseObserver {
   closing(clientPort: number, reason: string): void
 }
 
-/** A separate type, so that the observer is not part of the public `Runtime`. */
+/** A `Runtime` with the simulator's `StateObserver`. It is a separate type to keep that hook out of the public API. */
 export interface ObservedRuntime extends Runtime {
   readonly stateObserver?: StateObserver
 }

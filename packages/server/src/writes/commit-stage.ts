@@ -111,7 +111,7 @@ export class CommitStage {
     return true
   }
 
-  /** Begins the change ahead of `apply`. Requests that are answered in between need `nowMs` for their latency. */
+  /** Begins a tree change before `apply` would. Requests that are answered in between need `nowMs` for their latency. */
   begin(nowMs: number): void {
     this.deps.frame.before(nowMs)
   }

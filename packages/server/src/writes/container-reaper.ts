@@ -46,9 +46,9 @@ interface Batch {
 const MINUTE_MS = 60_000
 /** The number of nodes to examine in one step, which takes about a millisecond. */
 const NODES_PER_STEP = 5000
-/** A busy server gives the reaper one step per turn, so the steps must grow with the batch. */
+/** A batch is submitted in about this many steps whatever its size, because a busy server gives the reaper one step per turn. */
 const STEPS_PER_BATCH = 4
-/** The size of a batch while clients create no such nodes. */
+/** The deletes per batch while clients create no containers or TTL nodes. */
 const BATCH_MIN = 128
 /** The reaper exceeds the clients' rate by this many deletes per millisecond, about 2 Mbit/s, to clear a backlog from before it started. */
 const SPARE_PER_MS = 2
@@ -128,7 +128,7 @@ export class ContainerReaper {
       yield* this.search(beganMs)
       recountMs = this.recountTime(nowMs)
     }
-    // The next search must not find the same nodes.
+    // Wait until the deletes are applied, so that the next search does not find the same nodes.
     if (batch.count > 0) yield* this.untilApplied()
     return count
   }
@@ -188,7 +188,7 @@ export class ContainerReaper {
     return due
   }
 
-  /** Clients may have used, changed or deleted the node since the search, and another node may have its number. */
+  /** Rechecks a node: clients may have used, changed or deleted it since the search, and another node may have its number. */
   private isStillDue(node: number, searchedZxid: number): boolean {
     const { tree } = this.deps.database
     const isKnown = tree.containers.has(node) || tree.ttlNodes.has(node)

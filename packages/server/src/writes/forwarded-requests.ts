@@ -33,7 +33,7 @@ export interface RequestSender
   readonly requestBytesMax: number
   /** True if the leader answers a sync only after a quorum has confirmed its leadership. */
   readonly areSyncsConfirmed: boolean
-  /** The writes of all members, if this server is the leader. */
+  /** The leader's pipeline, which has the writes of all members; null on a learner. */
   readonly pipeline: Pick<WritePath, 'inProcess' | 'whenApplied' | 'outstanding'> | null
   sendSync(sessionId: bigint): void
   /** Reports that a request was refused because it is larger than `requestBytesMax`. */
@@ -153,7 +153,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   /** Forwards a client's sync. `replyToSync` sends the reply. */
   submitSync(connection: ClientConnection, request: RequestCursor): void {
-    // A connection outlives its leader only if the next one confirms syncs.
+    // Without a leader, assume confirmed syncs: a connection survives a failover only if the next leader confirms them.
     const echo = syncReplyOf(request.record, this.sender?.areSyncsConfirmed ?? true)
     this.sendSync(this.forwarded(connection, request, this.records.end, echo))
   }

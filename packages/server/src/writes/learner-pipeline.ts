@@ -261,7 +261,7 @@ export class LearnerPipeline {
     const { view } = batch.entries
     const start = batch.starts[index] as number
     const load = writeLoadOf(txnType(view, start), changeCountOf(database.tree, view, start))
-    // `takeAnswered` may answer syncs, and the reads behind them.
+    // Begin the commit stage first, because `takeAnswered` may reply to syncs and to the reads queued behind them.
     commits.begin(nowMs)
     const request = requests.takeAnswered(view, start)
     this.answered = request
@@ -420,7 +420,7 @@ export function applyLogTail(
   onFailure: (error: Error) => void,
 ): void {
   const transaction = new CommittedTransaction()
-  // `takeAnswered` may answer syncs, and the reads behind them.
+  // Begin the commit stage first, because `takeAnswered` may reply to syncs and to the reads queued behind them.
   commits.begin(nowMs)
   for (const [index, zxid] of batch.zxids.entries()) {
     const request = requests?.takeAnswered(batch.entries.view, batch.starts[index] as number) ?? null

@@ -41,7 +41,7 @@ export class LogSyncScheduler {
     this.waitingCount += count
   }
 
-  /** Takes an empty batch whose buffer is free. A quorum can commit a batch before this server has written it. */
+  /** Takes a spare batch whose buffer the log no longer uses. A quorum can commit a batch before this server has written it. */
   takeSpare<Batch extends { readonly entries: { readonly bytes: Uint8Array } }>(spares: Batch[]): Batch | undefined {
     const index = spares.findLastIndex(({ entries }) => !this.deps.log.borrows(entries.bytes))
     if (index === spares.length - 1) return spares.pop()

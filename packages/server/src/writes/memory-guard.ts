@@ -40,9 +40,9 @@ const ACL_HEAP_SHARE_MAX = 1 / 3
 /** The fraction of the limit that the window of recent transactions may use, and the smaller one that even a full server gives it. */
 const WINDOW_SHARE_MAX = 0.1
 const WINDOW_SHARE_MIN = 0.01
-/** The window's fraction of the free memory. A learner that catches up needs as much again, and data must still fit. */
+/** The fraction of free memory for the window of recent transactions. A catching-up learner needs as much again, and data must fit. */
 const WINDOW_FREE_SHARE = 1 / 3
-/** A write in flight has copies for its resending, in its batch, in the window and in the buffers of links. */
+/** The number of copies of a write in flight: for resending, in its batch, in the transaction window and in link buffers. */
 const WRITE_COPIES = 4
 
 export interface MemoryGuardDeps {

@@ -15,7 +15,7 @@ export class PendingWriteBuffer {
     const { buffer, end } = this
     const length = record.end - record.position
     const retainedBytes = end - oldestAt
-    // Moving at most half of the buffer keeps the cost for each byte constant.
+    // Compact a full buffer only if at most half of it is still needed. That keeps the amortised cost per byte constant.
     if (buffer.position + length > buffer.bytes.length && retainedBytes * 2 <= buffer.position) {
       buffer.bytes.copyWithin(0, buffer.position - retainedBytes, buffer.position)
       buffer.position = retainedBytes

@@ -188,7 +188,7 @@ export class ProposingPipeline implements WritePath {
     this.throttle()
   }
 
-  /** A leader transfer must not wait for this server's disk, and has a bounded number of writes left. */
+  /** Throttles writes on a pause or log backlog. A leader transfer ignores the backlog: it must not wait, and its writes are bounded. */
   private throttle(): void {
     this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.deps.log.isBacklogged(this.committedZxid)))
   }
@@ -222,7 +222,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   whenApplied(done: () => void): void {
-    // Never call `done` then, because some writes were dropped and will never be applied.
+    // A closed pipeline never calls `done`, because some writes were dropped and will never be applied.
     if (!this.isOpen) return
     if (this.inProcess === 0) done()
     else this.appliedWaiters.add(this.lastZxid, done)

@@ -17,7 +17,7 @@ export interface NewSessionInfo {
 export interface WritePath {
   /** The number of writes that are submitted but not yet applied. */
   readonly inProcess: number
-  /** The total size of the large requests among those writes. */
+  /** The total size of the large requests that are submitted but not yet applied. */
   readonly largeRequestBytes: number
   /** Counts the next submitted write as a large request of `length` bytes. */
   addLargeRequest(length: number): void

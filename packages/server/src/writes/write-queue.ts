@@ -89,7 +89,7 @@ export class WriteQueue {
     this.wake()
   }
 
-  /** Lets all further writes wait, or releases them. Returns whether the earlier ones are applied. */
+  /** Blocks or unblocks the preparation of further writes. Returns whether all earlier writes are applied. */
   hold(isHeld: boolean): boolean {
     this.isHeld = isHeld
     this.wake()

@@ -59,7 +59,7 @@ export function validateFeatureNames(options: FeatureFlags): string | null {
 
 /** One line for each requested feature that another one excludes. */
 export function featureConflictsIn(options: FeatureFlags): string[] {
-  // These two options choose other features for each seed.
+  // Ignore `--operators` and `--extras any`, because they choose different features for each seed.
   const fixed = { ...options, operators: false, extras: options.extras === 'any' ? undefined : options.extras }
   const on = new Set(featureOverridesOf(0, fixed).with)
   return FEATURE_EXCLUSIONS.flatMap(([kept, dropped, reason]) => {

@@ -42,7 +42,7 @@ const options = parseOptions({
 checkNumbers(options, { seed: 0, pairs: 0, jobs: 1 })
 checkIntegers(options, ['seed', 'pairs', 'jobs'])
 const seed = Number(options.seed ?? 1)
-// Clients of a dead member create thousands of errors, and a pass prints no stack.
+// Disable stack traces unless a single cell runs. They are not printed, and clients of a dead member create thousands of errors.
 if (options.cell === undefined) Error.stackTraceLimit = 0
 
 if (options.help === true) console.log(USAGE)

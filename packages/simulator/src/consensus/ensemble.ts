@@ -19,16 +19,16 @@ import type { Packet } from './simulated-link.ts'
 const NO_FILES = new MemoryDisk()
 /** Unwinds a process that a fault has killed in the middle of a turn. The world ignores what a dead process throws. */
 const KILLED = new Error('the process was killed')
-/** More events than this mean that servers answer each other without end. */
+/** The event limit of a schedule. Exceeding it means a livelock, in which servers exchange messages forever. */
 const EVENTS_MAX = 1_000_000
 const PROPOSALS_MAX = 12
 /** The longest time after which a service manager restarts a server. */
 export const RESTART_MS = 3000
 
-/** See `machine-replacement.ts`. */
+/** A machine replacement in progress: see `machine-replacement.ts`. */
 export interface RunningReplacement {
   readonly successor: Server
-  /** Whether the successor may start. */
+  /** Whether the member list has the new machine, which may then start. */
   readonly isListed: boolean
   recordIn(tree: Transaction, id: number): Replacement
   /** Called at each event of a present member. */
@@ -173,7 +173,7 @@ export class Ensemble implements ScheduleContext {
     for (const { id, member, servedAtMs, committed, disk } of this.servers) {
       if (member === null || member.port.problem !== null || member.isOutvoted || disk.loss !== null) continue
       if (![committed, winner.committed].every((config) => config.voters.has(id) && config.weightOf(id) > 0)) continue
-      // This holds however many disks are lost.
+      // An empty server must not win after hearing from a voter with data, however many disks are lost.
       const isHeard = winner.member?.election.machine.silentVoters.includes(id) === false
       check(
         !isEmpty || !isHeard || servedAtMs >= winner.startedAtMs,
@@ -220,7 +220,7 @@ export class Server implements MemberMachine {
     return this.member?.leading?.acceptsWrites === true && !this.machine.isHeldUp
   }
 
-  /** Runs an action in a turn of the present process. */
+  /** Schedules an action on the server's event loop. Does nothing if the server is down. */
   act(action: (member: Member) => void): void {
     const { member } = this
     if (member !== null) this.machine.after(0, () => action(member))

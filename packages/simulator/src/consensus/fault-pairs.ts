@@ -6,7 +6,7 @@ import { expectCommit, fastCommitLimitMs, LIVENESS_TIMEOUT_MS } from './healing-
 import { type Feature, QUORUM_PORT } from './settings.ts'
 import type { EventName } from './shared-context.ts'
 
-/** With these, a majority of the first voters need not be a quorum. */
+/** Features that rule out fault pairs, because with them a majority of the initial voters need not be a quorum. */
 const EXCLUDED: readonly Feature[] = ['groups', 'reconfiguration', 'replacement']
 const SETTLE_MS = 5000
 

@@ -106,11 +106,11 @@ export class FaultPhase {
 
   private strikeAt(event: EventName, limitMs: number = this.timeoutMs()): void {
     const { random, servers } = this.ensemble
-    // The faults so far may leave no quorum.
+    // If the event does not occur, heal one server, because the faults so far may have left no quorum.
     if (!this.at(event, limitMs, (subject) => this.strike(subject))) this.heal([random.pick(servers)])
   }
 
-  /** Acts during the next such event, or just after it. Returns false if none comes in time. */
+  /** Calls `act` during the next `event`, or just after it. Returns false if none occurs within `limitMs`. */
   private at(event: EventName, limitMs: number, act: (subject: Server | null) => void): boolean {
     const { ensemble } = this
     const { random, settings } = ensemble
@@ -206,7 +206,7 @@ export class FaultPhase {
     return random.next() * random.pick([2, 30, 300])
   }
 
-  /** Just under or over one of the protocol's time limits. */
+  /** A random duration just under or over one of the protocol's timeouts. */
   private deadlineMs(): number {
     const { random, settings } = this.ensemble
     const { tickTimeMs, syncLimit, initLimit } = settings.config
@@ -214,7 +214,7 @@ export class FaultPhase {
     return random.pick([200, 500, 1000, 2000, 3000, ticks * tickTimeMs]) * (0.85 + 0.3 * random.next())
   }
 
-  /** Enough for an election, or also to notice a silent leader. */
+  /** A random timeout that is long enough for an election, and sometimes also for detecting a silent leader. */
   private timeoutMs(): number {
     const { tickTimeMs, syncLimit, quorum } = this.ensemble.settings.config
     return 800 + this.ensemble.random.pick([0, 2 * quorum.leaderSilenceLimitMs || syncLimit * tickTimeMs])

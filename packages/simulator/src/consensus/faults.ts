@@ -24,7 +24,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     server.crash()
     return () => server.start()
   },
-  // The peers get no TCP reset.
+  // A crash in which the peers get no TCP reset.
   'power-cut'(strike) {
     const mend = FAULTS.isolation(strike)
     strike.server.crash()
@@ -61,7 +61,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     server.diskBusyUntilMs = Math.max(server.diskBusyUntilMs, world.nowMs + random.pick([100, 1000, 3000]))
     return null
   },
-  // The present vote arrives once more at the end of the fault, after newer ones. No connection outlives a process.
+  // Delivers the current vote again when the fault ends, after newer ones. Skipped if either process has restarted.
   'stale-vote'({ ensemble, server, other }) {
     const { member: sender } = server
     const { member: receiver } = other
@@ -102,7 +102,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     })
     return null
   },
-  // Zab must be safe with any winner.
+  // Declares an arbitrary voter the election winner. Zab must be safe with any winner.
   'wrong-winner'({ ensemble: { servers, random }, server: { id } }) {
     for (const server of servers.filter(() => random.isLikely(0.8)))
       server.act((member) => {
@@ -121,7 +121,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     return null
   },
   'lost-disk': (strike) => replaceDisk(strike, new Disk()),
-  // A server cannot recognise an older copy of its own disk, as the guarantees say.
+  // Mounts a copy of another member's disk. Old copies of a server's own disk are undetectable, and outside the guarantees.
   'copied-disk'(strike) {
     const copies = strike.backups.filter(({ ownerId }) => ownerId !== null && ownerId !== strike.server.id)
     return copies.length === 0 ? null : replaceDisk(strike, strike.ensemble.random.pick(copies).copy())
@@ -160,7 +160,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
   },
 }
 
-/** Cuts one direction or both. */
+/** Cuts the links between `server` and `others`, in one direction or both. */
 function cut({ network, random }: Ensemble, server: Server, others: readonly Server[]): UndoFault {
   const way = random.pick(['out', 'in', 'both', 'both'])
   const own = server.machine.address

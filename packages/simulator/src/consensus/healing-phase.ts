@@ -36,7 +36,7 @@ export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
     ledger.isVoid = true
     for (const { disk } of healthy) disk.isApproved = true
   }
-  // Timeouts and backoffs from the faults may still be running.
+  // Allow the long timeout, because timers and backoffs from the faults may still be running.
   expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   if (!hasEarlyFailover || healthy.length < 2) return
   ensemble.run(LIVENESS_TIMEOUT_MS, () => healthy.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
@@ -55,7 +55,7 @@ export function fastCommitLimitMs({ syncMs, chunkMs }: Settings): number {
   return QUICK_MS + 20 * (syncMs + chunkMs)
 }
 
-/** `moreMs` may extend the limit when it is reached. */
+/** Fails unless a write commits within `limitMs`. At that point, `moreMs` may grant extra time. */
 export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
   const commitsWithin = (ms: number): boolean =>
     runWithWrites(ensemble, ms, (write) => historyContains(ensemble.ledger.committed, write))
@@ -125,7 +125,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
     server.crash()
     server.syncFailure = failure
   }
-  // They fall behind, so that none of them can lead instead.
+  // Commit a write that the stuck followers miss, so that none of them can become the leader.
   expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   const steps = [() => emptied.mount(new Disk()), () => emptied.start()]
   for (const server of stuck) steps.splice(random.between(0, steps.length), 0, () => server.start())
@@ -162,7 +162,7 @@ function acceptLosses({ servers, ledger, trace }: Ensemble): void {
   for (const { disk } of servers) if (disk.loss !== null) disk.isApproved = true
 }
 
-/** A known limit: a leader begins a later epoch only for a voter that has accepted one. An observer waits for further elections. */
+/** Forces a new epoch if an observer has accepted a later one than the leader's. A known limit: leaders do that only for voters. */
 function releaseObservers({ leader, servers }: Ensemble): void {
   if (leader === null) return
   const promised = Math.max(

@@ -25,7 +25,7 @@ export function encode(write: (out: ByteWriter) => void): Uint8Array {
 export class Transactions {
   private readonly all: Transaction[] = []
 
-  /** `configText` makes it a reconfiguration. */
+  /** Creates a transaction. With `configText`, it is a reconfiguration. */
   make(previous: Transaction, zxid: number, configText: string | null = null): Transaction {
     const bytes = encode((out) => {
       out.writeNumber(this.all.length)
@@ -72,7 +72,7 @@ export class Disk {
   /** Set while the disk is incomplete. */
   loss: DiskLoss | null = null
   snapshot: Transaction = EMPTY_HISTORY
-  /** It begins at or before the end of the snapshot. */
+  /** The transaction log, which begins at or before the end of the snapshot. */
   log: Transaction[] = []
   unsyncedCount = 0
 

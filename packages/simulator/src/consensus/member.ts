@@ -103,7 +103,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     this.lifecycle.start()
   }
 
-  /** A disk from elsewhere cannot tell what this server has acknowledged. */
+  /** Classifies the disk. Another server's disk gives no `claim`, because it cannot show what this server has acknowledged. */
   get verdict(): DiskVerdict {
     const { loss, ownerId } = this.disk
     const isOwn = (ownerId ?? this.id) === this.id
@@ -227,7 +227,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     })
   }
 
-  /** A sync may cover only a part of the log. */
+  /** Syncs the log in the background. Each sync may cover only part of it, so this repeats until all entries are durable. */
   syncLog(): void {
     const { disk } = this
     if (this.isSyncing || disk.unsyncedCount === 0) return

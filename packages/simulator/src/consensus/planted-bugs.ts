@@ -62,7 +62,7 @@ const miscountQuorums: Plant = () =>
 
 export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'miscounted-quorum': miscountQuorums,
-  // The checks accept such quorums too, so a schedule goes on until it shows the harm.
+  // Also makes `SafetyChecker` accept minority quorums, so that a schedule runs on until another invariant breaks.
   'minority-quorum': together(miscountQuorums, () => patchMethod(SafetyChecker, 'isQuorum', () => isMinorityQuorum)),
   'highest-id-wins': () =>
     patchMethod(

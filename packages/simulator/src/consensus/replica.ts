@@ -3,7 +3,7 @@ import type { TransactionMark } from '@tskeeper/protocol/server'
 import { type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
 import { check, type SafetyChecker } from './safety-checker.ts'
 
-/** A little more than a transaction, so that a small window also sends small chunks. */
+/** Slightly more than a transaction's size, so that a small window also sends small chunks. */
 const WINDOW_BYTES_PER_ENTRY = 64
 
 /** The data of a running server, which survives role changes. */
@@ -70,7 +70,7 @@ export class Replica implements LocalHistoryView {
     this.window.commit(transaction.zxid)
   }
 
-  /** A snapshot without its log has no fingerprint that would show a reused zxid. */
+  /** Whether the transaction directly follows `last`. A reused zxid passes if `last` is only in a snapshot, which has no fingerprint. */
   private continues({ previous }: Transaction, last: Transaction): boolean {
     return previous === last || (this.ledger.mayReuseZxids && previous?.zxid === last.zxid && !this.disk.log.includes(last))
   }
@@ -102,7 +102,7 @@ export class Replica implements LocalHistoryView {
     return disk.snapshot === EMPTY_HISTORY || zxid > (disk.log[0]?.zxid ?? zxid) ? 'absent' : 'unknown'
   }
 
-  /** Newest first. */
+  /** The zxids and fingerprints of a few logged transactions, newest first. */
   latestMarks(): TransactionMark[] {
     const { log, last } = this.disk
     return [last, log.at(-2), log.at(-4), log.at(-8), log[0]].flatMap(({ zxid } = EMPTY_HISTORY) => {

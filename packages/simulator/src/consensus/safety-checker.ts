@@ -72,12 +72,12 @@ export class SafetyChecker {
     this.extend(history)
   }
 
-  /** Only reads the configuration: its own `containsQuorum` is under test. */
+  /** Checks for a quorum without the verifier's `containsQuorum`, which is under test. */
   isQuorum({ membership }: QuorumVerifier, ids: ReadonlySet<number>): boolean {
     return isQuorumOf(membership, ids)
   }
 
-  /** `quorums` are the configurations that were in force for the proposal. */
+  /** Checks and records a commit. `quorums` are the configurations that were in force for the proposal. */
   commit(transaction: Transaction, quorums: readonly QuorumVerifier[]): void {
     const holders = new Set<number>()
     for (const [id, disk] of this.disks) if (historyContains(disk.durable, transaction)) holders.add(id)
@@ -103,7 +103,7 @@ export class SafetyChecker {
     check(isTrue || this.isVoid, invariant, message)
   }
 
-  /** A replaced leader may still commit a transaction that its successor has. */
+  /** Extends the committed history. Known transactions are ignored, because a deposed leader may commit one that its successor has. */
   private extend(history: Transaction): void {
     if (historyContains(this.committed, history)) return
     this.guarantee(historyContains(history, this.committed), 'I4', 'all commits must belong to one history')

@@ -26,7 +26,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
   const ensemble = new Ensemble((isForFence ? randomFenceSettings : randomSettings)(random, voterCount), random, print)
   const { stackTraceLimit } = Error
-  // The stacks of refused connections would take much of the time.
+  // Disable stack traces, because creating them for refused connections would take much of the run time.
   if (print === undefined) Error.stackTraceLimit = 0
   try {
     const storm = new FaultPhase(ensemble)

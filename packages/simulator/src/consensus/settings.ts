@@ -142,7 +142,7 @@ export function membersOf(voters: readonly number[], observers: readonly number[
   return makeQuorumVerifier(parseMembershipText(lines.join('\n'), false))
 }
 
-/** Parsing a configuration would take a large part of a schedule's time. */
+/** Caches parsed configurations, because parsing would take a large part of a schedule's time. */
 const configs = new Map<string, ServerConfig>()
 
 function configOf(values: Readonly<Record<string, number | boolean>>): ServerConfig {

@@ -1,4 +1,4 @@
-// What the members of a schedule share, and what a role needs of its member.
+// The context that all members of a schedule share, and the interface between a role and its member.
 
 import type { JoinContext, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
@@ -58,10 +58,10 @@ export interface RoleHost {
   readonly lifecycle: MemberLifecycle
   readonly port: QuorumPortGuard
   readonly isFavouredByOracle: boolean
-  /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
+  /** The tree when the member last served. Clients can still be connected only if that tree is unchanged. */
   readonly visibleTree: Transaction | null
   refusedTruncation: JoinContext | null
-  /** Does not return if a fault kills the process. */
+  /** Reports an event that may trigger a fault. Throws if the fault kills the process. */
   recordEvent(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */
   afterDisk(action: () => void): void

@@ -4,7 +4,7 @@ import { QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/serve
 import type { ConnectionHandler, NetworkConnection, Timers } from '@tskeeper/server'
 import { EMPTY_HISTORY, type Transaction } from './history.ts'
 
-/** What the server's roles read from a packet themselves, without the state machines. */
+/** The packet fields that the server's roles read directly, bypassing the state machines. */
 export interface PacketExtras {
   readonly hasClients?: boolean
   readonly lastMark?: TransactionMark | undefined
@@ -73,7 +73,7 @@ export class SimulatedLink implements ConnectionHandler {
     }
   }
 
-  /** `isOrderly`: the packets in flight still arrive. */
+  /** Closes the link. If `isOrderly`, the packets in flight still arrive. */
   close(isOrderly: boolean): void {
     this.isOpen = false
     if (isOrderly) this.connection.end()

@@ -111,7 +111,7 @@ export class DisasterClient {
     this.stepCount++
   }
 
-  /** Compares the beliefs with the servers' data. No program may write meanwhile. Resolves to false if the session is not usable yet. */
+  /** Compares the client's expected state with the servers' data. No client may write meanwhile. False if the session is not usable yet. */
   async check(areClaimsChecked: boolean): Promise<boolean> {
     const { zk, claims, shown } = this.beliefs
     const { name } = this.machine

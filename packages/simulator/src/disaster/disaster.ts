@@ -20,7 +20,7 @@ import { DisasterClient, SESSION_TIMEOUT_MS } from './disaster-client.ts'
 
 const WAIT_TIMEOUT_MS = 60_000
 const PROGRAM_COUNT = 4
-/** No run has this many leaders, so only a restore leads to such an epoch. */
+/** Epochs from this one on can only come from a restore, because no run has this many elections. */
 const SKIPPED_EPOCH_MIN = 500
 /** Longer than a restore takes without faults. */
 const RESTORE_MS = 40
@@ -70,7 +70,7 @@ class Disaster {
     this.ending = random.pick(['changed', 'changed', 'all', 'none'])
     this.areProgramsKeptAway = random.next() < 0.8
     this.survivor = nodes.length > 1 && random.next() < 0.25 ? random.pick(nodes) : null
-    // A session that is kept on request may block a lock for ever.
+    // Locks are not checked if the restore keeps all sessions, because such a session may block a lock forever.
     const locks = this.areProgramsKeptAway && this.ending !== 'none' ? new LockMonitor() : null
     for (let index = 1; index <= PROGRAM_COUNT; index++) {
       const machine = new Machine(world, `program${index}`, `10.0.1.${index}`)
@@ -85,7 +85,7 @@ class Disaster {
     const { random, survivor } = this
     await this.start(this.nodes)
     await this.work(random.below(3))
-    // These programs see nothing of the lost transactions, so their sessions may continue.
+    // Partition some clients before the backup. They see none of the lost transactions, so their sessions may continue.
     for (const program of this.programs) if (random.next() < 0.3) this.link(program, 'cut')
     const backup = await this.backUp()
     await this.work(survivor === null ? random.below(3) : 2)
@@ -93,12 +93,12 @@ class Disaster {
     const lostZxid = await this.lose()
     const expiries = this.programs.map(({ expiryCount }) => expiryCount)
     if (survivor !== null && random.next() < 0.5) {
-      // The members must have seen for a while that they can serve without the survivor, or it wins their next election.
+      // Start the new members first. Unless they have served for a while without the surviving disk, it wins their next election.
       await this.start(this.members)
       this.world.after(0, () => survivor.start())
       await this.pass(PROOF_MS)
     }
-    // A restore that fails costs the new ensemble epochs, in which it may rightly overtake the surviving disk.
+    // Inject faults only if no disk survived: failed restores use up epochs, so the new ensemble could rightly overtake that disk.
     for (
       let isDisturbed = survivor === null;
       !(await this.restore(backup.chunks, isDisturbed));
@@ -157,7 +157,7 @@ class Disaster {
       program.isResting = true
       this.link(program, this.areProgramsKeptAway ? 'cut' : 'mend')
     }
-    // No restore can end the leases that the lost servers have granted.
+    // Wait until the leases from the lost servers expire, because no restore can end them.
     await this.pass(SESSION_TIMEOUT_MS)
     world.afterEvent = () => {
       this.members.forEach(checkEpoch)
@@ -189,7 +189,7 @@ class Disaster {
     return zxid !== null
   }
 
-  /** Takes a server away for a moment, mostly the one that has the backup first. */
+  /** Briefly crashes or partitions a server, usually one that has already restored the backup. */
   private disturb(): void {
     const { random, network, members } = this
     const victim = (random.next() < 0.7 ? members.find(isRestored) : undefined) ?? random.pick(members)
@@ -221,7 +221,7 @@ class Disaster {
     return outcomes[0] ?? null
   }
 
-  /** Clients of other libraries never forget a zxid, and a server refuses them until it has reached that. */
+  /** Checks that all members pass the lost zxid. Other client libraries never forget a zxid, and are refused until a server reaches it. */
   private async checkZxids(lostZxid: number): Promise<void> {
     const behind = (): ServerNode | undefined => this.members.find(({ view }) => (view?.lastZxid ?? 0) <= lostZxid)
     if (await this.world.runUntil(this.world.nowMs + RESTORE_MS, () => behind() === undefined)) return

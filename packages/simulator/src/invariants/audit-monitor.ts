@@ -48,14 +48,14 @@ export class AuditMonitor {
     throw new Violation(INVARIANT, `${server} acknowledges ${hexText(zxid)} without a line in its audit log`)
   }
 
-  /** Every server writes these lines, just before it applies the end of the session. */
+  /** Checks the audit line of an ephemeral node's deletion. Every server writes it just before applying the session's end. */
   private isDeletionTrue(line: AuditLine): boolean {
     const own = [...this.history.transactions.values()].filter((transaction) => isCommittedFor(line, transaction))
     const isOwner = own.some(({ changes }) => changes.some(({ path, isEphemeral }) => isEphemeral && path === line.path))
     return isOwner && own.some(({ type }) => type === Op.closeSession)
   }
 
-  /** Only the client's server writes these lines, just after it has applied the transaction. */
+  /** Checks the audit line of a request's outcome. Only the client's server writes it, just after applying the transaction. */
   private isOutcomeTrue(server: string, line: AuditLine): boolean {
     const transaction = this.history.transactions.get(this.lastApplied.get(server) ?? 0)
     if (transaction === undefined || !isCommittedFor(line, transaction)) return false

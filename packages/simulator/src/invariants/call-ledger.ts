@@ -32,7 +32,7 @@ export interface Call {
 export interface CallCounts {
   /** The calls that were pending when a connection was lost. */
   readonly interrupted: number
-  /** Those of them that were rejected with `mayHaveBeenApplied`. */
+  /** The interrupted calls that were rejected with `mayHaveBeenApplied`. */
   readonly unknown: number
 }
 

@@ -7,7 +7,7 @@ import type { ServerNode } from '../world/server-node.ts'
 import { NO_OP_TAP, type VirtualNetwork } from '../world/virtual-network.ts'
 import { Violation } from './violation.ts'
 
-/** The documented tenth of the limit, and as much again for proposals in flight and the last chunk from the network. */
+/** The transaction window's share of the memory limit: the documented 10 %, plus 10 % for proposals in flight and the last chunk. */
 const WINDOW_SHARE_MAX = 0.2
 /** The most bytes that a sender may have collected when its DIFF packet leaves. */
 const FIRST_CHUNK_BYTES_MAX = 300_000

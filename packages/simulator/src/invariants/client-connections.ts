@@ -215,7 +215,7 @@ class Connection {
       return
     }
     const { op: asked, body, askedMs, expiredBy } = this.takeRequest(xid)
-    // Keeper's lists begin like getChildren2, and set the same watch.
+    // Treat ClickHouse Keeper's list requests as getChildren2: they begin with the same fields and set the same watch.
     const op = asked === KeeperOp.filteredList || asked === KeeperOp.listWithData ? Op.getChildren2 : asked
     this.isKeeper ||= op === Op.getData && new ByteReader(body).readString() === KEEPER_FLAGS_PATH
     // Skip the checks for a read-only server, because its clients accept stale data.
@@ -224,7 +224,7 @@ class Connection {
     if (code === ErrorCode.OK) this.succeeded(op, zxid, askedMs)
     const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
     if (name !== undefined && (code === ErrorCode.OK || code === ErrorCode.NO_NODE)) {
-      // An I/O thread sends its own replies at once.
+      // `expiredBy` is null for an I/O thread's reply. Those are sent at once, so the session's current state applies.
       this.checkSession(name, sessionId, expiredBy ?? nodes.expiryOf(sessionId))
       if (!this.history.isCommitted(zxid))
         throw new Violation('reads are committed', `${server} answers a ${name} at ${hexText(zxid)}, which is not committed`)

@@ -58,7 +58,7 @@ class MemberFacts {
 }
 
 export class CloseReasonChecker {
-  /** A member cannot truncate corrupted files, and takes a snapshot instead. */
+  /** Whether the server's files were corrupted. It then cannot truncate them, and gets a snapshot instead. */
   wasCorrupted: (server: string) => boolean = () => false
   private readonly world: World
   private readonly scenario: Scenario
@@ -108,7 +108,7 @@ export class CloseReasonChecker {
     member.isServing = false
   }
 
-  /** `reason` is that of `StateObserver.closing`, for a connection that the server has accepted. */
+  /** Whether the `reason` that a server gave to `StateObserver.closing` is true, for a connection that it has accepted. */
   isTrue(connection: ObservedConnection, reason: string): boolean {
     const { mustKeepConnections, settings = {} } = this.scenario
     const member = this.member(connection.node.machine.name)
@@ -169,7 +169,7 @@ export class CloseReasonChecker {
     return longestRequestBytes > (this.scenario.traits.requestBytesMax?.[node.id - 1] ?? REQUEST_BYTES_MAX)
   }
 
-  /** The lease must have ended a third of the timeout ago, and that needs a recent fault or failover. */
+  /** Whether the session's lease can have expired a third of the timeout ago. That requires a recent fault or failover. */
   private hasLostLease({ timeoutMs, leasedMs, sentMs }: ObservedConnection): boolean {
     const { nowMs } = this.world
     // After such a long idle time, the leader may learn of the request only after it has expired the session.
@@ -186,7 +186,7 @@ export class CloseReasonChecker {
     return !isServing && [...this.history.transactions.keys()].some((zxid) => zxid > (database?.lastTransactionZxid ?? 0))
   }
 
-  /** An observer that is ahead of its new master must truncate its log. */
+  /** Whether an observer may be ahead of its new master, and so must truncate its log. */
   private isAhead({ database, laggingZxid }: MemberFacts): boolean {
     return (database?.lastTransactionZxid ?? 0) > laggingZxid
   }
@@ -195,7 +195,7 @@ export class CloseReasonChecker {
     return [...this.history.transactions.values()].some((one) => one.type === Op.closeSession && one.sessionId === sessionId)
   }
 
-  /** A member that rejoins its leader serves its clients only after a sync, so the time may count from an earlier loss in the epoch. */
+  /** Whether the leaderless timeout has passed since any leader loss in this epoch. A rejoining member serves only after a sync. */
   private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: MemberFacts): boolean {
     return losses.some(
       ({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_TIMEOUT_MS, atMs),
@@ -211,7 +211,7 @@ export class CloseReasonChecker {
     return closing !== undefined && leaders.some((leader) => leader === null || leader === `server ${closing}`)
   }
 
-  /** Unless a snapshot is forced or files are corrupted, some member must have loaded a tree that is at least as new as this member's. */
+  /** Whether a snapshot sync is justified: it is forced, files are corrupt, or some member has loaded a tree at least as new. */
   private mayNeedSnapshot(name: string): boolean {
     const zxid = this.member(name).database?.lastTransactionZxid ?? 0
     if (this.scenario.isSnapshotForced || this.wasCorrupted(name)) return true

@@ -64,7 +64,7 @@ export class ConnectionRetentionChecker {
 
   private fail({ node }: ObservedConnection, sessionId: bigint, reason: string): void {
     const { incarnation, name } = node.machine
-    // A server that fails closes its connections, and exits in the same event.
+    // Report only if the server is still alive afterwards. A failing server closes its connections and exits in the same event.
     this.world.after(0, () => {
       if (!incarnation.isAlive) return
       const what = `${name} closes the connection of the session ${BigInt.asUintN(64, sessionId).toString(16)}`

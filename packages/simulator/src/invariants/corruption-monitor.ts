@@ -110,7 +110,7 @@ export class CorruptionMonitor {
     return logs.some(({ path, zxid }) => zxid === lastZxid && this.isCorrupt(server, path))
   }
 
-  /** The documented limit that keeps a start from noticing what the stopped server has lost, or null. */
+  /** Names the documented limitation that would hide the stopped server's data loss at its next start; null if none applies. */
   limitOf(server: string): string | null {
     const held = this.heldBy(server)
     const reach = this.reachOf(server)

@@ -94,7 +94,7 @@ export class DeliveryOrderChecker {
     this.period++
     // A read that has waited for the connection begins a probe, even if it is given up later.
     if (state === 'connected') this.fence = [...this.unsettled].some(isLinearizable) ? 'probing' : 'unused'
-    // The next server may not have the change of an event yet.
+    // Forget the last event's zxid, because the next server may not have applied that change yet.
     this.eventZxid = 0n
   }
 
@@ -113,7 +113,7 @@ export class DeliveryOrderChecker {
     if (acl !== undefined) this.checkUsers(call, acl)
   }
 
-  /** The result has passed through the program's async functions. A cache would store it now, and keep it until the next event. */
+  /** Checks that a result is not older than the last event when the program uses it. A cache would keep it until the next event. */
   used(call: Call, { mzxid }: Stat): void {
     if (mzxid < this.eventZxid && (call.kind === 'get' || !this.mayBeRepeated(call)))
       this.fail(`gets ${hexText(mzxid)} from ${nameOf(call)} after the event of ${hexText(this.eventZxid)}`)
@@ -132,7 +132,7 @@ export class DeliveryOrderChecker {
     for (const call of this.unsettled) this.fail(`is closed before ${nameOf(call)} has settled`)
   }
 
-  /** Calls settle in their order. If `retryWrites` has carried one to another connection, only the `isOrdered` ones precede it. */
+  /** Checks that calls settle in order. A call that `retryWrites` moved to another connection need only follow the `isOrdered` ones. */
   private settle(call: Call, isOrdered: (earlier: Call) => boolean): void {
     this.unsettled.delete(call)
     for (const other of this.unsettled) {

@@ -56,7 +56,7 @@ export class DiskLedger {
     return this.newcomers.get(server) ?? 'own'
   }
 
-  /** A voter that has never joined cannot be told from one that has lost its disk. */
+  /** Whether the server's disk counts as new. A voter that has never joined looks like one that has lost its disk. */
   isNew(server: string): boolean {
     return this.newcomers.has(server) || hasNeverJoined(this.deps.diskOf(server))
   }

@@ -45,7 +45,7 @@ export class EpochDurabilityChecker {
     this.current.delete(server)
   }
 
-  /** The server keeps no log, so it must return to the epoch of its disk before it votes. */
+  /** Allows `currentEpoch` to decrease once. A server without a log must return to the epoch of its disk before it votes. */
   mayFallBack(server: string): void {
     this.current.delete(server)
   }

@@ -129,7 +129,7 @@ export class Invariants implements Probe {
       if (loss === null) return this.corruption.judgedIntact(server, lastZxid)
       this.deps.recordEvent(server, 'finds its disk incomplete')
       this.corruption.alarmed(server, `finds it incomplete: ${loss}`)
-      // A start may need an old file, whose corruption has not mattered so far.
+      // Mark the disk as corrupt again: a restart may need an old file whose corruption has not mattered so far.
       this.diskReplaced({ server, origin: 'damaged', disk: this.deps.diskOf(server) })
     })
   }
@@ -265,7 +265,7 @@ export class Invariants implements Probe {
     return voters?.some((id) => server === `server ${id}`) === true
   }
 
-  /** A server may not have noticed yet that its files are corrupted. */
+  /** Whether the server has `zxid` on disk, or had it before a corruption that it may not have noticed yet. */
   private hasStored(server: string, zxid: number): boolean {
     return isDurable(this.deps.diskOf(server), zxid) || (this.disks.isCorrupt(server) && zxid <= this.corruption.heldBy(server))
   }

@@ -159,7 +159,7 @@ function effectOf(model: TreeModel, part: KeeperOperation): Change | number {
 }
 
 function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperation): Change | number {
-  // Only opcode 502 is sent with this mode.
+  // The workload sends the sequential mode only with `createIfNotExists` (opcode 502), which rejects it.
   if (mode === CreateMode.persistentSequential) return ErrorCode.BAD_ARGUMENTS
   if (model.at(path) !== null) return type === Op.create ? ErrorCode.NODE_EXISTS : ErrorCode.OK
   const parent = model.at(parentOf(path))

@@ -105,7 +105,7 @@ export class LivenessMonitor {
     const { world } = this.network
     const isSlow = this.scenario.settings?.isFailoverSlow === true
     const isExcused = isSlow || this.hidden.size > 0 || this.voters.some((node) => this.leadsQuorum(node))
-    // A server that depends on its oracle may wait for `initLimit`.
+    // Require a real quorum, because a server that depends on its quorum oracle may wait for `initLimit`.
     const isDue = (nodes: ServerNode[]): boolean => this.isQuorum(nodes) && this.areHealthy(nodes) && this.mustServe(nodes)
     const healthy = isExcused ? undefined : this.subsets().find(isDue)
     if (healthy === undefined) this.sinceMs = world.nowMs
@@ -126,7 +126,7 @@ export class LivenessMonitor {
     const isLeading = leader.server?.mode === 'leader' && !leader.machine.isHeldUp && !this.isQuorumAlone(leader)
     if (!isLeading || this.hidden.size > 0 || this.isQuorum(this.voters.filter(isHeard))) aloneSinceMs.delete(leader)
     else if (!aloneSinceMs.has(leader)) aloneSinceMs.set(leader, nowMs)
-    // A follower that is still joining counts for `initLimit`.
+    // The limit includes `initLimit`, because a leader counts a joining follower for that long.
     const limitMs = (INIT_LIMIT + (settings.syncLimit ?? SYNC_LIMIT) + 2) * traits.tickMs
     if (nowMs - (aloneSinceMs.get(leader) ?? nowMs) > limitMs)
       network.world.fail(

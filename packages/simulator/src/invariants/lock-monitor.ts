@@ -16,12 +16,12 @@ export class LockMonitor {
   private readonly locks = new Map<string, WatchedLock>()
   private readonly restoreZxid: () => number
 
-  /** A restore in place may end the session of an earlier holder, which then overlaps with the next one until it learns of that. */
+  /** Holders from before `restoreZxid` may overlap with later ones: a restore in place can end a session before its client knows. */
   constructor(restoreZxid: () => number = () => 0) {
     this.restoreZxid = restoreZxid
   }
 
-  /** Only a grant can begin an overlap, so these checks cover all times. */
+  /** Checks mutual exclusion and the fencing token. Checking at each grant is enough, because only a grant can begin an overlap. */
   granted(
     who: string,
     path: string,
@@ -41,7 +41,7 @@ export class LockMonitor {
     if (mode === 'exclusive') tokenMin.shared = fencingToken
     const holder = { who, mode, fencingToken }
     holders.add(holder)
-    // Reading `aborted` would make the lease check its clock, and so hide a late event. Simulated clients never pause.
+    // Use the event: reading `aborted` would make the lease check its clock, and hide a late event. Simulated clients never pause.
     signal.addEventListener('abort', () => holders.delete(holder))
   }
 }

@@ -19,7 +19,7 @@ export interface MembershipVersions {
 export class MembershipFileChecker {
   /** The lists that the member of each disk has stored, and may have acted on. */
   private readonly stored = new WeakMap<MemoryDisk, MembershipVersions>()
-  /** What a start reads, by the content of the files. Null for a server that has left, which refuses to start. */
+  /** Caches the versions that a restart would read, by file contents. Null for a removed server, which refuses to start. */
   private readonly readings = new Map<string, MembershipVersions | null>()
 
   /** The member has adopted these member lists, so its files must have them. */
@@ -36,7 +36,7 @@ export class MembershipFileChecker {
 
   changing(node: ServerNode, path: string): void {
     if (!path.startsWith(CONFIG_DIRECTORY) && !path.startsWith(RECORD_PATH)) return
-    // An operator's edit overrules the member.
+    // If an operator edits the files, the lists that the member has stored are no longer expected.
     if (node.machine.world.active === null) this.stored.delete(node.disk.disk)
     else this.checkNothingLost(node)
   }
@@ -84,7 +84,7 @@ function readLists(subject: string, node: ServerNode, disk: MemoryDisk): Members
   }
 }
 
-/** The first leader only gives the configured list a version, the start of its epoch. A member may lose that one. */
+/** Maps the initial list's version to 0. The first leader sets it to the start of its epoch, and a member may lose that version. */
 function withoutFirst({ committed, lastSeen }: MembershipVersions): MembershipVersions {
   const changed = (version: number): number => (counterOf(version) === 0 ? 0 : version)
   return { committed: changed(committed), lastSeen: changed(lastSeen) }

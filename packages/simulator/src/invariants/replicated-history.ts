@@ -14,7 +14,7 @@ export class ReplicatedHistory {
   readonly committed: number[] = []
   /** The number of backups that the ensemble has restored. */
   restoreCount = 0
-  /** The zxid of the last of these restores. */
+  /** The zxid of the last committed restore. */
   restoreZxid = 0
   /** Called for each transaction, in the order of the commits. */
   onCommitted: (transaction: Transaction) => void = () => {}

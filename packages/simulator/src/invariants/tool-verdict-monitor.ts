@@ -8,7 +8,7 @@ import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
 const CHECK_INTERVAL_MS = 25
-/** A leader notices silence within one tick. The rest allows for the speed of its clock. */
+/** The ticks within which a leader must detect a silent learner: one, plus a margin for clock drift. */
 const NOTICE_TICKS = 1.5
 
 interface Answer extends SyncReport {
@@ -83,7 +83,7 @@ export class ToolVerdictMonitor {
   }
 }
 
-/** No fault of the simulator corrupts a tree, so every difference would be a false alarm. */
+/** Describes a digest mismatch, or returns null. No simulated fault corrupts a tree, so every mismatch is a false alarm. */
 function untruthOfDigests(answers: readonly Answer[]): string | null {
   const seen = new Map<number, bigint>()
   for (const { zxid, digest } of answers.flatMap(({ view }) => view.presentDigests())) {

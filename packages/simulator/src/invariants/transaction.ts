@@ -18,7 +18,7 @@ export interface Change {
   readonly path: string
   /** The data as text, after a `create` or a `set`. */
   readonly data: string
-  /** After a `create` or an `acl`; see `aclText`. */
+  /** The ACL after a `create` or an `acl` change, formatted by `aclText`. */
   readonly acl: string
   /** The node's version after a `set`. */
   readonly version: number

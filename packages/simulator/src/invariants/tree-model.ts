@@ -20,7 +20,7 @@ interface Version {
   readonly node: ModelNode | null
 }
 
-/** Servers create and change the root and the nodes below /zookeeper without transactions. */
+/** False for the root and the /zookeeper subtree, which servers create and change without transactions. */
 export function isModelled(path: string): boolean {
   return !/^\/($|zookeeper($|\/))/.test(path)
 }
@@ -92,7 +92,7 @@ export class TreeModel {
     this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion, pzxid: zxid } })
   }
 
-  /** From `zxid` on, the tree is again as it was at `backupZxid`, without the ephemeral nodes of other than these sessions. */
+  /** Resets the tree at `zxid` to its state at `backupZxid`, and deletes the ephemeral nodes whose owners are not in `sessions`. */
   restore(zxid: number, backupZxid: number, sessions: ReadonlyMap<bigint, unknown>): void {
     for (const path of this.paths()) this.put(path, zxid, this.at(path, backupZxid))
     for (const path of this.paths()) {
@@ -103,7 +103,7 @@ export class TreeModel {
 
   private put(path: string, zxid: number, node: ModelNode | null): void {
     const versions = this.versions.get(path) as Version[]
-    // No client may see the state between two operations of a multi.
+    // Keep only the last version for each zxid, because no client may see the state between two operations of a multi.
     if (versions.at(-1)?.zxid === zxid) versions.pop()
     versions.push({ zxid, node })
   }

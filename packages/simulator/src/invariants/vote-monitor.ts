@@ -39,9 +39,9 @@ export class VoteMonitor {
     this.history = history
   }
 
-  /** A later epoch beats any zxid, so a candidate must have the history with which its epoch began. `disk` is null if it is corrupted. */
+  /** Checks that a candidate has its epoch's initial history, because a later epoch beats any zxid. `disk` is null if it is corrupt. */
   voted(server: string, { candidate, zxid, epoch }: SentVote, disk: MemoryDisk | null): void {
-    // Epoch 1 is also that of a disk that has lost everything.
+    // Epoch 1 is not checked, because a disk that has lost everything also votes with it.
     if (server !== `server ${candidate}` || this.strangers.has(server) || epoch <= 1 || zxid < 0) return
     const base = this.history.transactionAt(epoch * 2 ** 32)
     // A server may repeat the vote that a reconfiguration has assigned to it, which understates its history.

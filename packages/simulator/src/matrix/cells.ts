@@ -46,7 +46,7 @@ function table(isStandalone: boolean): MatrixCell[] {
     if (isStandalone) return event.fitsStandalone ? [{ name, event, role: null }] : []
     return event.roles?.map((role) => ({ name: `${name}@${role}`, event, role })) ?? [{ name, event, role: null }]
   })
-  // The followers are alike until an event has struck one of them.
+  // The first event never targets the second follower, because both followers are equivalent until then.
   const firsts = all.filter(({ role }) => role !== 'other')
   const pairs = firsts.flatMap((first) => (first.role === 'follower' ? all : firsts).map((second) => [first, second]))
   return [...firsts.map((first) => [first]), ...pairs].map((steps) => ({
@@ -75,7 +75,7 @@ export function planCell(cell: MatrixCell, seed: number): CellPlan {
   const d = new ScenarioDraft(seedOf(cell, seed))
   enableOutageOracles(d)
   if (cell.isStandalone) d.scenario.voterCount = 1
-  // Ids break ties in elections and decide who dials whom, so each server must get each role.
+  // Assign the roles at random, because server ids break ties in elections and decide which side connects.
   const leader = d.server()
   const follower = d.server(leader)
   const ids = { follower, other: d.server(leader, follower), leader }

@@ -35,9 +35,9 @@ export interface MatrixEvent {
 }
 
 export const AT_REPLY_TRIGGER: FaultTrigger = { event: 'reply', withinMs: 8000, delayMs: 0 }
-/** After the first leader has been chosen, and before the first event. */
+/** The time for setup faults: after the first leader has been chosen, and before the first event. */
 const PREPARATION_MS = 1800
-/** More than a log has preallocated. */
+/** The size of a large write, which exceeds a log's preallocated space. */
 const LARGE_BYTES = 20_000
 const REQUEST_BYTES_MAX = 24_000
 const ANY: readonly Role[] = ['leader', 'follower', 'other']
@@ -259,7 +259,7 @@ function writeLarge(d: ScenarioDraft, waitMs: number, count: number): void {
   d.clients.push(Array.from({ length: count }, (): Operation => ({ kind: 'create-large', waitMs, bytes: LARGE_BYTES })))
 }
 
-/** Just under the delay up to which a session must survive. */
+/** Delays each client's reconnects by just under the limit up to which its session must survive. */
 function slowReconnects(kind: 'slow-lookups' | 'slow-handshakes', atMs: number): Fault[] {
   return SESSION_HOLDERS.map(({ timeoutMs }, holder) => ({
     ...LASTING_FAULT_TIMING,

@@ -1,4 +1,4 @@
-// The cells that fail and are accepted, and those that failed once. No oracle knows of them.
+// The matrix cells with accepted failures, and those with fixed ones. The invariant checks make no exceptions for them.
 
 import { type CellRun, LOST_SESSION_INVARIANT } from './run-cell.ts'
 
@@ -9,11 +9,11 @@ export interface AcceptedFailure {
   readonly invariants: readonly string[]
   /** The longest outage that was measured, rounded up. A longer one fails. */
   readonly outageMs: number
-  /** What Apache's server does, on real processes. */
+  /** The behaviour of Apache's server in the same case, measured on real processes. */
   readonly apache: string
-  /** The words in which guarantee-limits.md admits it. */
+  /** The quote from guarantee-limits.md that documents this failure. */
   readonly manual: string
-  /** It must keep failing, so that no entry outlives its cause. */
+  /** A run that must keep failing, so that the entry is removed once its cause is fixed. */
   readonly example: CellRun
 }
 
@@ -50,7 +50,7 @@ function atTwoMembers(first: string, second: string): string[] {
 }
 
 export interface FormerFailure extends CellRun {
-  /** The planted bug with which it fails again. */
+  /** The planted bug that makes this cell fail again. */
   readonly mutant: string
 }
 

@@ -1,4 +1,4 @@
-// Judges the results of cells, and sums up a pass.
+// Classifies the results of fault matrix cells, and summarises a run of the matrix.
 
 import { ACCEPTED_FAILURES, type AcceptedFailure } from './known-failures.ts'
 import type { CellResult } from './run-cell.ts'

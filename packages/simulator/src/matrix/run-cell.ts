@@ -1,4 +1,4 @@
-// Runs one cell, and finds out what it has tested.
+// Runs one cell of the fault matrix, and determines which of its events had an effect.
 
 import { Violation } from '../invariants/violation.ts'
 import type { AvailabilityReport } from '../run/availability.ts'
@@ -24,7 +24,7 @@ export interface CellResult extends CellRun {
 export const OUTAGE_INVARIANTS: readonly string[] = ['clients are served', 'a healthy quorum serves']
 export const LOST_SESSION_INVARIANT = 'live clients keep their sessions'
 
-/** With `onOutcome`, the transcript has the servers' logs. */
+/** Runs one cell. If `onOutcome` is given, the transcript includes the servers' logs. */
 export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: SimulationOutcome) => void): Promise<CellResult> {
   const { scenario, steps, variant } = planCell(cellNamed(cell), seed)
   const violations: Record<string, string> = {}
@@ -33,7 +33,7 @@ export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Sim
   if (first !== undefined && second !== undefined && isRedundant(first, second))
     return { ...result, ineffective: [second.name], availability: null }
   const onStart = (context: RunContext): void => {
-    // The run goes on, to measure the outage and to check safety until the end.
+    // Record availability violations without ending the run, to measure the outage and to check safety until the end.
     context.network.world.intercept = (error) => {
       if (!(error instanceof Violation && [...OUTAGE_INVARIANTS, LOST_SESSION_INVARIANT].includes(error.invariant))) return false
       violations[error.invariant] ??= error.message

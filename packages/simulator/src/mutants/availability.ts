@@ -71,7 +71,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
         original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes)
       },
   ),
-  // The client's bundle exports none of its internal classes, but it passes its socket to the transport.
+  // Patch the socket that the client passes to its transport, because the client's bundle exports no internal classes.
   mutant(
     'handshake-ends-with-attempt',
     'a client drops a slow handshake',

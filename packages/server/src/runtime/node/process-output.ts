@@ -6,7 +6,7 @@ import { constants, fstatSync, openSync, write, writeSync } from 'node:fs'
 import { setTimeout } from 'node:timers'
 import { diskStallDetector } from '@tskeeper/storage/disk/stall-detector'
 
-/** In characters. */
+/** The most characters to buffer. Further lines are dropped. */
 const WAITING_LENGTH_MAX = 4 * 1024 * 1024
 const RETRY_MS = 10
 /** How long a slow reader may delay the end of the process. */

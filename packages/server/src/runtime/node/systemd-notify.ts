@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 
-/** `systemd-notify` blocks while nothing reads its socket. */
+/** The timeout for `systemd-notify`, which blocks while nothing reads its socket. */
 const TIMEOUT_MS = 30_000
 
 /**

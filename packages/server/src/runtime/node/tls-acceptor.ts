@@ -13,7 +13,7 @@ import { defaultCaCertificates } from './default-ca-certificates.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
 import { namesOfAddress } from './node-dns.ts'
 
-// In a single-file bundle, a static import would load `node:tls` at every start.
+// Load `node:tls` here, because in a single-file bundle a static import would load it at every start.
 const { createServer: createTlsServer, getCiphers } = process.getBuiltinModule('node:tls')
 
 /** The first byte of every TLS connection. No plain connection of a client or an ensemble member begins with it. */
@@ -50,12 +50,12 @@ export class TlsAcceptor {
       ...secureContextOptions(options),
       handshakeTimeout: options.handshakeTimeoutMs,
       requestCert: options.clientCertificate !== 'none',
-      // `admit` verifies the certificate instead, and can report the reason for a rejection.
+      // Turn off Node's rejection. `admit` verifies the certificate instead, and can report the reason for a rejection.
       rejectUnauthorized: false,
     })
     this.server.on('tlsClientError', (error, socket) => {
       this.conclude(endpointOf(socket), error)
-      // Node leaves a socket open whose handshake has timed out.
+      // Destroy the socket, because Node leaves it open after a handshake timeout.
       socket.destroy()
     })
     this.server.on('secureConnection', (socket) => {
@@ -119,7 +119,7 @@ export class TlsAcceptor {
       socket.destroy()
       return
     }
-    // Sockets that were reset before they were accepted have no address, so they all have the same endpoint.
+    // End any earlier handshake with this key. Sockets that were reset before they were accepted have no address, so they share a key.
     this.conclude(endpoint, new Error('the client has disconnected'))
     this.handshakes.set(endpoint, { address, socket })
     const gone = (): void => this.conclude(endpoint, socket.errored ?? new Error('the client has disconnected'))
@@ -129,7 +129,7 @@ export class TlsAcceptor {
   }
 
   private begin(socket: Socket, input: Buffer): void {
-    // OpenSSL would report every other protocol as a wrong version number.
+    // Detect other protocols first, because OpenSSL would report them all as a wrong version number.
     const sent = describeNonTlsInput(input)
     if (sent === null) this.server.emit('connection', socket)
     else socket.destroy(new Error(`the client sent ${sent}, but this port expects TLS`))

@@ -23,7 +23,7 @@ const EVERY_PERM = [Perm.create, Perm.delete, Perm.read, Perm.write, Perm.admin]
 export class AccessControl {
   readonly authentication: Authentication
   readonly database: () => Database
-  /** Whether the server has freed its tree to load another one. The database is then empty, and its open root means nothing. */
+  /** Whether the server has freed its tree to load another one. The empty database's open root ACL must then grant no access. */
   readonly isUnloaded: () => boolean
   private readonly config: ServerConfig
 

@@ -4,7 +4,7 @@
 //     RULE:[n:format](regex)s/from/to/g   for principals with n components; regex, substitution and g are optional
 
 const RULE = /\s*(?:DEFAULT|RULE:\[(\d+):([^\]]*)\](?:\(([^)]*)\))?(?:s\/([^/]*)\/([^/]*)\/(g)?)?)/y
-/** A backslash escapes a character of a component. Such principals, and those with more components, match no rule. */
+/** Matches `name@REALM` or `name/host@REALM`. No rule applies to principals with backslash escapes or more components. */
 const PRINCIPAL = /^([^/@\\]*)(?:\/([^/@\\]*))?@([^/@\\]*)$/
 
 /** Takes the realm and the components. Returns null if the rule does not apply. */

@@ -21,7 +21,7 @@ export interface LoginFile {
   /** Used in error messages. */
   readonly path: string
   readonly sections: ReadonlyMap<string, readonly LoginModule[]>
-  /** Places where a value probably differs from the intended one. Each begins with the file and the line, and has no password. */
+  /** Warnings about probably mistyped values. Each begins with the file and the line, and contains no password. */
   readonly warnings?: readonly string[]
 }
 
@@ -71,7 +71,7 @@ function readModule(tokens: Tokens, className: Token, properties: ReadonlyMap<st
     const expanded = value.text.replace(REFERENCE, (reference, key: string | undefined) => {
       const found = key === undefined ? reference : properties.get(key === '/' ? 'file.separator' : key)
       if (found !== undefined) return found
-      // The reference may be a part of a password.
+      // Hide the property's name in a credential, because it may be part of a password.
       const displayed = isCredential ? 'NAME' : key
       const problem = `${subject} refers to a property that is not set, \${${displayed}}`
       throw new LoginFileError(

@@ -8,10 +8,10 @@ import { type SaslServerExchange, type SaslToken, TemporarySaslError } from './m
 
 const RUNNING_MAX = 16
 const TOKEN_BYTES_MAX = 64 * 1024
-/** The memory of the waiting steps. It suffices for more than 10,000 clients with ordinary tickets. */
+/** The memory limit for queued login steps. It suffices for more than 10,000 clients with ordinary tickets. */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024
 const STEP_OVERHEAD_BYTES = 1024
-/** A reason may quote a name from the token, which the client chooses. */
+/** Error messages are truncated to this length, because they may quote a name from the client's token. */
 const REASON_LENGTH_MAX = 1000
 
 export class KerberosAcceptor {
@@ -35,7 +35,7 @@ export class KerberosAcceptor {
       step: async (received: SaslToken): Promise<SaslToken> => {
         const length = received?.length ?? 0
         if (length > TOKEN_BYTES_MAX) throw new SaslError(`the token is longer than ${TOKEN_BYTES_MAX} bytes`)
-        // The caller's buffer is reused after this call.
+        // Copy the token, because the caller reuses its buffer after this call.
         const token = received === null ? null : new Uint8Array(received)
         await this.turn(length + STEP_OVERHEAD_BYTES)
         let reply: SaslToken
@@ -74,7 +74,7 @@ export class KerberosAcceptor {
   }
 }
 
-/** Converts an error of the library. */
+/** Rethrows an error of the Kerberos library as a `SaslError`. */
 export function throwSaslError(error: Error & { readonly isTemporary?: boolean }): never {
   const reason = copyText(truncateMiddle(error.message, REASON_LENGTH_MAX))
   throw error.isTemporary === true ? new TemporarySaslError(reason) : new SaslError(reason)

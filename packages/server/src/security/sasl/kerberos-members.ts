@@ -81,7 +81,7 @@ export class KerberosMembers {
       },
       step: (token) => exchange?.step(token).catch(throwSaslError) ?? null,
       refused: () => {
-        // The member may have a new key. The next attempt reports a failure to get a ticket for it.
+        // Fetch a new ticket, because the member may have a new key. If that fails, the next login attempt reports it.
         library.prepare(credentials, service, true).catch(() => {})
         return `it does not accept this server's ticket for ${service}: its log gives the cause`
       },
@@ -92,7 +92,7 @@ export class KerberosMembers {
     const { servicePrincipal } = this.deps
     const [, name, realm = ''] = HOST_PATTERN.exec(servicePrincipal) ?? []
     if (name === undefined) return servicePrincipal
-    // A server outside the configuration announces its own host, and must not choose the service of a ticket.
+    // Refuse unknown hosts. A server outside the configuration announces its own host, and must not choose the service of a ticket.
     const known = this.hosts.get(host)
     if (known === undefined) throw new SaslError(`${host} is not the host of a member, so this server gets no ticket for it`)
     return `${name}/${(await known.name).toLowerCase()}${realm}`

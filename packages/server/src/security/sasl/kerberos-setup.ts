@@ -18,12 +18,12 @@ export class KerberosSections {
   readonly defaultRealm: string | null
   private readonly defaultKeytab: string
 
-  /** `first` is the section that errors name. */
+  /** Loads the Kerberos package. Errors refer to the login section `first`. */
   static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosSections> {
     const url = runtime.findPackage?.(KERBEROS_PACKAGE) ?? null
     const found: unknown = url === null ? null : await (runtime.importPackage?.(url) ?? import(url))
     if (!isKerberosPackage(found)) throw loginFileErrorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
-    // The library would ignore a missing file.
+    // Check that krb5.conf exists, because the Kerberos library would ignore a missing file.
     if (configFile !== null && !runtime.disk.exists(configFile))
       throw new Error(`${configFile}: there is no such file (java.security.krb5.conf)`)
     const { Kerberos } = found as KerberosPackage

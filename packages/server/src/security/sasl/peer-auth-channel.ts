@@ -27,7 +27,7 @@ export class PeerAuthChannel implements ConnectionHandler {
   private readonly events: PeerAuthChannelEvents
   private readonly timer: TimerHandle
   private bytes = new Uint8Array(0)
-  /** True while a step of this side is pending. */
+  /** True while incoming packets wait for this server's asynchronous SASL step. */
   private isHeld = false
   /** True after `stop`. */
   isOver = false

@@ -50,7 +50,7 @@ export class PeerSaslAuthenticator implements PeerAuthentication {
       return
     }
     const exchange = connect(host)
-    // Only Kerberos can delay the first token.
+    // True once the first token is sent. Only Kerberos can delay that token.
     let isStarted = false
     const fail = (reason: string): void => {
       packets.stop()
@@ -100,7 +100,7 @@ export class PeerSaslAuthenticator implements PeerAuthentication {
     }
     const refuse = (reason: string): void => {
       packets.send(QuorumAuthStatus.error, NO_BYTES)
-      // The other server gives up after a refusal, and only this log has the cause.
+      // Log the cause even if SASL is optional, because the refused server gives up without learning it.
       if (!settings.serverRequires && !this.failure(reason).isRepeat)
         logger.warn(`The SASL login of the server at ${connection.remoteAddress} failed: ${reason}`)
       fail(reason, false)

@@ -128,7 +128,7 @@ class SaslSetUp {
       idOf: (principal) => {
         const mapped = rules.apply(principal)
         if (mapped !== null) return shortPrincipalName(mapped, settings)
-        // The host and the realm stay, or `admin@OTHER` would get the rights of this realm's `admin`.
+        // An unmapped principal keeps its host and realm. Otherwise `admin@OTHER` would get the rights of this realm's `admin`.
         if (!unmapped.isRepeat(principal))
           logger.warn(`No rule of security.auth_to_local gives ${principal} a short name, so its id is the whole principal`)
         return principal
@@ -170,7 +170,7 @@ class SaslSetUp {
     return this.kerberos
   }
 
-  /** The learner's section is read first, so its credentials are known when the object is created. */
+  /** Creates `KerberosMembers` on first use. The learner's section is read first, so the first call has its credentials. */
   private openMembers(
     { library }: KerberosSections,
     { servicePrincipal }: QuorumSaslSettings,

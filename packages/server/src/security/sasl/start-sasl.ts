@@ -24,7 +24,7 @@ export async function saslOf({ sasl, isDistributed }: ServerConfig, options: Sta
   }
 }
 
-/** Null unless clients must use SASL, and cannot. Such a server starts, as Apache's does. */
+/** Returns a warning if SASL is mandatory for clients but not set up, or else null. Such a server still starts, as Apache's does. */
 export function whyClientSaslUnavailable(config: ServerConfig, sasl: Sasl | null): string | null {
   if (sasl?.clients || readAuthOptions(config).mandatorySchemes.join() !== 'sasl') return null
   return `Clients must use SASL, so all are rejected: set java.security.auth.login.config to a JAAS file with the section ${config.sasl.serverSection}`

@@ -1,4 +1,4 @@
-// Warns before certificates expire, because an expired certificate locks all clients out, and if no configured suite fits them.
+// Warns before a certificate expires, which would lock all clients out. Also warns if no configured cipher suite fits the certificate.
 
 import type { X509Certificate } from 'node:crypto'
 import type { Logger } from '@tskeeper/protocol/basics'

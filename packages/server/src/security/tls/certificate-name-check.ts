@@ -26,7 +26,7 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   return null
 }
 
-/** A connection may use any address of the host, so one match is enough. */
+/** Returns why the certificate fails hostname verification, or null. One matching address is enough, as a connection may use any. */
 async function whyRefused(
   tls: TlsSettings,
   host: string | null,

@@ -56,7 +56,7 @@ export class CertificateReloader {
     this.timer = null
   }
 
-  /** Blocks, but the files have just been read. */
+  /** Applies the changed files. It reads them synchronously, which is quick because the poll has just read them. */
   private reload(contents: string): void {
     this.contents = contents
     const { settings, disk, logger, network, watch } = this.deps

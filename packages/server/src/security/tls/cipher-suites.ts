@@ -13,7 +13,7 @@ const RENEGOTIATION_SIGNAL = 'TLS_EMPTY_RENEGOTIATION_INFO_SCSV'
  */
 export function opensslCiphers(names: readonly string[]): string[] {
   const suites = names.filter((name) => name !== RENEGOTIATION_SIGNAL)
-  // An empty list would mean all suites.
+  // Keep the renegotiation signal if it is the only entry, because an empty list would enable all suites.
   return (suites.length === 0 ? names : suites).map(opensslName)
 }
 

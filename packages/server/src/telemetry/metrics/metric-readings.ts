@@ -102,8 +102,8 @@ export interface ServerHistory extends HistoryReadings {
 /** An archive in the list of members, as the leader sees it. */
 export interface ArchiveReadings extends HistoryReadings {
   readonly id: number
-  /** The transactions that its disk lacked at its last report, and all later ones. Null if it has not reported to this leader. */
+  /** How many transactions the archive's disk is behind, going by its last report. Null if it has not reported to this leader. */
   readonly lagCount: number | null
-  /** The age of the newest state that its disk is known to have. Without a report, the time for which this server has led. */
+  /** The age of the newest state known to be on the archive's disk. Without a report, the time for which this server has led. */
   readonly lagMs: number
 }

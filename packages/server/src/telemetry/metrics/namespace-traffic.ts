@@ -32,7 +32,7 @@ export class NamespaceTraffic {
   readonly summaries: SummarySet = new SummarySet()
   private readonly known: Map<number, Namespace> = new Map()
   private knownCount = 0
-  /** Consecutive requests usually have the same namespace. */
+  /** Caches the last namespace, because consecutive requests usually share it. */
   private last: Namespace = NO_NAMESPACE
 
   /** Counts a request whose path is the `length` bytes at `start` in `view`. Requests for the root are not counted. */

@@ -135,7 +135,7 @@ export class LogMetrics {
   readonly processTimeMs: Summary = new Summary()
   readonly syncTimeMs: Summary = new Summary()
   slowSyncs: number = 0
-  /** The last few syncs. A disk that turns slow completes so few that the percentiles of ten minutes hardly change. */
+  /** The durations of the last few syncs. A disk that turns slow completes too few syncs to move the ten-minute percentiles. */
   readonly lastSyncsMs: Summary = new Summary()
 
   recordSync(durationMs: number): void {

@@ -1,6 +1,6 @@
 // Statistics of the write pipeline, which the request limits read. They cover the transactions from all members.
 
-/** Smaller writes cannot make a reply larger than `costOfRead` expects anyway. */
+/** Writes below this size are not tracked, because they cannot make a reply larger than `costOfRead` expects anyway. */
 const LARGE_BYTES_MIN = 16 * 1024
 
 /** An upper bound for the size of the large writes in a queue. Writes must be added in ascending order of position. */
@@ -24,6 +24,6 @@ export class WritePipelineStats {
   preparedBytes = 0
   loggedBytes = 0
   appliedBytes = 0
-  /** The transactions that this server knows of and has not applied, by zxid. */
+  /** Bounds the size of the largest transaction that this server knows of and has not applied. Positions are zxids. */
   readonly unapplied: LargestWrite = new LargestWrite()
 }

@@ -3,16 +3,16 @@
 
 import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 
-/** A longer path counts for its deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
+/** Longer paths are truncated to their deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
 export const PATH_BYTES_MAX = 512
-/** The average gap grows by one after this many requests. */
+/** The average distance between samples grows by one after this many requests. */
 const REQUESTS_PER_GAP = 256
 /** An op of a multi begins with int type, boolean done and int error. */
 const OP_HEADER_BYTES = 9
-/** The checks at the start of a multi are only its conditions. Up to this many are skipped. */
+/** The most leading `check` ops to skip when looking for a multi's path. They are only its preconditions. */
 const CHECKS_MAX = 16
 
-/** `utf8Read` concatenates short strings, and those are several times slower as keys of a map. */
+/** Used instead of `utf8Read`, whose concatenated strings are several times slower as map keys. */
 const decoder = new TextDecoder()
 
 const BEGINS_WITH_PATH: ReadonlySet<number> = new Set([

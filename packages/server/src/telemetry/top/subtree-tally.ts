@@ -20,7 +20,7 @@ const ENTRIES_MAX = 1024
 /** Entries that have not merged after moving up this many levels go to the root. This limits the time of `shrink`. */
 const LEVELS_MAX = 16
 
-/** When the tally is full, its light entries are added to their parents. So the sums stay exact, and only lose detail. */
+/** Sums figures by subtree. When it is full, the smallest entries merge into their parents, so sums stay exact and only lose detail. */
 export class SubtreeTally<Key> {
   private readonly entries = new Map<Key, { first: number; second: number }>()
   private readonly root: Key
@@ -100,7 +100,7 @@ const OUTSTANDING_SHARE = 0.25
  * The heaviest few children are also listed separately, if they have `share` of their parent's weight and `lead` times the next child's.
  */
 const LEADERS = { countMax: 5, share: 0.05, lead: 3 }
-/** The ancestor of a listed subtree is listed, too, if this share of its weight is elsewhere. */
+/** The ancestor of a listed subtree is listed, too, if this share of its weight is outside its listed subtrees. */
 const REST_SHARE = 0.1
 
 /**

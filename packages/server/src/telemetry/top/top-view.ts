@@ -119,7 +119,7 @@ const CLIENTS_MAX = 2048
 export class ClientTally {
   private clients = new Map<string, ClientLoad>()
 
-  /** The tally keeps `load`, and changes it. */
+  /** Adds a client's load. The tally takes ownership of `load`, and may modify it. */
   add(load: ClientLoad): void {
     const key = keyOf(load)
     const sum = this.clients.get(key)

@@ -8,15 +8,15 @@ import { type SubtreeFigures, SubtreeTally, weighBySize } from './subtree-tally.
 export const SUBTREES_MAX = 256
 /** About half a millisecond of work. */
 const NODES_PER_STEP = 4096
-/** A subtree with less than this share of the tree counts for its parent. */
+/** A subtree smaller than this share of the tree is added to its parent's entry. */
 const SHARE_MIN = 1 / 2048
-/** Once many nodes have changed, a smaller change of data counts for the node's parent, which is much cheaper. */
+/** Once many nodes have changed, size changes below this are added to the parent's entry, which is much cheaper. */
 const BYTES_MIN = 1024
 
-/** Counts every change of size, until the returned function is called. That returns the sums. */
+/** Starts counting size changes by subtree. The returned function stops the counting and returns the sums. */
 export function trackSubtreeGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
   const parentOf = (node: number): number => tree.nodes.getInt(node, NodeField.PARENT)
-  // The keys are parents and changed nodes. Both have full records, so they keep their numbers until they are deleted.
+  // Node numbers are safe keys: parents and changed nodes have full records, so they keep their numbers until they are deleted.
   const tally = new SubtreeTally(tree.root, parentOf, weighBySize)
   tree.onResize = (node, nodes, bytes): void => {
     if (nodes < 0) tally.moveUp(node)

@@ -22,7 +22,7 @@ type StageName = 'queue' | 'earlier writes' | 'read' | 'leader' | 'log' | 'quoru
 /** A stage and when it ended, in monotonic milliseconds. */
 export type StageEnd = readonly [name: StageName, endMs: number]
 
-/** Deliberately omits the session id, from which the session's password can be computed. */
+/** A slow request to trace. It omits the session id, from which the session's password can be computed. */
 export interface SlowRequest {
   readonly op: number
   readonly xid: number
