@@ -29,7 +29,7 @@ export class ClientSocket implements NetworkConnection, ConnectionHandler, Resou
       this.#life.dispatch(() => this.handler.onData(bytes, view, length))
       return
     }
-    // Not `slice`: on a Buffer it shares the memory.
+    // Copy the bytes. `slice` would not copy a Buffer.
     const copy = new Uint8Array(bytes.subarray(0, length))
     this.#life.dispatch(() => this.handler.onData(copy, new DataView(copy.buffer), length))
   }

@@ -48,7 +48,7 @@ export class LinkEnd implements NetworkConnection, Resource {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort: number
   handler: ConnectionHandler = idleHandler
-  /** Set before a server gets the link. */
+  /** The other end of the link. Set before a server gets this end. */
   peer: LinkEnd | null = null
   readonly #network: LinkNetwork
   readonly #endpoint: MemberEndpoint
@@ -76,7 +76,7 @@ export class LinkEnd implements NetworkConnection, Resource {
   write(bytes: Uint8Array, length: number): boolean {
     const { peer } = this
     if (!this.#isOpen || this.#hasEnded || peer === null) return true
-    // Not `slice`: on a Buffer it shares the memory.
+    // Copy the bytes. `slice` would not copy a Buffer.
     peer.#arrive(new Uint8Array(bytes.subarray(0, length)))
     if (peer.#inboxBytes <= WAITING_BYTES_MAX) return true
     this.#isWaitingForDrain = true

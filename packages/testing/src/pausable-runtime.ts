@@ -15,7 +15,7 @@ import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
 import type { ServerStorage } from './storage.ts'
 import type { TestNetwork } from './test-network.ts'
 
-/** Without HTTP and threads: their ports and sockets would stay open after the server was killed. */
+/** The real runtime without HTTP and I/O threads, whose ports and sockets would stay open after the server was killed. */
 const { http: _http, clientThreads: _threads, ...real } = nodeRuntime()
 
 /** A clock and the timers that run by it. */

@@ -207,7 +207,7 @@ export class TestServer implements AsyncDisposable {
       const config = configFromProperties(new Map(lines.map(([key, value]) => [key, String(value)])), sources)
       return adjust === undefined ? config : adjust(config)
     } catch (error) {
-      // The cause names the key and its right form, but test runners may show only the message.
+      // Append the cause, which names the key and its valid form, because test runners may show only the message.
       if (error instanceof Error && error.cause instanceof Error) error.message += `: ${error.cause.message}`
       throw error
     }

@@ -4,7 +4,7 @@
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
 import { type Mutant, mutant } from './mutant.ts'
 
-/** More than the client lets an event wait for the results before it. */
+/** A delay in microtasks that exceeds how long the client holds an event back for earlier results. */
 const LONG_DELAY = 40
 
 export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [

@@ -67,7 +67,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   ),
 ]
 
-/** Adds a reply to a ping behind each reply whose xid is chosen. The client takes it for the reply to its oldest open ping. */
+/** Injects a forged ping reply after each reply whose xid passes `isChosen`. The client matches it to its oldest unanswered ping. */
 function confirmingPings(connect: OriginalMethod, isChosen: (xid: number) => boolean): VirtualTransport['connect'] {
   return function (this: object, target: TransportTarget, handler: TransportHandler): TransportConnection {
     let input = Buffer.alloc(0)

@@ -7,7 +7,7 @@ import { patchMethod } from '../probe/patch-method.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
-/** Core does not export these classes. */
+/** Core does not export `TreeChanges` and `QuotaTable`, so get their constructors from a database instance. */
 const { changes, tree } = emptyDatabase()
 const TreeChanges = changes.constructor
 const QuotaTable = tree.quotas.constructor

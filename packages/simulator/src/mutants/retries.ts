@@ -74,7 +74,7 @@ function whileReplaced(owner: object, name: string, method: (...call: never[]) =
   Reflect.deleteProperty(owner, name)
 }
 
-/** Our servers wait for a session's old writes before they resume it, which hides a missing fence. */
+/** Makes servers resume a session without waiting for its old writes, because that wait would hide a missing fence. */
 function resumeAtOnce(): () => void {
   return patchMethod(
     Handshake,
@@ -120,7 +120,7 @@ function framesOf(bytes: Buffer): Buffer[] {
   return frames
 }
 
-/** Answers the fence without sending it. No other multi of a counting client begins with a check. */
+/** Drops the client's fence request and forges the reply. In the counter workload, only the fence multi begins with a check. */
 function answeringFence(receive: (bytes: Uint8Array) => void): (frames: Buffer[]) => Buffer[] {
   return (frames) => {
     const fence = frames.find((frame) => frame.readInt32BE(OP_AT) === Op.multi && frame.readInt32BE(BODY_AT) === Op.check)
@@ -142,7 +142,7 @@ function fenceReply(xid: number): Uint8Array {
   return out.toBytes()
 }
 
-/** A counting client has no watches, so each setWatches asks for outcomes, and the repeated writes follow it. */
+/** Swaps the first two writes resent after a setWatches. The counter workload has no watches, so each setWatches is an outcome query. */
 function swappingRepeats(): (frames: Buffer[]) => Buffer[] {
   let hasAsked = false
   return (frames) => {

@@ -11,8 +11,8 @@ import type { Mutant } from './mutant.ts'
 import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 
 /**
- * A seed that has found the bug, and features that make a find likely. The search skips the seeds that lack them, and changes no
- * seed's scenario. So it stays short when a change of the servers has spoilt the recorded seed.
+ * For each planted bug: a seed that has found it, and the features that make a find likely. The search skips seeds without those features
+ * and changes no scenario, so it stays short when the recorded seed no longer finds the bug.
  */
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
   'wrong-vote-order': [1, 'depose'],
@@ -164,7 +164,7 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
   }
 }
 
-/** Runs the seed as the bug needs it, whether it is planted or not. */
+/** Runs the seed in the kind of simulation that the bug needs, and returns the failure or null. Does not plant the bug. */
 export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
   if (needsStorm === true) return runReconnectStorm(seed)
   if (needsDisaster === true) return (await runDisasterRecovery(seed)).failure

@@ -6,7 +6,7 @@ import { burstScenario, catchUpScenario, fullDiskScenario } from '../scenario/la
 import { type Fault, faultEndMs, type Operation, type Scenario } from '../scenario/scenario.ts'
 
 const VOTERS = [1, 2, 3]
-/** With these times, only the rules for quick elections give a leader within five seconds. */
+/** Timeouts so long that only the fast failover rules can elect a leader within five seconds. */
 const SLOW_TICKS = { tickMs: 2000, sessionTimeoutMs: 15_000 }
 const OBSTACLE = { atMs: 1500, durationMs: 6500 }
 
@@ -33,7 +33,7 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
   'sync-without-leader': leaderlessFollower,
 }
 
-/** Three voters, of which server 3 leads at first. */
+/** A scenario with three voters, of which server 3 leads at first. */
 function trio(seed: number, faults: readonly Fault[], traits: Partial<BaseSettings> = {}): Scenario {
   const plain = scenarioWith(seed)
   return { ...plain, traits: { ...plain.traits, ...traits }, faults, calmMs: Math.max(...faults.map(faultEndMs)) }
@@ -72,7 +72,7 @@ function deafLeader(seed: number): Scenario {
   return trio(seed, [{ ...OBSTACLE, kind: 'partition', servers: [1, 2], isOneWay: true }], { ...SLOW_TICKS, tickMs: 5000 })
 }
 
-/** The member that cannot listen has the longest log, so it does not yield to an equal. */
+/** Server 3 cannot listen on its quorum port. It has the longest log, so there is no equal candidate for it to yield to. */
 function aheadWithoutPort(seed: number): Scenario {
   const faults: Fault[] = [
     { kind: 'partition', atMs: 1000, durationMs: 300, servers: [3], isOneWay: true },
@@ -127,7 +127,7 @@ function foreignBesideNewDisk(seed: number): Scenario {
   return trio(seed, faults, { hierarchy: { groups: [[2], [1, 3]], weights: [1, 1, 2] } })
 }
 
-/** A stranded leader gets TRUNC instead of a snapshot only if the next leader has logged nothing, not even an expiry. */
+/** Isolates a leader with uncommitted writes. It gets TRUNC, not a snapshot, only if the next leader logs nothing, not even an expiry. */
 function strandedWriter(seed: number): Scenario {
   const cut: Fault = { kind: 'isolate', atMs: 1000, durationMs: 6000, roles: ['leader'], way: 'both' }
   const write = { kind: 'roam-set', key: 0, waitMs: 2 } as const

@@ -63,13 +63,13 @@ export class FilesOracle {
       const keptShare = random.pick([0, random.next()])
       disk.crash({ survives: () => random.next() < keptShare, survivingNameChanges: random.below(4) })
     }
-    // The others may rightly wait for a member that is left out.
+    // Check the writes only if all disks were copied, because the ensemble may rightly wait for a missing member.
     this.copies.push({ moment, servers, writes: servers.length === nodes.length ? writes() : [] })
   }
 
-  /** Call after the run's last event. Throws a `Violation`. */
+  /** Starts servers on the disk copies and reads the writes back. Call it after the run's last event. Throws a `Violation`. */
   async judge(): Promise<void> {
-    // The invariants attribute every report to the run's active process.
+    // Clear the active process, or the invariants would attribute events of the copies to it.
     for (const { machine } of this.deps.nodes) machine.world.active = null
     for (const copies of this.copies.splice(0)) await startCopies(this.deps.scenario, copies)
   }

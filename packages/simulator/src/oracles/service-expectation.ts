@@ -1,5 +1,5 @@
-// What clients may expect of an ensemble, as a pure function of the conditions that the plan has brought about. It knows no kind of
-// fault, and nothing about the servers' roles or state.
+// Computes whether an ensemble must serve, must refuse writes or may wait, as a pure function of the machine, disk and link conditions. The
+// result does not depend on the kinds of faults, or on the servers' roles or state.
 
 import { isQuorum, subsetsOf } from '../invariants/quorum.ts'
 import type { Hierarchy } from '../scenario/base-settings.ts'
@@ -12,7 +12,7 @@ export interface MemberConditions {
   readonly restartMs: number
   /** Whether the member knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean
-  /** The most that the member's disk is certain to store. */
+  /** What the member's disk is certain to be able to store: all data, only an epoch, or nothing. */
   readonly stores: 'data' | 'epoch' | 'nothing'
   /** The longest time of a sync with its other file calls; infinite if it cannot sync. */
   readonly syncMs: number
@@ -22,7 +22,7 @@ export interface MemberConditions {
 
 export interface VoterList {
   readonly voters: readonly number[]
-  /** The member that has acknowledged a later member list. A quorum with that member does not need this one. */
+  /** The id of the member that has acknowledged a later voter list. A quorum with that member need not satisfy this list. */
   readonly supersededAt?: number
 }
 
@@ -33,9 +33,9 @@ export interface EnsembleConditions {
   /** The possible voter lists. There are several while clients cannot know the outcome of a reconfiguration. */
   readonly lists: readonly VoterList[]
   readonly hierarchy: Hierarchy | null
-  /** The manual's limit for a sync and for a round trip. */
+  /** The tick time, which is the documented limit for one disk sync and for one round trip. */
   readonly tickMs: number
-  /** The manual's number of syncs for the steps that may be under way. */
+  /** The documented number of disk syncs for the recovery steps that may be in progress. */
   readonly syncCount: number
   readonly transferMs: number
 }
@@ -67,7 +67,10 @@ export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExp
   }
 }
 
-/** The time to serve if all these members must take part: a quorum, or every voter if that has a new disk. Infinite if one cannot. */
+/**
+ * The time limit for service if all `needed` members must take part (a quorum, or all voters if the quorum has a new disk). Infinite if one
+ * of them cannot.
+ */
 function limitMsOf(needed: readonly MemberConditions[], conditions: EnsembleConditions): number {
   const syncMs = Math.max(...needed.map((member) => member.syncMs))
   const roundTripMs = Math.max(...needed.flatMap((one) => needed.map((other) => conditions.roundTripMs(one.id, other.id))))

@@ -1,4 +1,4 @@
-// The oracle for service. A client of each member writes twice a second, and only their acknowledged writes count as service.
+// The test oracle for availability. A client of each member writes twice a second, and only acknowledged writes count as service.
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { epochOf } from '@tskeeper/protocol/basics'
@@ -51,7 +51,7 @@ export class ServiceOracle {
   private longestOutageMs = 0
   private epoch = 0
   private disturbedMs = 0
-  /** The highest limit since the last write: a slow sync or message outlasts the fault that has slowed it. */
+  /** The highest outage limit since the last write. It never drops, because a slow sync or message outlasts the fault that slowed it. */
   private limitMs = 0
 
   constructor(deps: ServiceOracleDeps) {
@@ -95,7 +95,7 @@ export class ServiceOracle {
     if (this.writers.length > 0) this.deps.network.world.after(CHECK_INTERVAL_MS, () => this.poll())
   }
 
-  /** Also to be called whenever the conditions change, because that may not last until the next poll. */
+  /** Fails the run if an outage exceeds its limit. Also call it on each change of conditions, which may not last until the next poll. */
   check(): void {
     if (this.writers.length === 0) return
     const { world } = this.deps.network

@@ -12,7 +12,7 @@ import type { EnsembleConditions } from './service-expectation.ts'
 
 const CHECK_INTERVAL_MS = 100
 const LIST_INTERVAL_MS = 1000
-/** An outage can end a session up to two timeouts later. The witness may need this much more to find a server and notice. */
+/** Extra time for the witness client to find a server and notice an expiry, which can come two session timeouts after an outage. */
 const NOTICE_MS = 10_000
 
 export interface SessionConditions {
@@ -35,7 +35,7 @@ export function mustSessionSurvive(conditions: SessionConditions): boolean {
   return delayMs < (timeoutMs * (wasServerSilent ? 1 : 2)) / 3 && handshakeMs < timeoutMs / serverCount
 }
 
-/** Counts of the programs that hold sessions. */
+/** The numbers of session holders whose sessions had to survive, and whose sessions were lost. */
 export interface SessionReport {
   readonly hadToSurvive: number
   readonly lost: number

@@ -25,7 +25,7 @@ export function attachProbe(world: World, probe: Probe, members: readonly string
   run = { world, probe, members: new Set(members), replicas: new Map() }
 }
 
-/** Also reports the lines of audit logs, whose files lose their ends in a crash. Returns a function that undoes this. */
+/** Reports audit lines to the probe as they are written, because a crash can truncate the audit file. Returns an undo function. */
 export function listenToAudits(): () => void {
   return patchMethod(
     AuditLog,

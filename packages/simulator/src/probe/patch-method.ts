@@ -6,7 +6,7 @@ export interface OriginalMethod {
   apply(self: object, args: readonly unknown[]): unknown
 }
 
-/** A class with these methods. They may be private. */
+/** A class whose methods can be patched, including private ones. */
 interface Class {
   readonly name: string
   readonly prototype: object

@@ -26,7 +26,7 @@ export class AvailabilityOracles {
   readonly holders: readonly SessionHolder[]
   /** The end of the period that the oracles check. Lasting faults stay at least until then. */
   readonly untilMs: number
-  /** Null unless the oracles have judged the run to that end. */
+  /** Null unless the oracles have checked the run up to `untilMs`. */
   report: AvailabilityReport | null = null
   private readonly deps: AvailabilityDeps
 

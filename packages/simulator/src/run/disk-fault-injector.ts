@@ -83,7 +83,7 @@ export class DiskFaultInjector {
     return this.deps.invariants.corruption.wasCorrupted(node.machine.name)
   }
 
-  /** The member counts as one with a new disk until it has healed, so only a minority is corrupted at a time. */
+  /** Corrupts the member's files. Its disk counts as new until it is repaired, so only a minority is corrupt at a time. */
   private damage(node: ServerNode, fault: CorruptionFault): void {
     const { invariants, recordEvent } = this.deps
     const server = node.machine.name
@@ -192,7 +192,7 @@ export class DiskFaultInjector {
   private mayReplace(changes: readonly DiskChange[]): boolean {
     const { conditions, ensemble, invariants } = this.deps
     const isChanged = (id: number): boolean => changes.some(({ server }) => server === ensemble.node(id).machine.name)
-    // The invariants allow for one voter that has left, but not for a shrink to one.
+    // Never replace the disk of a sole voter: the invariants handle one removed voter, but not an ensemble that has shrunk to one.
     const isSoleVoter = conditions.read().lists.some(({ voters }) => voters.length === 1 && voters.every(isChanged))
     return !isSoleVoter && invariants.mayReplace(changes)
   }
@@ -204,7 +204,7 @@ export class DiskFaultInjector {
       this.deps.invariants.diskReplaced(changeOf(replacement))
       this.deps.conditions.diskChanged(node, origin)
       node.replaceDisk(disk)
-      // A new disk cannot show a forgotten `dataLogDir`, and the server would rightly refuse the setting later.
+      // Restore an omitted `dataLogDir`. A new disk cannot reveal the omission, and the server would rightly refuse the setting later.
       node.logDirectory ??= LOG_DIRECTORY
       this.deps.recordEvent(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
     }

@@ -13,7 +13,7 @@ export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
 const ORACLE_PATH = '/oracle'
 const OBSERVER_MASTER_PORT = 2191
-/** So small that the window's share holds only about ten transactions. */
+/** A memory limit so small that the window of committed transactions holds only about ten. */
 const MEMORY_LIMIT_BYTES = 128 * 1024
 /** Makes the reaper check often but delete slowly, so that clients can act between two deletions. */
 const QUICK_REAPER: readonly (readonly [string, string])[] = [

@@ -7,7 +7,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { type ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
-/** The figures of "Slow disks" in ensemble.md. A failover follows two pending syncs, and a client then resumes and writes. */
+/** Sync counts from "Slow disks" in ensemble.md. `failover` covers two pending syncs, the failover, and a client's resumption and write. */
 const SYNCS = { failover: 2 + 4 + 2, clusterId: 4, reconfiguration: 7 + 5, truncation: 24 }
 /** Storing an epoch takes this many file calls for its one sync. */
 const CALLS_PER_SYNC = 8
@@ -19,7 +19,7 @@ export class FaultConditions {
   private readonly nodes: readonly ServerNode[]
   private readonly scenario: Scenario
   private readonly storageLimits = new Set<{ readonly server: number; readonly stores: 'epoch' | 'nothing' }>()
-  /** The members that may have exited because they could not store something, with the start of that process. */
+  /** Maps each member that may have exited for a storage failure to the start time of the affected process. */
   private readonly mayExit = new Map<number, number>()
   private readonly diskChanges = new Map<number, { readonly origin: DiskOrigin; readonly atMs: number }>()
   /** When the last acknowledged write through each member was sent. */
@@ -47,7 +47,7 @@ export class FaultConditions {
     this.diskChanges.set(id, { origin, atMs: this.network.world.nowMs })
   }
 
-  /** A client asks for these voters. Returns a function that gets the member which acknowledges them, or null for a refusal. */
+  /** Records a reconfiguration request. Call the result with the id of the member that acknowledges it, or with null if it is refused. */
   reconfiguring(voters: readonly number[]): (server: number | null) => void {
     const list = { voters }
     this.lists.push(list)
@@ -67,7 +67,7 @@ export class FaultConditions {
   written({ server, sentMs }: AcknowledgedWrite): void {
     this.writtenMs.set(server, sentMs)
     this.servedMs = Math.max(this.servedMs, sentMs)
-    // A quorum of the new list has stored it before it has logged a later write.
+    // Drop superseded voter lists: a later write proves that a quorum of the new list has stored that list.
     if (sentMs > this.reconfiguredMs) this.lists = this.lists.filter(({ supersededAt }) => supersededAt === undefined)
   }
 
@@ -127,7 +127,7 @@ export class FaultConditions {
     }
   }
 
-  /** A process that has exited by itself counts as running, unless the plan has given it a reason. */
+  /** Whether a process that exited by itself still counts as running, because no injected fault excuses the exit. */
   private shouldRun({ id, exitError, isOutsider, startedMs }: ServerNode, stores: MemberConditions['stores']): boolean {
     if (exitError === null || isOutsider) return false
     return this.mayExit.get(id) !== startedMs || (stores === 'epoch' && this.scenario.settings?.restartMs !== undefined)

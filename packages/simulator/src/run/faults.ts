@@ -35,9 +35,9 @@ export class FaultInjector {
   private readonly deps: FaultInjectorDeps
   /** The lasting faults that have begun, with the functions that end them. */
   private readonly lasting = new Map<Fault, () => void>()
-  /** The aimed faults that wait for their events. */
+  /** The faults that are waiting for their trigger events. */
   private readonly armed = new Set<Fault>()
-  /** The server of the last fault that had one. */
+  /** The id of the server that was hit by the most recent single-server fault. */
   private lastServer: number | undefined
 
   constructor(deps: FaultInjectorDeps) {
@@ -55,7 +55,7 @@ export class FaultInjector {
     }
   }
 
-  /** Releases the first fault that waits for this event. */
+  /** Triggers the first fault that waits for this event. */
   happened(event: ServerEvent, server: string): void {
     const subject = this.deps.ensemble.named(server)
     for (const fault of this.armed) {
@@ -63,7 +63,7 @@ export class FaultInjector {
     }
   }
 
-  /** Releases all faults that wait for the reply to an operator. */
+  /** Triggers all faults that wait for the reply to an operator's command. */
   replied(): void {
     for (const fault of this.armed) if (fault.aim?.event === 'reply') this.release(fault, null)
   }
@@ -100,7 +100,7 @@ export class FaultInjector {
       case 'subject':
         return subject?.id
       case 'leader':
-        // The subject knows its leader before that one serves.
+        // Prefer the leader id known to the triggering server, which has it before that leader serves.
         return subject?.view?.ensemble?.leaderId ?? withMode('leader')[0]
       case 'follower':
         return withMode('follower')[0]
@@ -197,7 +197,7 @@ export class FaultInjector {
     return ['pause', 'stop', 'move-leader', 'backup'].includes(fault.kind) && (server === null || machine.isFrozen)
   }
 
-  /** Declares the effects that the state of a machine does not show. */
+  /** Tells the availability oracle about storage limits that the machine's state does not show. */
   private limitStorage(fault: Fault): (() => void) | null {
     const { ensemble } = this.deps
     const { conditions } = this.deps.availability
@@ -321,7 +321,7 @@ export class FaultInjector {
 
   private trouble(fault: Fault & { readonly server: number }, node: ServerNode): (() => void) | null {
     const start = (): void => this.restart(node)
-    // From now on the plan keeps it down, even if it had exited by itself.
+    // Clear any exit error, so that the downtime counts as injected even if the server had exited by itself.
     if (fault.staysDown === true) node.exitError = null
     switch (fault.kind) {
       case 'crash':
@@ -387,7 +387,7 @@ export class FaultInjector {
         return failConfig(node, fault)
       case 'unwritable': {
         const { incarnation } = node.machine
-        // The operator corrects the rights before the next start.
+        // The disk is unwritable only for this process, as if an operator fixed the permissions before the next start.
         disk.isWritable = (path) => !incarnation.isAlive && disk.exists(path)
         return () => Reflect.deleteProperty(disk, 'isWritable')
       }
@@ -467,7 +467,7 @@ export class FaultInjector {
   private congest({ machine }: ServerNode, growth: number, durationMs: number): () => void {
     const { world } = this.deps
     const delay = (extraMs: number): unknown => this.atAllServers(({ address }) => this.slow(machine.address, address, extraMs))
-    // Whatever is sent during the fault arrives by its end.
+    // Cap the delay, so that all messages sent during the fault arrive by its end.
     for (let ms = 0; ms < durationMs; ms += CONGESTION_STEP_MS)
       world.after(ms, () => delay(Math.min(growth * ms, durationMs - ms)))
     return () => delay(0)

@@ -38,7 +38,7 @@ export function corruptFiles(
     .filter((path) => FILES[corruption.files].test(path))
     .sort()
   if (paths.length === 0) return
-  // The newest file matters most.
+  // Pick the newest file more often, because it matters most.
   for (const path of corruption.areAll ? paths : [random.pick(random.isLikely(0.3) ? paths.slice(-1) : paths)]) {
     const before = view.readFile(path)
     const after = corrupted(before, corruption.way, random)
@@ -49,7 +49,7 @@ export function corruptFiles(
 }
 
 function corrupted(before: Uint8Array, way: FileCorruption['way'], random: SeededRandom): Uint8Array | null {
-  // Most of a log is preallocated zeros.
+  // Choose an offset up to the last nonzero byte, because most of a log is preallocated zeros.
   const at = random.below(before.findLastIndex((byte) => byte !== 0) + 1 || 1)
   const block = at - (at % BLOCK_BYTES)
   switch (way) {

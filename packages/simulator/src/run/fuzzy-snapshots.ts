@@ -1,6 +1,6 @@
-// Writes more fuzzy snapshots of a run's history than its servers have. Theirs are few, and mostly reach a changing node at once, because a
-// snapshot begins with the newest nodes. Here a database applies the history again, and a random draw decides how many transactions come
-// between two nodes of a snapshot.
+// Generates extra fuzzy snapshots of a run's history. The servers write few, and those mostly reach a changing node at once, because a
+// snapshot begins with the newest nodes. Here a database replays the history, and applies a random number of transactions between two nodes
+// of a snapshot.
 
 import { beginSnapshot, Database, type SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
@@ -40,7 +40,7 @@ export function fuzzySnapshots(committed: readonly Transaction[], random: Seeded
     const due = [...history]
     for (let next = due.shift(); next !== undefined && snapshots.length < count; next = due.shift()) {
       applyEncodedTransaction(database, next.bytes)
-      // The ensemble has begun with another root.
+      // A digest mismatch means that the ensemble began with a different root node, so its history cannot be replayed here.
       if (database.digestMismatchCount > 0) return []
       if (due[0]?.changes.length && random.below(changeCount) < count)
         snapshots.push(snapshotDuring(database, due.splice(0, random.pick(OVERLAPS)), random))

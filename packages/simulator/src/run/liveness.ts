@@ -21,7 +21,10 @@ export interface LivenessDeps {
   readonly transcript: Transcript
 }
 
-/** `LivenessMonitor` limits the time for the election. `limitMs` is that for the write, which a slow leader outside the quorum can delay. */
+/**
+ * Repairs one quorum and requires a write within `limitMs`, which must allow for a slow leader outside the quorum. `LivenessMonitor` limits
+ * the election time.
+ */
 export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promise<void> {
   const { network, service, faults, transcript } = deps
   const { world } = network

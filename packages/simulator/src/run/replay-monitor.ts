@@ -16,7 +16,7 @@ import { databaseOf } from '../probe/observer.ts'
 import { applyEncodedTransaction, emptyDatabase, fuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
 
 const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
-/** Session, xid, zxid, time and type. */
+/** The size of a transaction header: session id, xid, zxid, time and type. */
 const HEADER_BYTES = 32
 
 export class ReplayMonitor {

@@ -53,7 +53,7 @@ const CHECK_INTERVAL_MS = 100
 const START_INTERVAL_MS = 20
 /** How long a foreign disk may keep its server out of the ensemble before the operator wipes it. */
 const FOREIGN_TIMEOUT_MS = 3000
-/** A member tries every 10 s to write its configuration. */
+/** The time limit for rewriting a configuration file. A member retries a failed write every 10 s. */
 const REWRITE_LIMIT_MS = 11_000
 
 export interface SimulationOutcome {
@@ -505,11 +505,11 @@ class Simulation {
     }
   }
 
-  /** A server finds some corruption only when it reads its files in the background. */
+  /** Waits until all corrupt disks are repaired. A server finds some corruption only when it reads its files in the background. */
   private async awaitIntactDisks(): Promise<void> {
     const { world, ensemble, invariants } = this
     const { corruption } = invariants
-    // A repair waits for a running snapshot, and writes another. Slow ones pause after each node.
+    // Allow extra time for slow snapshots, which pause after each node: a repair waits for a running snapshot and writes another.
     const limitMs = RECOVERY_LIMIT_MS + 1000 * (this.scenario.settings?.snapshotPauseMs ?? 0)
     const untilMs = world.nowMs + limitMs
     for (const { name } of ensemble.nodes.map(({ machine }) => machine)) {
@@ -620,13 +620,13 @@ function limitsOf({ traits, voterCount, isReconfigEnabled }: Scenario): Readonly
   return new Map(limits.slice(0, voterCount).map((bytes, index) => [`server ${index + 1}`, bytes]))
 }
 
-/** The server that an oracle favours is a quorum by itself, and part of every other. */
+/** The quorum weights for the invariants. The server that the quorum oracle favours is a quorum by itself, and part of every quorum. */
 function hierarchyOf({ traits, settings }: Scenario): Hierarchy | null {
   const favoured = settings?.favouredServer
   return favoured === undefined ? traits.hierarchy : { groups: [[1, 2]], weights: [1, 2].map((id) => (id === favoured ? 2 : 1)) }
 }
 
-/** Whether epochs run out, and nothing else closes a connection. */
+/** Whether every proposed write must get a reply: true if epochs run out and nothing else can close a connection. */
 function mustAnswerProposals(scenario: Scenario): boolean {
   const { faults, traits, settings = {} } = scenario
   const reason =

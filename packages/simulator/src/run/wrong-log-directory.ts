@@ -18,7 +18,7 @@ function startWith(node: ServerNode, logDirectory: string | null, restart: Resta
   node.machine.world.after(0, () => restart(node))
 }
 
-/** Starts the server without the setting, if it has logs. */
+/** Restarts the server without `dataLogDir`, if it has logs. */
 export function startWithoutLogDirectory(node: ServerNode, restart: Restart): (() => void) | null {
   const { disk } = node.disk
   if (!disk.exists(LOGS) || !disk.list(LOGS).some((name) => name.startsWith('log.'))) return null
@@ -26,7 +26,7 @@ export function startWithoutLogDirectory(node: ServerNode, restart: Restart): ((
   return () => startWith(node, LOG_DIRECTORY, restart)
 }
 
-/** Copies the log directory. If the server logs more until the end, it must refuse to start with the copy. */
+/** Copies the log directory. If the server has logged more by the end of the fault, it must refuse to start with the copy. */
 export function startWithStaleLogs(
   node: ServerNode,
   restart: Restart,

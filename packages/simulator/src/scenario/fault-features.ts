@@ -46,7 +46,8 @@ function loss(d: ScenarioDraft, { server, ...when }: Where): Fault {
 }
 
 /**
- * A known bug of the servers: if `initLimit` ends before twice `leader.silenceLimitMs`, the voters never exclude a silent election winner.
+ * Picks how a port is blocked. Avoids `mute` with short ticks because of a known server bug: if `initLimit` ends before twice
+ * `leader.silenceLimitMs`, the voters never exclude a silent election winner.
  */
 function portBlock(d: ScenarioDraft): PortBlock {
   return d.pick(['refused', 'dropped', d.traits.tickMs > TICK_MS ? 'mute' : 'dropped'])
@@ -182,7 +183,7 @@ export const FINAL_PHASE_FEATURES: Features = {
     0.35,
     (d) => {
       const mayLast = ({ kind }: Fault): boolean =>
-        // An oracle lets a server continue alone only while the other is missing. A server with an unusable port still votes.
+        // With a quorum oracle, port faults must end: the affected server still votes, so the other one may not continue alone.
         !(kind.endsWith('-port') && d.settings.favouredServer !== undefined)
       for (const [index, one] of d.faults.entries())
         if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
@@ -223,7 +224,7 @@ function reconfigurations(d: ScenarioDraft): void {
     if (d.chance(0.3)) d.add(election(d, atMs + d.below(durationMs), 20 + d.below(100)))
     for (const stepMs of [atMs, atMs + durationMs]) {
       const where = { atMs: Math.max(1, stepMs - 60 + d.below(120)), durationMs: d.duration(), server: d.pick(d.voters) }
-      // By then some members have logged the proposal, and few know of its commit.
+      // Strike just after the proposal, when some members have logged it and few know of its commit.
       const aim = { ...d.aim(['proposal']), delayMs: d.pick([0.5, 1, 2]) }
       if (d.chance(d.aimedShare)) d.add({ kind: 'depose', way: 'kill', atMs: stepMs, durationMs: 20 + d.below(200), aim })
       else if (d.changeCount !== null || d.chance(0.3)) d.add(loss(d, where))
@@ -315,7 +316,10 @@ function corruptPast(d: ScenarioDraft): void {
   d.add({ kind: 'damage', atMs: atMs + durationMs - 20, durationMs: 0, server: 1, target: 'leader', state: 'running', harms })
 }
 
-/** A second member lacks the last writes, and a third one, which has them, fails at the change of disk or while that server joins. */
+/**
+ * Adds a disk fault for `server`. A second member misses the last writes, and a third, which has them, fails at the disk change or while
+ * `server` rejoins.
+ */
 function relay(d: ScenarioDraft, step: Fault, server: number): void {
   const backMs = step.atMs + step.durationMs
   const behind = d.server(server, d.scenario.voterCount)
@@ -375,7 +379,7 @@ function smoothChanges(d: ScenarioDraft): void {
   }
 }
 
-/** No leader lasts for a session timeout. No member restarts, so each dead session must end all the same. */
+/** Replaces the leader more often than the session timeout. No member restarts, so dead sessions must still expire. */
 function stalls(d: ScenarioDraft): void {
   const [sessionTimeoutMs, intervalMs, count] = [2400, 2200, 7]
   Object.assign(d.traits, { tickMs: 250, sessionTimeoutMs })

@@ -5,7 +5,7 @@ import { LOAD_FEATURES } from './load-features.ts'
 import { OUTAGE_FEATURES } from './outage-features.ts'
 import { SETTING_FEATURES } from './setting-features.ts'
 
-/** If a seed has features of both lists, it loses those of the second. */
+/** If a seed has features from both `kept` and `dropped`, those in `dropped` are switched off. */
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
 
 const DISKS = Object.keys(DISK_CHANGES)

@@ -8,7 +8,7 @@ const BURST_STREAM = 0x0b0a5700
 /** 8 Mbit/s. */
 const LINK_BYTES_PER_MS = 1000
 const BURST_BYTES = 8_000_000
-/** Each writer may send one write above the budget. This is the limit in docs/operating/limits.md for these writes together. */
+/** The limit from docs/operating/limits.md for the total size of writes that exceed the write budget. Each writer may send one. */
 const FORCED_BYTES_MAX = 1_000_000
 const CONNECT_MS = 2000
 
@@ -46,7 +46,7 @@ const JOINING_STREAM = 0x701e1000
 const SERVERS = [1, 2, 3, 4]
 const WRITE_BYTES = 20_000
 const WRITE_COUNT = 40
-/** The writes fit into the window of the large limit only. */
+/** Memory limits. The large writes fit into the window of committed transactions only with `LARGE_LIMIT_BYTES`. */
 const SMALL_LIMIT_BYTES = 2_000_000
 const LARGE_LIMIT_BYTES = 20_000_000
 const CUT_MS = 1200

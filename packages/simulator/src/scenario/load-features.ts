@@ -1,4 +1,4 @@
-// The work of clients. Each load adds clients of its own. Here `waitMs` counts from the start of the run.
+// The scenario features that add client workloads, each with its own clients. Here `waitMs` counts from the start of the run.
 
 import type { BaseSettings } from './base-settings.ts'
 import { partitionWithLinkReset } from './fault-features.ts'
@@ -26,7 +26,7 @@ function load(rate: number, clientCount: number, make: Maker, traits: Partial<Ba
 export const LOAD_FEATURES: Features = {
   watches: load(0.1, 2, (d, waitMs, client) => ({ waitMs, kind: client === 1 ? 'set' : 'get-watched', key: key(d) })),
   mixed: load(0.35, 2, mixed),
-  // A write to a member that is partitioned would block the later reads of its client.
+  // Only client 0 writes, because a write to a partitioned member would block its client's later reads.
   reads: load(0.12, 3, (d, waitMs, client) => {
     return { waitMs, kind: client === 0 ? 'set' : d.pick(['get', 'sync-get', 'linearizable-get']), key: 0 }
   }),
@@ -114,7 +114,7 @@ function lease(d: ScenarioDraft, waitMs: number): Operation {
   return { waitMs, kind: 'lease', way, keys, holdMs: holdTime(d) }
 }
 
-/** Snapshots follow each other, and each overlaps many changes of the same nodes. Some servers restart from one, or get their leader's. */
+/** Back-to-back snapshots, each overlapping many changes of the same nodes. Some servers restart from one, or receive the leader's. */
 function churn(d: ScenarioDraft): void {
   const { scenario, settings } = d
   scenario.snapCount = Math.min(scenario.snapCount, d.pick([6, 20]))
@@ -140,7 +140,7 @@ function largeSession(d: ScenarioDraft): void {
   d.clients.push([{ waitMs, kind: 'large-session', nodeCount, pathBytes, writeCount: 10 + d.below(30) }])
 }
 
-/** A client makes many calls at once. Its connection often breaks under them, and now and then it stays away until they give up. */
+/** A client pipelines many calls. Its connection often breaks meanwhile, and sometimes stays down until the calls fail. */
 function pipelines(d: ScenarioDraft): void {
   const client = d.clients.length
   const times = d.workTimes(15)
@@ -159,7 +159,7 @@ function board(d: ScenarioDraft): void {
   )
 }
 
-/** The clients act at the same moments, so that their writes are pending together. */
+/** Adds clients of ClickHouse Keeper's extensions. They act at the same moments, so that their writes are pending together. */
 function keeper(d: ScenarioDraft): void {
   const times = d.workTimes(20)
   const step = (atMs: number): Operation => {
@@ -257,13 +257,13 @@ function tornWrites(d: ScenarioDraft): void {
   d.clients.push(times.map((atMs) => ({ waitMs: atMs - 5 - d.below(10), kind: 'create-large', bytes: REQUEST_BYTES_MIN })))
 }
 
-/** After hundreds of fast syncs, a standalone server waits for its disk in its event loop. Members never do. */
+/** Adds hundreds of writes with fast syncs, after which a standalone server switches to blocking syncs. Ensemble members never do. */
 function steady(d: ScenarioDraft): void {
   if (d.servers.length > 1) return
   const [loneCount, loneMs] = [600, 3000]
   const set = (waitMs: number): Operation => ({ waitMs, kind: 'set', key: key(d) })
   const together = (): Operation[] => d.some(100, 200, () => set(loneMs + d.below(d.spanMs)))
-  // A restart would begin the count again, so the faults come later.
+  // Postpone all faults, because a restart would reset the server's count of fast syncs.
   for (const [index, fault] of d.faults.entries()) d.faults[index] = { ...fault, atMs: fault.atMs + loneMs }
   d.scenario.snapCount = 100_000
   d.clients.push([...d.some(loneCount, loneCount, (index) => set(4 * index)), ...together()], together())

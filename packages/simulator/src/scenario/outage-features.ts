@@ -1,11 +1,11 @@
-// The oracles for service and sessions, and pairs of lasting failures with default timeouts for them to judge.
+// Scenario features that enable the availability and session oracles, or add two lasting failures with default timeouts.
 
 import type { Fault, Operation, SessionHolderPlan } from './scenario.ts'
 import type { Features, ScenarioDraft } from './scenario-draft.ts'
 
-/** By then a client has written through each member. */
+/** The time by which a client has written through each member. */
 export const WARM_UP_MS = 3000
-/** As in the unit file for systemd. */
+/** The supervisor's restart delay, as in the systemd unit file. */
 const RESTART_MS = 5000
 const LARGE_BYTES = 20_000
 export const LASTING_FAULT_TIMING = { durationMs: 0, isLasting: true } as const
@@ -28,7 +28,7 @@ export const OUTAGE_FEATURES: Features = {
   'slow-reconnects': [0.015, slowReconnects],
 }
 
-/** Default timeouts, a supervisor, and both oracles for a minute. */
+/** Sets default timeouts and automatic restarts, and runs the availability and session oracles for a minute. */
 export function enableOutageOracles(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 2000, sessionTimeoutMs: 15_000 })
   d.settings.restartMs = RESTART_MS
@@ -72,7 +72,7 @@ function hungCommand(d: ScenarioDraft): void {
   )
 }
 
-/** The removed servers fail for good at the reply or soon after, and the others may restart. */
+/** Shrinks the ensemble. The removed servers fail permanently at the reconfig reply or soon after, and the others may restart. */
 function shrink(d: ScenarioDraft): void {
   enableOutageOracles(d)
   d.scenario.isReconfigEnabled = true

@@ -21,7 +21,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
 /** The default of `leader.silenceLimitMs`. */
 const SILENCE_LIMIT_MS = 900
-/** Faults ignore longer deadlines, because virtual time costs processor time. */
+/** The longest server timeout that a fault's duration may aim at, because simulating more time costs CPU. */
 const DEADLINE_MS_MAX = 10_000
 /** An election and a synchronisation usually follow a fault within this time. */
 const AFTERMATH_MS = 500
@@ -38,10 +38,10 @@ export class ScenarioDraft {
   /** Faults begin in the `spanMs` after this time, or near an earlier fault. By then most ensembles have a leader. */
   firstMs = 500
   readonly spanMs: number
-  /** The shares of the faults that wait for an event, and of those that last about as long as a deadline. */
+  /** The fraction of faults that wait for a trigger event, and the fraction that last about as long as a server timeout. */
   aimedShare = 0
   deadlineShare = 0
-  /** The share of the time with faults in which clients work. */
+  /** The fraction of the fault period during which clients send requests. */
   busyShare = 1
   /** Whether a session may ask for a longer timeout when it resumes. */
   mayTimeoutsGrow = false
@@ -101,7 +101,7 @@ export class ScenarioDraft {
     return Math.max(this.firstMs, atMs + this.pick([0, durationMs]) - 10 + this.below(this.pick([20, 100, 1000])))
   }
 
-  /** Just under or over a deadline of the servers, or else spread exponentially from 20 ms to 1.5 s. */
+  /** A random fault duration: just under or over a server timeout, or else spread exponentially from 20 ms to 1.5 s. */
   duration(): number {
     if (!this.chance(this.deadlineShare)) return Math.floor(20 * 1.06 ** this.below(75))
     const { tickMs, sessionTimeoutMs } = this.traits
@@ -117,13 +117,13 @@ export class ScenarioDraft {
     return this.around(this.pick([...thirds, ...limits].filter((ms) => ms <= DEADLINE_MS_MAX)))
   }
 
-  /** Servers notice most deadlines only at their next tick. */
+  /** A random time near the deadline. The spread allows for servers noticing most deadlines only at their next tick. */
   around(deadlineMs: number): number {
     const spreadMs = this.pick([20, Math.min(this.traits.tickMs, deadlineMs), deadlineMs / 3])
     return Math.floor(deadlineMs - spreadMs / 2) + this.below(2 * spreadMs)
   }
 
-  /** The time, duration and victim of a fault. An aimed one waits for an event that an earlier fault may cause. */
+  /** Picks a fault's time, duration and target. Some faults wait for a trigger event that an earlier fault may cause. */
   when(): FaultTiming {
     const durationMs = this.duration()
     if (this.faults.length === 0 || !this.chance(this.aimedShare))
@@ -163,7 +163,7 @@ export class ScenarioDraft {
   }
 }
 
-/** Sorts the steps, and makes each one wait for the preceding one. */
+/** Sorts the operations by time, and makes each `waitMs` relative to the preceding operation. */
 function planOf(steps: readonly Operation[]): Operation[] {
   const sorted = steps.toSorted((a, b) => a.waitMs - b.waitMs)
   return sorted.map((step, index) => ({ ...step, waitMs: step.waitMs - (sorted[index - 1]?.waitMs ?? 0) }))

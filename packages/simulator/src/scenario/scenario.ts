@@ -44,7 +44,7 @@ interface Timing {
   readonly target?: 'subject' | 'leader' | 'follower' | 'same' | 'other-follower'
   /** The fault outlasts its duration, until a healthy quorum has served in spite of it. */
   readonly isLasting?: boolean
-  /** While it lasts, neither a supervisor nor the end of another fault starts its server. */
+  /** While the fault lasts, neither a supervisor nor the end of another fault restarts the server. */
   readonly staysDown?: boolean
 }
 
@@ -79,7 +79,7 @@ export interface SessionHolderPlan {
   readonly isBusy: boolean
 }
 
-/** An event at one of the scenario's `holders`. */
+/** A fault that affects one of the scenario's session holders. */
 export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'slow-lookups' | 'slow-handshakes'; readonly extraMs: number }
   | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
@@ -327,7 +327,7 @@ export interface Settings {
   readonly restartMs?: number
   /** `leader.silenceLimitMs=0`: only `syncLimit` and `initLimit` end a role, so an election may take longer than five seconds. */
   readonly isFailoverSlow?: boolean
-  /** Learners and I/O threads report their sessions eight times in this time. */
+  /** `minSessionTimeout`. Learners and I/O threads report their sessions eight times in this period. */
   readonly minSessionTimeoutMs?: number
   /** The servers purge old files every second. */
   readonly isPurged?: boolean

@@ -114,6 +114,6 @@ function initialize(d: ScenarioDraft): void {
 export function slowSnapshots(d: ScenarioDraft): void {
   d.scenario.snapCount = d.pick([6, 20])
   d.settings.snapshotPauseMs = d.pick([100, 300, 900])
-  // A learner must store its leader's snapshot within `initLimit`, which one node in each delayed slice would exceed.
+  // Keep the slice size: with one node per delayed slice, a learner could not store its leader's snapshot within `initLimit`.
   d.settings.keepsSlowSlices = true
 }

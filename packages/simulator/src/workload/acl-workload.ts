@@ -14,7 +14,7 @@ export async function setRandomAcl({ hasLogins, nodes }: WorkloadClientDeps, zk:
   const ip = (id: string) => ({ scheme: 'ip', id, perms: perms() })
   const acl = [
     { scheme: 'world', id: 'anyone', perms: Perm.admin },
-    // Servers search a long list through an index.
+    // Sometimes add 70 entries, to exercise the index that servers use for long ACLs.
     ...Array.from({ length: random.pick([0, 0, 70]) }, (_, index) => ip(`10.8.0.${index}`)),
     ...Array.from({ length: random.below(4) }, () => ip(`10.0.1.${random.below(8)}${random.pick(['', '/31', '/30'])}`)),
     ...(hasLogins ? [{ scheme: 'auth', id: '', perms: perms() }] : []),
@@ -23,7 +23,7 @@ export async function setRandomAcl({ hasLogins, nodes }: WorkloadClientDeps, zk:
   return `with ${acl.length} entries`
 }
 
-/** Writes the value, or reads the node if that is null. */
+/** Writes `value` to the node, or reads the node if `value` is null, and checks the outcome against the ACL. */
 export async function accessProtectedNode(deps: WorkloadClientDeps, zk: ZooKeeper, value: string | null): Promise<string> {
   let [from, to] = [Number(zk.lastZxid), Number.POSITIVE_INFINITY]
   let isAdmitted = true

@@ -10,9 +10,9 @@ const PATHS = ['a', 'b', 'a/a', 'a/b', 'b/a', 'a/a/a'].map((name) => `${TOP_PATH
 const QUOTA_PATH = `/zookeeper/quota${TOP_PATH}`
 const EVERYBODY: Acl = { perms: 31, scheme: 'world', id: 'anyone' }
 const NOW = Number.POSITIVE_INFINITY
-/** Other clients and the reaper change the same nodes. */
+/** Errors that are expected, because other clients and the container reaper change the same nodes. */
 const REFUSALS: readonly string[] = ['NO_NODE', 'NODE_EXISTS', 'NOT_EMPTY', 'NO_CHILDREN_FOR_EPHEMERALS']
-/** A series outlasts a few lost connections, but no long outage. */
+/** The number of other errors that a series of steps tolerates: enough for a few lost connections, but not for a long outage. */
 const FAILURES_MAX = 4
 
 type Builder = ReturnType<ZooKeeper['transaction']>
@@ -67,7 +67,7 @@ class Steps {
     return dice < 95 ? this.tree(this.removal(path), path).commit() : this.switchQuota()
   }
 
-  /** An ephemeral node goes with its session, often just after a change, and another node takes its path. */
+  /** Deletes an ephemeral node by closing its session, often just after a change, and creates another node at its path. */
   private async succeed(path: string): Promise<unknown> {
     const { client, random } = this
     if (random.below(3) === 0) await client.zk.set(path, this.data())

@@ -26,6 +26,6 @@ export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly isFollowing: boolean
   /** Adds a line to the transcript. */
   readonly recordEvent: (who: string, what: string) => void
-  /** The error ends the run. */
+  /** Fails the run with this error. */
   readonly onViolation: (error: unknown) => void
 }

@@ -112,7 +112,7 @@ export class WorkloadClient {
     this.next(0)
   }
 
-  /** Repeats one write and one read until both succeed. Returns false if the time is over before that. */
+  /** Tries one write and one synced read. Returns false if either fails. */
   async proveService(): Promise<boolean> {
     const { session } = this
     this.pendingCount++

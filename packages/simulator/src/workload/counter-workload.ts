@@ -18,8 +18,8 @@ export interface CounterWorkloadDeps {
   readonly nodes: NodeHistory
   readonly calls: CallLedger
   /**
-   * Whether a client that has used these servers ("host:port") during a call can learn from the last one the outcomes of all the
-   * session's writes after the zxid.
+   * Whether the last of `servers` ("host:port", as used by a client during one call) can report the outcomes of all the session's writes
+   * after `zxid`.
    */
   readonly knowsOutcomes: (servers: readonly string[], sessionId: bigint, zxid: number) => boolean
 }
@@ -78,7 +78,7 @@ export class CounterWorkload {
     return servers
   }
 
-  /** A connected client has asked its server for the outcome, so it may only give up if that server does not have it. */
+  /** Throws if a connected client reports an unknown outcome although its server knows the outcome. */
   private checkUnknown(
     { server, sessionId }: ZooKeeper,
     { who }: SessionView,

@@ -109,7 +109,7 @@ function writePart(out: ByteWriter, part: KeeperOperation, mayWatch: boolean): v
   if (type === KeeperOp.checkStat) writeStat(out, part.stat)
 }
 
-/** The reads, with the number of bytes that follow the path. */
+/** Maps each read opcode to the number of option bytes that follow the path. */
 export const READ_OPTION_COUNTS: ReadonlyMap<number, number> = new Map([
   [Op.exists, 1],
   [Op.getData, 1],

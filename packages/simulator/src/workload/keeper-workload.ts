@@ -56,7 +56,7 @@ export class KeeperWorkload {
     return `${replies.length} requests`
   }
 
-  /** A write of our own client. */
+  /** Sends an ordinary write through the tskeeper client. */
   async plainWrite(zk: ZooKeeper, choice: number): Promise<string> {
     const random = new SeededRandom(choice)
     const path = random.pick(PATHS)

@@ -4,7 +4,7 @@ import type { LargeSession } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
 import type { ChurnClient } from './churn-workload.ts'
 
-/** A snapshot writes these newer siblings between the parent and the ephemeral nodes. */
+/** The number of newer, persistent siblings, which a snapshot writes between the parent and the ephemeral nodes. */
 const PERSISTENT_COUNT = 8
 const WRITE_INTERVAL_MS = 15
 

@@ -8,7 +8,7 @@ import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
 const DEADLINE_MS = 20_000
-/** The async functions that a program may have between a call and its use of the result. */
+/** The number of nested async functions that an application may have between a call and its use of the result. */
 const PROGRAM_DEPTH = 10
 const USERS_MAX = 6
 /** The leader replaces the scheme `auth` with the users that come with the request. */
@@ -87,7 +87,7 @@ export class PipelineWorkload {
     return this.follow(call, reading, (value) => ({ stat: value.stat, writer: Number(value.text()) }))
   }
 
-  /** A few calls are given up early, wherever they are by then. */
+  /** Gives a few calls a short deadline or an abort signal, so that they are cancelled at a random stage. */
   private limits(random: SeededRandom): OperationOptions {
     const [dice, delayMs] = [random.below(25), random.next() * random.pick([2, 50])]
     if (dice > 1) return {}

@@ -120,7 +120,7 @@ export class RawConnection {
     this.isRetired = true
   }
 
-  /** Announces a frame that no server accepts. */
+  /** Sends a frame header whose length is too large for any server. */
   garble(): void {
     this.transport.write(Uint8Array.of(0x10, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0), 12)
   }

@@ -11,7 +11,7 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 /** After this time without an answer the change is tried again. */
 const DEADLINE_MS = 3000
-/** Longer than a leader tests its disk, so that the oracle for service learns of a refusal. */
+/** The deadline in runs with the availability oracle. It outlasts a leader's disk test, so that the oracle learns of a refusal. */
 const JUDGED_DEADLINE_MS = 8000
 const RETRY_INTERVAL_MS = 200
 

@@ -21,9 +21,9 @@ export class SessionHolder {
   readonly machine: Machine
   readonly zk: ZooKeeper
   readonly path: string
-  /** The sum of its pauses, and the longest other delays that the plan has given it so far. */
+  /** The delays injected into this client so far: the total pause time, and the longest lookup and handshake delays. */
   readonly injected = { pauseMs: 0, lookupMs: 0, handshakeMs: 0 }
-  /** Null until the creation of its node is acknowledged. */
+  /** When the creation of the ephemeral node was acknowledged; null before that. */
   heldSinceMs: number | null = null
   killedMs: number | null = null
   private readonly delays = { lookupMs: 0, handshakeMs: 0 }
@@ -43,7 +43,7 @@ export class SessionHolder {
     this.zk = new ZooKeeper(hosts, { runtime: this.runtime(), sessionTimeoutMs: plan.timeoutMs })
   }
 
-  /** The id of the member to which it is connected. */
+  /** The id of the member that the client is connected to. */
   get server(): number | null {
     const digits = /(\d+):/.exec(this.zk.server ?? '')?.[1]
     return digits === undefined ? null : Number(digits)

@@ -10,7 +10,7 @@ export interface DiskLatency {
   syncMaxMs: number
   /** The longest time of any other call. */
   callMaxMs: number
-  /** Whether a blocking call pauses the server for that longest time. Otherwise it takes no time. */
+  /** Whether a blocking call pauses the server for `syncMaxMs` or `callMaxMs`. Otherwise the call takes no time. */
   blocks: boolean
 }
 
@@ -24,7 +24,7 @@ export class MachineDisk {
   readonly pace: DiskLatency = { ...HEALTHY_DISK_LATENCY }
   /** Called at each blocking call of the server. */
   onBlocking: (method: string, path: string) => void = () => {}
-  /** The world's times before which no sync and no other call returns. */
+  /** The virtual times until which syncs and other calls hang. */
   private readonly hungUntilMs = { sync: 0, call: 0 }
   private isInGuard = false
   private readonly machine: Machine
@@ -47,7 +47,7 @@ export class MachineDisk {
     return this.hangMs('sync') > 0
   }
 
-  /** The end must be known beforehand, because it decides when the messages of a blocked turn leave. */
+  /** Makes calls hang until `untilMs`. The end must be known now, because it decides when a blocked turn's messages are sent. */
   hang(calls: 'syncs' | 'all', untilMs: number): void {
     const { hungUntilMs } = this
     hungUntilMs.sync = Math.max(hungUntilMs.sync, untilMs)
@@ -58,7 +58,7 @@ export class MachineDisk {
     return Math.max(0, this.hungUntilMs[kind] - fromMs)
   }
 
-  /** The disk as the server gets it. The checks use `disk`, which costs no time. */
+  /** A proxy of the disk for the server, in which blocking calls can take virtual time. The checks use `disk` directly, at no cost. */
   forServer(): MemoryDisk {
     return this.watched(this.disk, null)
   }

@@ -73,7 +73,7 @@ export class Machine {
     this.isFrozen = this.isUp
   }
 
-  /** The main thread spends this time in a call. The rest of its turn runs at once, but takes effect afterwards. */
+  /** Simulates a blocking call on the main thread. The rest of the turn runs at once, but takes effect after `durationMs`. */
   block(durationMs: number): void {
     const { world } = this
     const untilMs = Math.max(this.blockedUntilMs, world.nowMs) + durationMs
@@ -92,7 +92,7 @@ export class Machine {
     this.release()
   }
 
-  /** See the fault `throttle`. The limit outlasts a restart. Returns a function that lifts it. */
+  /** Simulates a CPU limit (the fault `throttle`), which persists across restarts. Returns a function that lifts the limit. */
   throttle(runMs: number, stallMs: number): () => void {
     this.stallMs = stallMs
     const toggle = (): void => {

@@ -58,7 +58,7 @@ export class ServerNode {
   onCrashInWrite: () => void = () => {}
   /** Optional parts that the server's runtime gets at its next start. */
   runtimeExtras: Partial<Runtime> = {}
-  /** The configuration names no other server yet. */
+  /** Whether the server starts standalone, without the member list in its configuration. */
   isAlone = false
   onStart: () => void = () => {}
   /** Called when the process has exited by itself with an error. */

@@ -40,7 +40,7 @@ export interface ConnectionTap {
   readonly serverClosed: () => void
 }
 
-/** A tap that ignores everything, as a base for one that needs little. */
+/** A tap that ignores all events, as a base for taps that override only a few methods. */
 export const NO_OP_TAP: ConnectionTap = {
   clientSent() {},
   serverSent() {},
@@ -280,7 +280,7 @@ export class VirtualNetwork {
 
   // --- listening and connecting ----------------------------------------------------------------
 
-  /** The name of a machine is its address. */
+  /** Simulates a DNS lookup. A machine's name is the same as its address. */
   lookUp(machine: Machine, name: string, done: (error: Error | null, addresses: readonly string[]) => void): void {
     const { incarnation } = machine
     if (this.isResolved(name)) done(null, [name])

@@ -33,7 +33,7 @@ export class World {
    * viewer can suspend a run without changing it.
    */
   hold: ((nextMs: number) => Promise<void> | null) | null = null
-  /** Gets each error of `fail` first. If it returns true, the run goes on. */
+  /** Called with each error passed to `fail`. If it returns true, the error is ignored and the run continues. */
   intercept: (error: unknown) => boolean = () => false
   /** True during `interrupt`, while the I/O threads are suspended. */
   isInterrupted = false

@@ -27,7 +27,7 @@ export function* readClusterIdJob(disk: Disk, directory: string): DiskJob<number
   return Number.isSafeInteger(id) && id > 0 ? id : 0
 }
 
-/** Rewrites the file if it contradicts the id in the disk's record, and returns its name then. */
+/** Rewrites the cluster ID file if it contradicts the id in `diskRecord`. Returns the names of the rewritten files. */
 export function repairClusterId(disk: Disk, directory: string, recordedId: number): string[] {
   if (recordedId === 0 || readClusterId(disk, directory) === recordedId) return []
   writeClusterId(disk, directory, recordedId)

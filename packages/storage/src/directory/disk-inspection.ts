@@ -30,7 +30,7 @@ export function loadDiskRecord(inspected: InspectedDisk): DiskRecord | null {
   const copies = diskRecordPaths(directories).flatMap((path) => readDiskRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
   const record = effectiveDiskRecord(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
-  // An earlier release quarantines the data without changing the record.
+  // Ignore a stale record while awaiting a leader: earlier releases quarantine the data without resetting the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }
 
@@ -68,14 +68,14 @@ export function diskFindingsOf(inspected: InspectedDisk, recovery: RecoveryResul
   }
 }
 
-/** The value of the setting `acceptLoss` that accepts this loss. The server then continues in a later epoch, so it never recurs. */
+/** The `acceptLoss` value that accepts this data loss. The server then continues in a later epoch, so the value never matches again. */
 export function acceptLossValue({ lastZxid, missingZxid }: DiskLoss): string {
   return `${hexText(lastZxid)}-${hexText(missingZxid)}`
 }
 
 /**
- * The step that accepts the loss, as the object of a sentence. JVMFLAGS works in every style of container, also with a mounted
- * zoo.cfg. Its value may hold passwords, so the text only refers to it.
+ * Tells an operator how to accept the data loss, as a noun phrase. It suggests JVMFLAGS, which works in every container, even with a
+ * mounted zoo.cfg. The current value of JVMFLAGS is not printed, because it may hold passwords.
  */
 export function acceptLossInstruction(loss: DiskLoss): string {
   const line = `acceptLoss=${acceptLossValue(loss)}`

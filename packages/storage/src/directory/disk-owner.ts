@@ -17,7 +17,7 @@ const STANDALONE_MARKER_TEXT =
   'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
 /** Contains the member's server id. Apache's servers do not write this file. */
 const MEMBER_FILE = 'memberId'
-/** The owner of a disk that has lost its epochs. Release 0.5.0 writes it for one that has lost logs. */
+/** The owner id recorded for a disk that has lost its epochs. Release 0.5.0 writes it for a disk that has lost logs. */
 const NO_MEMBER = -1
 
 /** Must be called before a standalone server writes. Does nothing if the directory never belonged to an ensemble member. */

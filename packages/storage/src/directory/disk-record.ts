@@ -71,7 +71,10 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
   }
 }
 
-/** Asks for the record only when the file is open, because `writeDiskRecordNow` may store a lower one until then. Null writes nothing. */
+/**
+ * Overwrites the record in place, unless `latest` returns null. Gets the record only after opening the file, because `writeDiskRecordNow`
+ * may store a lower one until then.
+ */
 export function* overwriteDiskRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
   let file: DiskFile
   try {
@@ -90,12 +93,12 @@ export function* overwriteDiskRecord(disk: Disk, path: string, latest: () => Dis
   }
 }
 
-/** Creates a missing file. This blocks, because a late creation could empty the file of a `writeDiskRecordNow`. */
+/** Opens the file, creating it if missing. Blocks, because a late creation could empty a file that `writeDiskRecordNow` has written. */
 export function openDiskRecord(disk: Disk, path: string): DiskFile {
   return disk.open(path, disk.exists(path) ? 'update' : 'create')
 }
 
-/** Writes the file durably. It is replaced, so that a write in the background cannot undo this one, unless the disk is too full. */
+/** Writes the record durably. Replaces the file so that no background write can undo this one. On a full disk, overwrites in place. */
 export function writeDiskRecordNow(disk: Disk, path: string, record: DiskRecord): void {
   const bytes = recordBytes(record)
   try {
@@ -112,7 +115,7 @@ export function writeDiskRecordNow(disk: Disk, path: string, record: DiskRecord)
   }
 }
 
-/** Applies the change to each copy. It may be repeated after a crash. */
+/** Applies the change to each copy of `diskRecord`. Safe to repeat after a crash. */
 export function updateDiskRecords(disk: Disk, directories: DataDirectories, change: RecordChange): void {
   for (const path of diskRecordPaths(directories)) {
     if (!disk.exists(path)) continue

@@ -105,8 +105,8 @@ export function continuationOf(
 }
 
 /**
- * Like `continuationOf`, for an archive. It has judged the leader's tree already and logs only committed transactions, so all its
- * files stay unless they contradict the tree. `isSameTree` says that the digests of the two trees are equal.
+ * Like `continuationOf`, for an archive. An archive has already validated the leader's tree and logs only committed transactions, so all
+ * its files stay in the history unless they contradict the tree. `isSameTree` says that the two trees have equal digests.
  */
 export function archiveContinuationOf(
   disk: Disk,

@@ -79,7 +79,7 @@ export function writeEpochFile(disk: Disk, directory: string, name: string, epoc
   writeFileAtomically(disk, `${directory}/${name}`, utf8Bytes(`${epoch}`))
 }
 
-/** A killed process may have left an epoch only in the page cache. A start must not act on it before it is durable. */
+/** Syncs both epoch files. A killed process may have left an epoch only in the page cache, and startup must use only durable epochs. */
 export function syncEpochFiles(disk: Disk, directory: string): void {
   for (const name of [ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE]) {
     const file = disk.open(`${directory}/${name}`, 'read')

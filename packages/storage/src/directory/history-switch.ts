@@ -64,7 +64,7 @@ export interface HistorySwitch extends QuarantinedFiles {
   readonly isEmptied?: boolean
   /** Set if the old files are an earlier segment of the same history as `successor`. */
   readonly continuation?: HistoryContinuation | null
-  /** Omitted if the disk still has all transactions afterwards. */
+  /** The change to apply to `diskRecord`. Omitted if the disk still has all transactions afterwards. */
   readonly record?: RecordChange
 }
 

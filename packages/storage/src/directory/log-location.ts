@@ -50,7 +50,7 @@ export function checkLogLocation(options: LogLocationOptions): LogLocation {
     refuseForeignLogs(options, data)
     if (data === null) warnOfMissingLogs(options)
   } else if (isOtherLocation || (data?.directory === snapshotDirectory && isLogDirectoryOf(disk, logs))) {
-    // A copy of the whole log directory has the same id. If `dataDir` was copied too, it need not follow the original.
+    // Also check a copied log directory, which has the same id. If `dataDir` was copied too, the copy may lag behind the original.
     refuseOlderLogs(options, logs)
   }
   return {
@@ -71,7 +71,7 @@ export function checkLogLocation(options: LogLocationOptions): LogLocation {
 function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): void {
   const { snapshotDirectory, logDirectory } = directories
   if (newestSnapshot(disk, snapshotDirectory) === null || newestLog(disk, logDirectory) !== null) return
-  // The record shows whether there were logs.
+  // No warning is needed if `diskRecord` exists, because it shows whether there were logs.
   if (diskRecordPaths(directories).some((path) => disk.exists(path))) return
   logger.warn(
     `${snapshotDirectory} has a snapshot, and ${logDirectory} no transaction log. This is normal if nothing was written since the snapshot. ` +
@@ -103,7 +103,7 @@ function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Poin
   )
 }
 
-/** The pointer file points to another log directory than this one. */
+/** Explains why logs may be missing when the pointer file refers to a different log directory. Null if there is no reason to object. */
 function doubtAfterMove(
   { disk, directories, isDistributed, logger }: LogLocationOptions,
   former: PointerFile,
@@ -180,7 +180,7 @@ function isAsNew(disk: Disk, directory: string, former: string): boolean {
     // Logs are preallocated, so their sizes do not show where they end.
     return lastLoggedZxid(disk, directory, ANY_ENTRY_LENGTH) >= lastLoggedZxid(disk, former, ANY_ENTRY_LENGTH)
   } catch (error) {
-    // Recovery reports corruption in `directory`, and does not need the other file.
+    // Ignore unreadable logs: recovery reports corruption in `directory`, and does not need the logs in `former`.
     if (error instanceof CorruptLogError || error instanceof DiskError) return true
     throw error
   }

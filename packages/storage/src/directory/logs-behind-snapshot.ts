@@ -64,7 +64,7 @@ function lastEntry({ disk, directories, entryLengthMax }: OlderLogsOptions): Las
       const last = orThrow(readLogNow({ disk, path, entryLengthMax }, readToEnd))
       if (last !== null) return last
     } catch (error) {
-      // The start does not need this log.
+      // Ignore corruption, because startup does not need this log.
       if (isDamage(error)) return null
       throw error
     }

@@ -9,14 +9,14 @@ import { type DiskJob, io, runLater } from '../disk/disk-job.ts'
 import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { DataDirectories } from './data-directories.ts'
 
-/** Each pin costs a descriptor. A server needs more files than this only while its snapshots fail. */
+/** Limits the pins, because each holds a file descriptor. A server needs more files than this only while its snapshots fail. */
 const PINNED_FILES_MAX = 32
 const FORMER_DIRECTORIES_MAX = 4
 
 const UNPINNED: Pin = { isReplaced: () => false, release: () => {} }
 
 export class PinnedFiles {
-  /** Called before a change in a foreign directory. The change is refused unless this leaves the directory without data. */
+  /** Called before a write to a directory that has replaced the server's own. The write fails unless the callback moves the data out. */
   onForeign: () => void = () => {}
   /** Called when another directory has become the server's own. */
   onAdopted: () => void = () => {}
@@ -59,7 +59,7 @@ export class PinnedFiles {
     else yield* io(pin, 'release')
   }
 
-  /** If the path was added, any file there counts as the server's own from now on. */
+  /** Releases the pin but keeps tracking the path, so that any file there counts as the server's own from now on. */
   unpin(path: string): void {
     const pin = this.files.get(path)
     if (pin === undefined) return
@@ -92,7 +92,10 @@ export class PinnedFiles {
     return [...this.directories.keys()].filter((directory) => this.isForeign(directory))
   }
 
-  /** Adopts another directory if it has no data, has been the server's own before, or has its own files, as after a remount. */
+  /**
+   * Whether another directory has replaced the server's own. Adopts the replacement instead if it has no data, was the server's own before,
+   * or holds the pinned files, as after a remount.
+   */
   private isForeign(directory: string): boolean {
     const pin = this.directories.get(directory)
     if (this.isUnguarded || pin?.isReplaced() !== true) return false
@@ -110,7 +113,7 @@ export class PinnedFiles {
     try {
       return [SNAPSHOT_PREFIX, LOG_PREFIX].some((prefix) => listStoredFiles(this.disk, directory, prefix).length > 0)
     } catch (error) {
-      // The server may lack permission to read a copy that root has made.
+      // Assume that an unreadable directory has data: it may be a copy that root has made.
       return !(error instanceof DiskError && error.code === 'ENOENT')
     }
   }
@@ -131,7 +134,7 @@ export class PinnedFiles {
     }
   }
 
-  /** Call when the server has closed. */
+  /** Releases all pins and directory guards. Call it when the server has closed. */
   release(): void {
     this.forgetAll()
     for (const pin of [...this.directories.values(), ...this.former.map((each) => each.pin)]) pin.release()

@@ -165,7 +165,7 @@ export function* listQuarantineJob(disk: Disk, { dataDir, dataLogDir }: DataDire
   return histories.sort((a, b) => a.createdMs - b.createdMs || (a.name < b.name ? -1 : 1))
 }
 
-/** Null for an operator's archive or private copy of a folder, whose name may begin like the folder's. */
+/** Lists a quarantine folder's files. Null if it cannot be listed, such as an operator's archive or private copy with a similar name. */
 function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
   try {
     const names = yield* io(disk, 'list', folder)

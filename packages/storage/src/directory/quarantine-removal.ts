@@ -1,5 +1,5 @@
-// Deletes quarantine folders: when their retention period ends (if purging is on), and earlier if the disk is full, because
-// accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
+// Deletes quarantine folders when their retention period ends (if purging is on), or earlier if the disk is full, because accepting writes
+// matters more. Folders with an operator's files or with the only copy of a tree are never deleted early.
 
 import { DiskError } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'

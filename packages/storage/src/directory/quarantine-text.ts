@@ -14,7 +14,7 @@ export interface QuarantineReason {
 export const CORRUPT_FOLDER_SUFFIX = 'damaged'
 /** The folder suffix for files that an operator has put in the place of the server's own. */
 export const SWAPPED_FOLDER_SUFFIX = 'swapped'
-/** The folder suffix for a tree that only the server's memory had. */
+/** The folder suffix for a snapshot of a tree that existed only in the server's memory. */
 export const SAVED_FOLDER_SUFFIX = 'saved'
 
 /** What is quarantined, and why. */

@@ -178,7 +178,7 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
   }
   const lost = (problem: string): RecoveryResult<T> => {
     const corruption = new StartupError(problem, 1, { cause: failures[0]?.error })
-    // An operator who accepts the loss keeps what the logs have.
+    // Replay logs that begin at the first transaction, so that an operator who accepts the loss keeps their data.
     const replayed = lacksFirstSnapshot ? replayLogs(options, database, 0, false) : { lastZxid: 0, corruption }
     return { ...empty, ...replayed, isSnapshotNeeded: false, corruption: replayed.corruption ?? corruption }
   }
@@ -186,7 +186,7 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
     return lost(
       `none of the ${failures.length} snapshots in ${snapshotDirectory} can be used, the newest because: ${failures[0].error.message}`,
     )
-  // A server that keeps a record has had a snapshot, so purging may have taken its first logs.
+  // A `diskRecord` with transactions proves that there was a snapshot, so the first logs may have been purged.
   const hadSnapshot = (options.record?.floor ?? 0) > 0
   if (logs.length > 0 && !options.isEmptySnapshotTrusted) {
     const advice = '. If there never was one (data of a release before 3.5), start once with zookeeper.snapshot.trust.empty=true'
@@ -263,7 +263,7 @@ function replayLogs<T>(
     if (!isDamage(error)) throw error
     corruption = error
   }
-  // A failed sync says nothing about the content of the files, so it ends the start.
+  // Sync outside the `try`: a failed sync is no sign of corruption, and must abort startup.
   if (corruption === null) syncLogs(disk, directories, afterZxid)
   logger.info(`Replayed ${replayedCount} transactions, the last is ${hexText(lastZxid)}`)
   return { lastZxid, replayedCount, replayMs: clock.monotonicMs() - beganMs, corruption, files, epochEnds }

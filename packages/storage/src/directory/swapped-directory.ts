@@ -30,7 +30,7 @@ export function formatSwapWarning(foreign: readonly string[]): string {
 export function quarantineForeignFiles(store: HistoryStore, all: readonly string[]): void {
   const { disk, directories, clock, logger } = store
   const foreign = all.filter((directory) => disk.isWritable(directory))
-  // A copy that root has made can still be renamed.
+  // Rename unwritable directories as a whole, which works even for a copy that root has made.
   for (const directory of all.filter((each) => !foreign.includes(each))) {
     const path = `${directory}.${SWAPPED_FOLDER_SUFFIX}`
     const free = disk.exists(path) ? `${path}-${clock.nowMs()}` : path
@@ -38,7 +38,7 @@ export function quarantineForeignFiles(store: HistoryStore, all: readonly string
     logger.warn(`Renamed ${directory} to ${free}, because it is not writable. To restore it, run "bin/tskeeper restore ${free}"`)
   }
   if (foreign.length === 0) return
-  // An earlier attempt may have run out of space.
+  // Remove the empty folders left by an earlier attempt that ran out of space.
   removeEmptyQuarantineFolders(store)
   const filesOf = (directory: string, prefix: string): StoredFile[] =>
     foreign.includes(directory) ? listStoredFiles(disk, directory, prefix) : []
@@ -57,7 +57,7 @@ export function quarantineForeignFiles(store: HistoryStore, all: readonly string
   }
 }
 
-/** 0 if the newest log is corrupt. */
+/** The last zxid in the logs; 0 if the newest log is corrupt. */
 function endOfLogs({ disk, directories }: HistoryStore): number {
   try {
     return lastLoggedZxid(disk, directories.logDirectory, ANY_ENTRY_LENGTH)
@@ -119,7 +119,7 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
       utf8Bytes(formatReadme({ change, atMs, snapshots: folder, logs: folder })),
     )
   } catch (error) {
-    // The tree is safe, and the server's log says where.
+    // Ignore a failure to write the README: the tree is saved, and the server's log names the folder.
     if (!(error instanceof DiskError)) throw error
   }
   return folder

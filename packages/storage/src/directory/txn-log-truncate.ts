@@ -23,7 +23,7 @@ export interface TruncateOptions extends HistoryStore {
   readonly appliedZxid: number
   /** A transaction that the files must have after the truncation: the last one that is known, or 0. */
   readonly retainedZxid?: number
-  /** The ends of logs in the disk's record. */
+  /** The last zxid of each log, as stored in `diskRecord`. */
   readonly logEnds?: readonly number[]
 }
 

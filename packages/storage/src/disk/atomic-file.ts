@@ -19,7 +19,7 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
     yield* writeAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
     yield* io(disk, 'rename', temporaryPath, path)
   } catch (error) {
-    // The next attempt overwrites a leftover file.
+    // Ignore a failed cleanup, because the next attempt overwrites a leftover file.
     yield* orNull(io(disk, 'remove', temporaryPath))
     throw error
   }
@@ -27,11 +27,11 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
 }
 
 /**
- * Like `replaceFile` for at most one sector, which disks write atomically. If the length stays, the file is overwritten in place, with
- * one sync instead of two. A file with other hard links is not, because they may belong to a backup.
+ * Like `replaceFile` for at most one sector, which disks write atomically. If the length is unchanged, the file is overwritten in place,
+ * with one sync instead of two. Hard-linked files are replaced instead, to protect backups.
  */
 export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
-  // A failover waits for four of these writes in a row, and each step costs a turn of a busy event loop.
+  // Run these calls concurrently: a failover waits for four such writes in a row, and each step costs a turn of a busy event loop.
   const [linkCount, size, file] = yield* concurrently(
     io(disk, 'linkCount', path),
     io(disk, 'size', path),
@@ -44,7 +44,7 @@ export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): Dis
   try {
     yield* fill(file, bytes)
   } finally {
-    // The sync has reported any lost write.
+    // Close in the background and ignore errors, because the sync has already reported any lost write.
     runLater(io(file, 'close'), () => {})
   }
 }

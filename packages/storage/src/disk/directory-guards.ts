@@ -1,4 +1,4 @@
-// The guards of `Disk.guard`, for the real disk and the one in memory.
+// Implements `Disk.guard` for the real and the in-memory disk: refuses writes to a directory that has been replaced.
 
 import { DiskError, type Pin } from './disk.ts'
 import { type DiskJob, io } from './disk-job.ts'

@@ -77,7 +77,7 @@ export function runLater<T>(
 ): void {
   const results: Parameters<Done>[] = []
   let isRunning = false
-  // A loop, because a long job whose calls answer at once would overflow the stack.
+  // Loop instead of recursing, because a long job whose calls complete synchronously would overflow the stack.
   const onResult: Done = (...given) => {
     results.push(given)
     if (isRunning) return
@@ -117,7 +117,7 @@ export function concurrently<Results extends readonly unknown[]>(
   return performDiskCall<unknown>({ now: () => jobs.map((job) => runNow(orNull(job))), later }) as DiskJob<Results>
 }
 
-/** Runs a job whose failure does not matter, and gives null then. */
+/** Runs a job, and returns null if it throws. */
 export function* orNull<T>(job: DiskJob<T>): DiskJob<T | null> {
   try {
     return yield* job

@@ -4,8 +4,8 @@ export type Done<T = unknown> = (error: Error | null, result?: T) => void
 
 export interface BackgroundIo {
   /**
-   * Calls one of the blocking methods without blocking, and gives its result to `done`, perhaps at once. Where this is missing, the
-   * method itself is called.
+   * Runs a blocking method in the background and passes its result to `done`, possibly synchronously. If `later` is not implemented,
+   * callers use the blocking method directly.
    */
   later?(method: string, args: readonly unknown[], done: Done): void
 }
@@ -34,7 +34,7 @@ export interface Disk extends BackgroundIo {
   linkCount?(path: string): number
   /** Bytes that may still be written to the file system that holds the directory. */
   freeBytes(path: string): number
-  /** The size of that file system. */
+  /** The total size of the file system that holds the path. */
   totalBytes?(path: string): number
   /** The free and total inodes of the file system; null if it has no such limit. */
   inodes?(path: string): { readonly free: number; readonly total: number } | null

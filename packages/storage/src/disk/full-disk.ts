@@ -33,7 +33,7 @@ export class FullDisk {
       if (isFreed) this.freedCount++
       return isFreed
     } catch (failure) {
-      // The caller reports the full disk. In the callback of a background write, an exception would end the process.
+      // Swallow disk errors: the caller reports the full disk, and throwing in a background write's callback would end the process.
       if (failure instanceof DiskError) return false
       throw failure
     } finally {

@@ -26,7 +26,7 @@ export class MemoryDisk implements Disk {
   syncCount = 0
   /** If set, decides when each asynchronous sync completes by calling `done`. If null, `completeSyncs` completes them. */
   scheduleSync: ((done: () => void) => void) | null = null
-  /** The same for all other asynchronous calls. If null, writes complete like syncs, and the rest at once. */
+  /** Like `scheduleSync`, for all other asynchronous calls. If null, writes complete like syncs, and other calls at once. */
   scheduleCall: ((done: () => void) => void) | null = null
   /** Called before each modifying operation, so that a test can crash the disk at that point. */
   onChange: (operation: string, path: string) => void = () => {}
@@ -34,7 +34,7 @@ export class MemoryDisk implements Disk {
   private durableNames = new Map<string, Inode>()
   private nameChanges: NameChange[] = []
   private readonly directories = new Set<string>(['/', '.'])
-  /** How often each directory has been removed, which tells it from an earlier one at its path. */
+  /** How often each directory has been removed. The count distinguishes a directory from an earlier one at the same path. */
   private readonly removals = new Map<string, number>()
   private guards = new DirectoryGuards()
   /** Directories whose own entry is not durable yet. */

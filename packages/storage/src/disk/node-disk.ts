@@ -31,7 +31,7 @@ export class NodeDisk implements Disk {
   private readonly jobs = new Jobs()
 
   later(method: string, args: readonly unknown[], done: Done): void {
-    // A program that has replaced the method must still see its calls.
+    // If the application has overridden the method, call the override instead of running a background job.
     if (Reflect.get(this, method) === OWN_METHODS[method]?.value) runJobByName(this.jobs, method, args, done)
     else done(null, invoke(this, method, args))
   }
@@ -272,7 +272,7 @@ function statsOf(path: string): DiskJob<Stats> {
   return attempt('stat', path, () => fsCall('stat', path))
 }
 
-/** Blocks are counted in `frsize`, which older versions of Node do not report. On virtiofs, `bsize` is 256 times as large. */
+/** The file system's statistics. `blockBytes` prefers `frsize`, which older Node lacks, because virtiofs has a 256 times larger `bsize`. */
 function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
   const space = yield* attempt('check the free space of', path, () =>
     fsCall<StatsFs & { readonly frsize?: number }>('statfs', path),

@@ -43,7 +43,7 @@ export function* copyDirectoryAccess(path: string, like: string): DiskJob {
   }
 }
 
-/** Failures are expected: only root may change a file's owner, and some file systems have neither owners nor modes. */
+/** Copies owner, group and mode, ignoring failures: only root may change an owner, and some file systems have no owners or modes. */
 function* copyAccess(path: string, descriptor: number, source: Stats, bits: number): DiskJob {
   const made = yield* fsCall<Stats>('fstat', path, descriptor)
   const hasGroup = made.gid === source.gid || (yield* orNull(fsCall('fchown', path, descriptor, -1, source.gid))) !== null

@@ -11,15 +11,15 @@ import { type DiskJob, orNull, runNow } from './disk-job.ts'
 import { fsCall, runJobByName } from './node-fs-calls.ts'
 
 export function* pinPath(path: string): DiskJob<Pin> {
-  // Windows cannot replace an open file, which a server must be able to do with its snapshots.
+  // Pin nothing on Windows, where an open file cannot be replaced, because a server must be able to replace its snapshots.
   let descriptor = process.platform === 'win32' ? null : yield* orNull(fsCall<number>('open', path, path, 'r'))
-  /** The open descriptor keeps these numbers from being reused, so the usual check takes one call. */
+  /** The pinned file's cached stats. The open descriptor prevents reuse of the inode number, so the usual check takes one call. */
   let held: BigIntStats | undefined
   function* differs(): DiskJob<boolean> {
     if (descriptor === null) return false
     held ??= yield* statsOf(path, descriptor)
     if (isSameInode(held, yield* statsOf(path))) return false
-    // Twice, because another process may change the timestamps between two calls.
+    // Compare twice, because another process may change the timestamps between two calls.
     for (let round = 0; round < 2; round++) if (descriptor === null || (yield* leadsTo(path, path, descriptor))) return false
     // If the pin was released meanwhile, the descriptor number may have belonged to another file.
     return descriptor !== null
@@ -63,7 +63,7 @@ function isSameInode(one: BigIntStats, other: BigIntStats): boolean {
 
 function isSame(one: BigIntStats, other: BigIntStats): boolean {
   if (isSameInode(one, other)) return true
-  // A snapshot of a volume has the same timestamps, and those of a directory do not show that its files have grown since.
+  // Directories on different devices always differ: a volume snapshot has the same timestamps, even if files have grown since.
   if (one.dev !== other.dev && one.isDirectory()) return false
   return (['birthtimeNs', 'ctimeNs', 'mtimeNs', 'size'] as const).every((field) => one[field] === other[field])
 }

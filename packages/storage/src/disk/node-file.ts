@@ -14,11 +14,11 @@ export class NodeDiskFile implements DiskFile {
   private openDescriptor: number
   /** Descriptors with no sync in progress. Linux reports a lost write once per descriptor, so concurrent syncs need one each. */
   private readonly idleDescriptors: number[]
-  /** Syncs without a descriptor. Each gets a new one, or that of the next sync to end, with its error. */
+  /** Syncs that wait for a descriptor. Each gets a newly opened one, or inherits the descriptor and error of the next sync to finish. */
   private readonly waitingSyncs: ((descriptor: number, earlier: Error | null) => void)[] = []
   /** Opened with `O_DSYNC`. */
   private durableDescriptor: number | null = null
-  /** On macOS that flag does not flush the drive's cache, and Windows may lack it. */
+  /** Use `O_DSYNC` only on Linux. On macOS it does not flush the drive's cache, and Windows may lack it. */
   private mayOpenDurable = process.platform === 'linux' && constants.O_DSYNC > 0
   /** The number of calls in progress. */
   private inFlight = 0
@@ -53,7 +53,7 @@ export class NodeDiskFile implements DiskFile {
     close: () => this.closing(),
   }
 
-  /** The descriptor stays open for the call. */
+  /** Calls a `node:fs` function on the descriptor, and defers any `close` until the call returns. */
   private *call<T>(operation: string, name: Parameters<typeof fsCall>[0], ...args: readonly unknown[]): DiskJob<T> {
     this.inFlight++
     try {
@@ -121,7 +121,7 @@ export class NodeDiskFile implements DiskFile {
     position: number,
     done: (error: Error | null) => void,
   ): boolean {
-    // A program that has replaced one of these methods must still see its calls.
+    // Decline if the application has overridden `writeLater` or `datasync`, so that the overrides are still called.
     const { prototype } = NodeDiskFile
     if (this.isClosed || this.writeLater !== prototype.writeLater || this.datasync !== prototype.datasync) return false
     if (this.mayOpenDurable) this.openDurable()
@@ -154,7 +154,7 @@ export class NodeDiskFile implements DiskFile {
       const pending = this.beginOperation(operation)
       write(descriptor, bytes, offset + start, length - start, position + start, (error, written) => {
         this.endOperation(pending)
-        // From the first byte, because a failed sync may have dropped the page that a short write ended in.
+        // Retry from the first byte, because a failed sync may have dropped the page that a short write ended in.
         if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error, freedCount)) writeFrom(0)
         else if (error !== null) fail(error)
         else if (start + written === length) done(null)

@@ -1,4 +1,4 @@
-// The functions of `node:fs` as calls of a job, each tracked for a hung disk.
+// Wraps `node:fs` functions as `DiskJob` steps, and reports each call to the disk stall detector.
 
 import * as fs from 'node:fs'
 import { DiskError, type Done, errorCodeOf } from './disk.ts'
@@ -8,7 +8,7 @@ import { diskStallDetector } from './stall-detector.ts'
 
 type Name = { [Each in keyof typeof fs]: `${Each}Sync` extends keyof typeof fs ? Each : never }[keyof typeof fs]
 
-/** Calls the function, or its blocking variant. `path` names the file in reports, and is the argument if there is no other. */
+/** Calls `fs[name]` or its `Sync` variant. `path` names the file in stall reports, and is also the argument if `given` is empty. */
 export function fsCall<T = void>(name: Name, path: string, ...given: readonly unknown[]): DiskJob<T> {
   const args = given.length === 0 ? [path] : given
   return performDiskCall({
@@ -47,7 +47,7 @@ export function* attempt<T>(operation: string, path: string, job: () => DiskJob<
   }
 }
 
-/** Null if there is no such file. */
+/** Runs the job, and returns null if it fails because the file does not exist. */
 export function* unlessMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
   try {
     return yield* job

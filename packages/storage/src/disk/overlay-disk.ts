@@ -1,5 +1,5 @@
-// A disk that reads another one, and keeps all changes in memory. So a start, which repairs and moves files, can be tried on files
-// that must stay as they are.
+// A copy-on-write disk: it reads from a base disk and keeps all changes in memory. This allows a dry run of server startup, which repairs
+// and moves files, without changing the originals.
 
 import type { Disk, DiskFile } from './disk.ts'
 import { directoryOf, filesIn } from './file-names.ts'
@@ -66,7 +66,7 @@ export class OverlayDisk implements Disk {
 
   open(path: string, mode: 'read' | 'create' | 'update'): DiskFile {
     const [disk, origin] = this.locate(path)
-    // A sync would write a running server's pages, and can fail on a read-only file system.
+    // Skip syncs, which would flush a running server's pages and can fail on a read-only file system.
     if (mode === 'read') return Object.assign(disk.open(origin, 'read'), { datasyncNow: () => {} })
     if (mode === 'update' && disk === this.base) this.writeFile(path, disk.readFile(origin))
     return this.claim(path).open(path, mode)

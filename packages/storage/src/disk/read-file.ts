@@ -5,7 +5,7 @@ import type { Disk, DiskFile } from './disk.ts'
 import { type DiskJob, io } from './disk-job.ts'
 import { uninterruptible } from './disk-queue.ts'
 
-/** Opens the file for `read`, and closes it. It all counts as one call, so a cancelled job leaves no file open. */
+/** Opens the file, runs `read` and closes the file, as one uninterruptible step, so that a cancelled job leaves no file open. */
 export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => DiskJob<T>): DiskJob<T> {
   function* job(): DiskJob<T> {
     const file = yield* io(disk, 'open', path, 'read')
@@ -18,13 +18,13 @@ export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => 
   return uninterruptible(job())
 }
 
-/** Gives fewer bytes at the end of the file. */
+/** Reads `length` bytes at `position`, or fewer at the end of the file. */
 export function* readRange(file: DiskFile, position: number, length: number): DiskJob<Uint8Array> {
   const bytes = new Uint8Array(length)
   return bytes.subarray(0, yield* io(file, 'read', bytes, 0, length, position))
 }
 
-/** For the server's own small files, which are UTF-8. */
+/** Reads one of the server's own small UTF-8 files. Returns null if it is missing. */
 export function* readTextIfExists(disk: Disk, path: string): DiskJob<string | null> {
   if (!(yield* io(disk, 'exists', path))) return null
   const bytes = yield* io(disk, 'readFile', path)

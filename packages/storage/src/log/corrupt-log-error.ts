@@ -32,5 +32,5 @@ export class LogGapError extends CorruptLogError {
   }
 }
 
-/** The advice for a corrupt file. A server gives its own, which depends on its role. */
+/** The default advice for a corrupt file. A server substitutes advice that depends on its role. */
 export const CORRUPTION_REMEDY = 'Restore an intact copy of this file, or use the files of another member'

@@ -44,7 +44,7 @@ export class EpochGaps {
     return verdict
   }
 
-  /** Whether it is certain that no end of an epoch is missing between two adjacent entries. */
+  /** Whether two adjacent log entries are proven to have no gap, such as the lost end of an epoch, between them. */
   *areJoined(previous: number, next: number, isNewFile: boolean): DiskJob<boolean> {
     if (isNewFile && epochOf(previous) !== epochOf(next) && !(yield* this.isKnownEnd(previous, next))) return false
     return (yield* this.between(previous, next)) === 'sound'

@@ -110,7 +110,7 @@ export class LogCursor {
     if (file === undefined) runNow(this.begin())
   }
 
-  /** The constructor as a job. */
+  /** Like the constructor, but as a `DiskJob`, so that opening need not block. */
   static *open(disk: Disk, path: string, entryLengthMax: number, buffer?: LogBuffer): DiskJob<LogCursor> {
     const cursor = new LogCursor(disk, path, entryLengthMax, buffer, yield* io(disk, 'open', path, 'read'))
     yield* cursor.begin()
@@ -133,7 +133,7 @@ export class LogCursor {
     return this.ending !== null || this.filled - this.at >= count || this.fileSize - this.nextOffset < count
   }
 
-  /** Makes `isLoaded` true. If that takes a read, it has about `aheadBytes`. */
+  /** Reads until `isLoaded` is true, about `aheadBytes` at a time. */
   *load(aheadBytes: number = READ_AHEAD_MAX): DiskJob {
     while (!this.isLoaded) yield* this.fill(this.neededBytes(), aheadBytes)
   }

@@ -7,7 +7,7 @@ import { ANY_ENTRY_LENGTH, LogCursor } from './log-cursor.ts'
 import type { TxnLog } from './txn-log.ts'
 import { selectLogFiles } from './txn-log-reader.ts'
 
-/** Each read takes turns of the event loop, and must bring more than a busy leader commits meanwhile. */
+/** The largest read. A read takes several event loop turns, and must fetch more than a busy leader commits meanwhile. */
 const READ_BYTES_MAX = 4 << 20
 const READ_BYTES_MIN = 64 << 10
 
@@ -34,7 +34,7 @@ export class LogTail {
     this.fromZxid = zxid + 1
   }
 
-  /** Throws if the log is corrupt. */
+  /** Moves `entry` to the next buffered entry, or sets it to null. Throws if the log is corrupt. */
   advance(): void {
     const { cursor } = this
     this.entry = cursor?.isLoaded === true && cursor.next() ? cursor : null
@@ -47,7 +47,7 @@ export class LogTail {
       if (this.laterFiles.length === 0) {
         const files = yield* storedFiles(disk, directory, LOG_PREFIX)
         this.laterFiles = selectLogFiles(files, this.fromZxid).filter(({ zxid }) => zxid > this.fileZxid)
-        // A file is complete only once a later one has its name.
+        // Read the current file once more, because it could still grow until a later log got its final name.
         if (yield* this.readOn()) break
       }
       const next = this.laterFiles.shift()
@@ -68,7 +68,7 @@ export class LogTail {
     return this.entry !== null
   }
 
-  /** Not during `load`. */
+  /** Closes the current file. Must not be called during `load`. */
   close(): void {
     if (this.cursor !== null) runLater(io(this.cursor.file, 'close'), () => {})
     this.cursor = null

@@ -24,7 +24,7 @@ const ZERO_CHUNK_BYTES = 512 * 1024
 /** When fewer zeros than this are left ahead of the entries, more are written. */
 const ZEROS_AHEAD_MIN_BYTES = 64 * 1024
 
-/** Larger batches gain more from overlapping syncs than from saving a call. */
+/** The largest batch for `writeDurably`. Larger batches gain more from overlapping syncs than from saving a call. */
 const DURABLE_WRITE_BYTES_MAX = 16 * 1024
 
 /** How close to the end of the file the entries may come before it is grown. */
@@ -36,7 +36,7 @@ const SAMPLE_BYTES = 16
 
 /** The size of the largest buffer that is kept for reuse. */
 const RETAINED_BYTES_MAX = 4 * 1024 * 1024
-/** Enough for two syncs and the entries that gather meanwhile. */
+/** The most write buffers kept for reuse: enough for two syncs and the entries that arrive meanwhile. */
 const SPARES_MAX = 3
 
 export interface OpenLogDeps {
@@ -47,7 +47,7 @@ export interface OpenLogDeps {
   readonly wasLastSyncQuick: () => boolean
   /** Called whenever a disk call completes. Returns the log's failure, after which no call may begin. */
   readonly answered: () => Error | null
-  /** Shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
+  /** Reusable write buffers, shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
   readonly spares: PendingWrite[]
   readonly isSyncForced: boolean
   /** The preallocation step. 0 or less disables preallocation. */
@@ -86,7 +86,7 @@ export class OpenLog {
   private gathering: PendingWrite | null = null
   /** The queued writes. The first is in progress, and stays if it fails, so that no later one begins. */
   private readonly writes = new Ring<{ readonly write: PendingWrite; readonly done: Done<void> }>()
-  /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
+  /** Samples for `isOverwritten`: the final bytes of the last write before its previous call, and of the first writes since. */
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
 
@@ -138,11 +138,11 @@ export class OpenLog {
     const write = this.nextWrite()
     this.writes.push({ write, done })
     this.gathering = null
-    // A batch that has to wait never becomes a durable write, because the disk may just have turned slow.
+    // A batch that has to wait never uses `writeDurably`, because the disk may just have become slow.
     if (this.writes.size === 1 && !this.writeDurably(write, done)) this.writeNext()
   }
 
-  /** With callbacks instead of a job, because this runs for every batch. */
+  /** Writes and syncs the first queued batch. Uses callbacks instead of a `DiskJob`, because this is a hot path. */
   private writeNext(): void {
     if (this.writes.size === 0) return
     const { write, done } = this.writes.at(0)
@@ -186,7 +186,7 @@ export class OpenLog {
     return this.opened.writeDurably?.(bytes, 0, length, writtenTo, synced) === true
   }
 
-  /** A durable write syncs only its own range. */
+  /** Whether all earlier writes are durable. `writeDurably` requires that, because it syncs only its own range. */
   private isAllWrittenDurable(): boolean {
     return this.isNamed && this.syncedTo === this.writtenTo && !this.isJustPadded
   }
@@ -226,7 +226,7 @@ export class OpenLog {
     done(null)
   }
 
-  /** Empties the write, and returns the length that it had. */
+  /** Records a completed write, clears its buffer and returns its length. */
   private written(write: PendingWrite): number {
     const { bytes, length } = write
     if (length === 0) return 0
@@ -301,7 +301,7 @@ export class OpenLog {
   }
 }
 
-/** One write, of `bytes[0, length)`. A single lent batch is written from its owner's buffer. */
+/** One write, of `bytes[0, length)`. A single batch added with `isLent` is written from the caller's buffer, without a copy. */
 export class PendingWrite {
   bytes: Uint8Array = NO_BYTES
   length = 0

@@ -41,7 +41,7 @@ export function readLogNow<T>(source: LogSource, read: (cursor: LogCursor) => T)
   )
 }
 
-/** Null if the log has no complete entry. */
+/** Reads the zxid and time of the log's first entry. Null if the log has no complete entry. */
 export function firstEntry(
   source: LogSource,
 ): DiskJob<{ readonly zxid: number; readonly timeMs: number } | null | CorruptLogError> {
@@ -51,7 +51,7 @@ export function firstEntry(
   })
 }
 
-/** For callers that cannot continue with a corrupt log. */
+/** Throws `result` if it is a `CorruptLogError`, for callers that cannot continue with a corrupt log. */
 export function orThrow<T>(result: T | CorruptLogError): T {
   if (result instanceof CorruptLogError) throw result
   return result

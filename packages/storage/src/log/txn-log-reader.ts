@@ -77,7 +77,7 @@ export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): str
       })
       return orThrow(isTruncated) ? path : []
     } catch (error) {
-      // The replay reports corrupt and purged logs.
+      // Skip corrupt and purged logs here, because the replay reports them.
       if (error instanceof CorruptLogError || errorCodeOf(error) === 'ENOENT') return []
       throw error
     }

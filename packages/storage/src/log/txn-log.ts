@@ -28,9 +28,9 @@ const SLOW_PERIOD_MS = 60_000
 
 /** Is notified when log files are created, written and synced. */
 export interface TxnLogListener {
-  /** The next append begins a file. `timeMs` is that of its first entry. */
+  /** Called before an append that begins a new file. `timeMs` is the time of the file's first entry. */
   begun(firstZxid: number, timeMs: number): void
-  /** A new file needs this path, which is taken, or the file could not be created. One more attempt follows. */
+  /** Called if a new log's path is taken or its file could not be created. The log then tries once more. */
   vacatePath(path: string): void
   appended(lastZxid: number): void
   /** Takes the place of `synced` with `forceSync=no`. */
@@ -130,7 +130,7 @@ export class TxnLog {
     return this.appendedBytes - this.syncedBytes > bytesMax && committedZxid > this.syncedZxid
   }
 
-  /** The files may lack the entries after this one. Infinity if they have all. */
+  /** The last zxid that is certain to be readable from the files. Infinity if all appended entries are. */
   get readableZxid(): number {
     return this.syncedBytes < this.appendedBytes ? this.syncedZxid : Number.POSITIVE_INFINITY
   }
@@ -169,7 +169,7 @@ export class TxnLog {
     else this.held.push(sync)
   }
 
-  /** Later syncs write nothing until `release`, because another file must be durable first. Each call counts as progress of the disk. */
+  /** Defers new syncs until `release`, because another file must be durable first. Each call also counts as disk progress. */
   hold(): void {
     this.held ??= []
     this.diskResponseCount++
@@ -186,7 +186,7 @@ export class TxnLog {
 
   private beginSync(sync: SyncInFlight): void {
     for (const file of sync.files) file.sync((error) => this.fileSynced(sync, error))
-    // The extra count defers the success if no file had to wait.
+    // `remaining` starts one too high, so that success is reported asynchronously even if no file had to wait.
     if (sync.remaining > 1) sync.remaining--
     else this.options.timers.soon(() => this.fileSynced(sync, null))
   }
@@ -263,8 +263,8 @@ export class TxnLog {
   }
 
   /**
-   * Syncs and closes all files, blocking. After a failure it only closes them. The same applies during a sync, whose write it can
-   * neither await nor overtake.
+   * Syncs and closes all files, blocking. Skips the sync after a failure, and while an asynchronous sync is in progress, because that
+   * sync's write can be neither awaited nor overtaken.
    */
   close(): void {
     try {
@@ -322,7 +322,7 @@ export class TxnLog {
     const open = (): DiskJob<DiskFile> => io(disk, 'open', this.unfinishedPath(firstZxid), 'create')
     let file = (yield* io(disk, 'exists', path)) ? null : yield* orNull(open())
     if (file === null && this.failure === null) {
-      // Only a crash or an operator leads here, so these calls may block.
+      // Blocking calls are acceptable here, because only a crash or an operator's action causes this case.
       watcher?.vacatePath(path)
       if (disk.exists(path)) checkReplaceable(disk, path)
     }
@@ -398,7 +398,7 @@ export class TxnLog {
     this.notifyWaiters()
   }
 
-  /** In a later turn, because a waiter may roll or close the log. */
+  /** Runs the due `whenSynced` callbacks in a later event loop turn, because a callback may roll or close the log. */
   private notifyWaiters(): void {
     const { waiters, failure } = this
     for (let first = waiters[0]; first && (failure !== null || first.appendedBytes <= this.syncedBytes); first = waiters[0]) {
@@ -435,7 +435,7 @@ export class TxnLog {
     if (this.retired.length === 0) return
     this.retired = this.retired.filter((file) => {
       if (!file.isDurable || this.syncs.some(({ files }) => files.includes(file))) return true
-      // The entries are safe, whatever the result.
+      // Ignore errors from `close`, because the entries are already durable.
       runLater(io(file.opened, 'close'), () => {})
       return false
     })
@@ -474,7 +474,7 @@ interface SyncInFlight {
   readonly done: (error: Error | null) => void
 }
 
-/** Null for a log without a complete entry, which is left over from a crash and may be replaced. */
+/** The log's first zxid. Null for a log without a complete entry, which is left over from a crash and may be replaced. */
 export function firstZxidIn(disk: Disk, path: string): number | null {
   if (disk.size(path) <= LOG_HEADER_SIZE) return null
   return orThrow(runNow(firstEntry({ disk, path, entryLengthMax: Number.MAX_SAFE_INTEGER })))?.zxid ?? null

@@ -72,7 +72,7 @@ export class SnapshotDecoder {
   }
 }
 
-/** Decompresses the first bytes of a gzip file. Returns other bytes, and corrupt ones, unchanged. */
+/** Decompresses the first bytes of a gzip file. Returns the input unchanged if it is not valid gzip. */
 export function decompressHead(head: Buffer): Buffer {
   const { gunzipSync, constants } = process.getBuiltinModule('node:zlib')
   try {

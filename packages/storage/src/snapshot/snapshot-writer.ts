@@ -27,7 +27,9 @@ import { requireFreeSpace } from './snapshot-space.ts'
  * higher.
  */
 const SLICE_BYTES = 64 * 1024
-/** Slices take turns with the TLS handshakes of waiting clients, which need milliseconds each. Small ones would miss `initLimit`. */
+/**
+ * The slice size of urgent snapshots. Slices alternate with TLS handshakes of milliseconds each, so small slices would miss `initLimit`.
+ */
 const URGENT_SLICE_BYTES = 1 << 20
 /** A sync starts after this many bytes. Larger syncs delay concurrent log syncs, by 5 ms for 8 MiB. */
 const SYNC_EVERY_BYTES = 1 << 20
@@ -35,7 +37,7 @@ const SYNC_EVERY_BYTES = 1 << 20
 const URGENT_SYNC_EVERY_BYTES = 16 << 20
 /** The writer pauses when it is this many syncs ahead of the one in progress. */
 const SYNCS_AHEAD_MAX = 2
-/** The writer also pauses when this much waits for the write in progress. */
+/** The writer pauses when this many bytes are buffered behind the write in progress. */
 const UNWRITTEN_BYTES_MAX = 2 << 20
 
 export interface SnapshotWriterOptions {
@@ -47,7 +49,7 @@ export interface SnapshotWriterOptions {
   readonly sliceBytes?: number | undefined
   /** The snapshot must be written within `initLimit`, so it does not yield to requests or the log's syncs. */
   readonly isUrgent?: boolean
-  /** The snapshot fails instead of using the log's reserve. */
+  /** If true, the snapshot fails instead of using the disk space reserved for the transaction log. */
   readonly keepsReserve?: boolean
   readonly format: SnapshotFormat
   /** `zookeeper.digest.enabled`: write the section with the tree digest. */
@@ -62,9 +64,9 @@ export interface SnapshotWriterOptions {
   readonly publishing?: (unfinishedPath: string, name: string) => DiskJob
   /** Runs before the file is created, and may fail the snapshot. */
   readonly check?: DiskJob | undefined
-  /** The complete file gets its name only after this has called back. */
+  /** Waits for the transaction log. The complete snapshot gets its final name only after `done` is called. */
   readonly awaitLog?: (done: Done) => void
-  /** Writers of one directory must share it, because they may use the same temporary name. */
+  /** The queue for disk calls. Writers of one directory must share a queue, because they may use the same temporary name. */
   readonly queue?: DiskQueue
 }
 
@@ -78,7 +80,7 @@ export function writeSnapshotNow(options: SnapshotWriterOptions): string {
   return new SnapshotWriter(options, () => {}).writeAll()
 }
 
-/** Appends what precedes the nodes, in a file and in a leader's stream. */
+/** Writes the sessions and ACL lists, which precede the nodes both in a snapshot file and in a leader's stream. */
 export function writeSessionsAndAcls(out: ByteWriter, source: SnapshotSource): void {
   out.writeInt(source.sessions.length)
   for (const session of source.sessions) {
@@ -165,7 +167,7 @@ export class SnapshotWriter {
   /** Writes the whole snapshot, blocking, and returns its path. Throws on failure. */
   writeAll(): string {
     assert(!this.isBegun, 'a snapshot must be written only once')
-    // A cancelled writer may still be creating its file.
+    // Use a different temporary name, because a cancelled writer may still be creating its file.
     this.unfinishedPath += '.now'
     try {
       while (!this.writeSlice()) runNow(this.flush())
