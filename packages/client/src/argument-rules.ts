@@ -77,7 +77,7 @@ const tlsOptions = options<TlsOptions>(
         return 'serverName'
       },
     },
-    // A string or bytes are probably the authority's certificate.
+    // Never ignore a non-object value: a string or bytes are probably meant as the CA certificate.
     claims: () => true,
   },
 )
@@ -400,7 +400,7 @@ const eventName: rules.Rule = {
     }
     if (typeof name === 'string' && /^(?:is)?susp[ei]c/i.test(name)) return 'suspect'
     const form = "'state' or 'suspect'; changes such as { state: 'expired' } go to listeners of 'state'"
-    // A program that misses the end of its session keeps writing without its locks.
+    // Throw for names such as 'expired': a program that misses its session's expiry would keep writing without its locks.
     if (typeof name !== 'string' || /expir/i.test(name)) throw rules.mustBe(form, name)
     warn(`${rules.formatValue(name)} counts as 'suspect'; the event must be ${form}`)
     return 'suspect'

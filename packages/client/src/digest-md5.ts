@@ -27,6 +27,6 @@ export function digestMd5(username: string, password: string): SaslMechanism {
       return exchange === null ? null : exchange.step(token)
     },
   }
-  // Not enumerable, so that a program's wrapper made with `...` is not bypassed.
+  // `copy` is not enumerable: a wrapper made with `...` would otherwise inherit it, and `copy()` would bypass the wrapper.
   return Object.defineProperty(mechanism, 'copy', { value: () => digestMd5(username, password) })
 }

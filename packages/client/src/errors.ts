@@ -107,7 +107,7 @@ export function isZooKeeperError<Code extends ErrorCode = ErrorCode>(
   if (!hasBrand(error, brand)) return false
   const { code: own, wireCode } = error as ZooKeeperError
   if (code === undefined || code === own) return true
-  // Other clients spell codes as `NoNode` or -101. The result is false, but the caller must learn why.
+  // Warn if the caller spelled the code as other clients do, such as `NoNode` or -101. The result is still false.
   if (letters(code) === letters(own) || (wireCode !== null && (code as unknown) === wireCode))
     warn(`isZooKeeperError: the code ${code} matches no error; write '${own}'`, null)
   return false
@@ -144,7 +144,7 @@ function mark(errorClass: { readonly prototype: Error }, name: symbol): void {
   })
 }
 
-/** Not `instanceof Object`: an error from another realm, as in tests with Jest, has another `Object`. */
+/** Tests for the brand symbol. Uses `typeof`, because `instanceof Object` fails for errors from another realm, as in Jest. */
 function hasBrand(value: unknown, name: symbol): boolean {
   return typeof value === 'object' && value !== null && inspected(() => Reflect.get(value, name) === true, false)
 }

@@ -24,7 +24,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
     forgetWatch: (path, watch) => {
       const serverPath = chroot.toServer(path)
       session.watches.table.removeOneShot(mapPaths(watch), serverPath)
-      // After a lost connection or NO_WATCHER, the server has no such watch either.
+      // Errors of the removal are ignored: after a lost connection or NO_WATCHER, the server's watch is gone anyway.
       if (session.canRemoveWatches(serverPath))
         session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
     },

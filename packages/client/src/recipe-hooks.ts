@@ -20,7 +20,7 @@ export interface WriteGuard {
 export interface RecipeHooks {
   /** `ClientOptions.name`, or an empty string. */
   readonly name: string
-  /** The option of that name. */
+  /** `ClientOptions.recipeTimeoutMs`, or null. */
   readonly recipeTimeoutMs: number | null
   /** Runs `call` before the session's next request or `close`, or when a suspension ends. Returns a function that withdraws it. */
   defer(call: () => void): () => void

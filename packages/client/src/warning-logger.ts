@@ -44,7 +44,7 @@ export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRunt
     }
   const wrapper = { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
   wrappers.set(given, wrapper).set(wrapper, wrapper)
-  // Only pino has this key. Its types accept our order of arguments, so the compiler does not find the mistake.
+  // Detect an unadapted pino logger by its symbol. Its types accept our argument order, so the compiler misses the mistake.
   if (Symbol.for('pino.serializers') in Object(given))
     wrapper.warn('pino drops the errors and fields of the client; write { logger: fromPino(logger) }')
   return wrapper
@@ -59,7 +59,7 @@ function asText(fields: LogFields): LogFields {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, messageOf(value)]))
 }
 
-/** Leaves out a cause that the platform cannot print. */
+/** Emits a platform warning, and retries without the cause if the platform cannot print it. */
 function emitWarning(runtime: Pick<ClientRuntime, 'warn'>, message: string, cause: unknown): void {
   const emit = (displayed: unknown): void => runtime.warn?.(`client: ${message}`, displayed)
   callGuarded(

@@ -106,7 +106,7 @@ export class ZooKeeper implements AsyncDisposable {
   readonly logger: Logger
   /** The client whose `at` returned this one; null for a client with a session of its own. */
   readonly parent: ZooKeeper | null
-  /** Separate from `parent`, which a subclass may override. */
+  /** Whether `at` created this client. Stored separately from `parent`, which a subclass may override. */
   readonly #isView: boolean
   readonly #chroot: Chroot
   readonly #session: Session
@@ -320,7 +320,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
     const { mode, ttlMs, acl, withParents, protected: _, ...limits } = options
     let value = data
-    // Other clients may create and delete the node meanwhile.
+    // Alternate between set and create until one succeeds, because other clients may create and delete the node meanwhile.
     for (let isThere = true, isInDoubt = false; ; isThere = !isThere) {
       try {
         return isThere ? await this.set(path, value, limits) : (await this.#create(path, value, options)).stat
@@ -328,7 +328,7 @@ export class ZooKeeper implements AsyncDisposable {
         if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
           throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_TEXT) : error
         isInDoubt ||= error.mayHaveBeenApplied
-        // The caller may have reused its array by now.
+        // Retry with the copied data, because the caller may have reused its array by now.
         value = plan.body.data
       }
     }
@@ -488,7 +488,7 @@ export class ZooKeeper implements AsyncDisposable {
   /** The paths of this session's ephemeral nodes that begin with `prefix`. */
   async getEphemerals(prefix = '/', options?: ReadOptions): Promise<string[]> {
     const paths = await this.#requester.read(getEphemerals, prefix, options)
-    // The server compares text, so the chroot `/order` also matches `/orders/lock`.
+    // Drop paths outside the chroot: the server matches string prefixes, so `/order` also matches `/orders/lock`.
     const inside = paths.filter((path) => `${path}/`.startsWith(`${this.#chroot.path}/`))
     return inside.map((path) => this.#chroot.toClient(path))
   }

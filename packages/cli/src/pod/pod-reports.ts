@@ -9,7 +9,7 @@ import type { PodReport } from './membership-decisions.ts'
 import { hostOf, type PodSettings } from './pod-settings.ts'
 
 const TIMEOUT_MS = 3000
-/** Pods report over HTTP, and need no login for it. */
+/** Plain HTTP without credentials, which is enough to query other pods. */
 const PLAIN: AdminConnector = { secure: () => Promise.resolve(null), authorization: () => 'ip' }
 
 /** Tells other pods that this pod's disk is empty, until the result is disposed. Health probes fail meanwhile. */

@@ -23,7 +23,7 @@ import { findSessionLocations, type SessionLocations } from './session-locations
 
 const NODES_MAX = 200_000
 const PROGRESS_NODES = 1000
-/** A server that stops answering must not make the command hang like the program that it examines. */
+/** Requests time out, so that an unresponsive server cannot hang this diagnostic command. */
 const REQUEST_TIMEOUT_MS = 30_000
 
 const SYNTAX = {
@@ -99,7 +99,7 @@ async function withLocations(
   locks: readonly LineState[],
   { locations, gaps }: SessionLocations,
 ): Promise<DisplayedLock[]> {
-  // A client that has finished since the search has no connection either, but its node is gone.
+  // A contender without a connection counts as disconnected only if its node still exists. Otherwise it has just finished.
   const disconnected = new Set<Contender>()
   const unplaced = locks
     .flatMap(({ holders, waiters }) => [...holders, ...waiters])

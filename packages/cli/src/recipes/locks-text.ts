@@ -8,7 +8,7 @@ import type { SkippedSubtree } from './recipe-search.ts'
 const SKIPPED_DISPLAYED_MAX = 10
 /** A longer cell does not widen its column for all other rows. */
 const COLUMN_WIDTH_MAX = 60
-/** Stands for holders that were counted, but had left before they could be read. */
+/** The placeholder for lock holders that were counted, but released the lock before their nodes were read. */
 const MOVED_ON = '(moved on)'
 
 export interface DisplayedContender extends Contender {

@@ -22,7 +22,7 @@ import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
 const LISTED_MAX = 10
 const RUNNING_MAX = 50
 const QUEUES_MAX = 50
-/** The search for queues is only a hint, so it must end soon. */
+/** The most nodes to search for other queues. It is low, because the result is only a hint. */
 const SEARCHED_MAX = 10_000
 const DISPLAYED_DATA_MAX = 200
 /** How many jobs are requeued or discarded at once. */
@@ -57,7 +57,7 @@ export async function runQueue(args: readonly string[], environment: Environment
     throw new CommandError('Give only one of --failed, --requeue and --discard')
   await using client = await openSession(new ConnectSettings(values, environment))
   try {
-    // The class refuses the root, where a search for queues is most useful.
+    // `DelayQueue` throws for the root path, so list the queues below the root first.
     if (path === '/') environment.error(await otherQueuesText(client, path))
     // A `DelayQueue` can inspect all three kinds of queue, because it reads priorities, which are small numbers, as past due times.
     const queue = new DelayQueue(client, path)
@@ -103,7 +103,7 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   return Object.values(states).some((each) => each > 0)
 }
 
-/** Empty if `path` is a queue. */
+/** Returns a hint that lists the queues below `path`, or an empty string if `path` itself is a queue. */
 async function otherQueuesText(client: ZooKeeper, path: string): Promise<string> {
   const source = new ClientRecipeSource(client, SEARCHED_MAX)
   const queues = await searchQueues(source, path)
@@ -181,7 +181,7 @@ async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
     if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return closeClaims(client, queue)
     throw error
   }
-  // The ACL is masked, and the directory has not inherited it.
+  // Delete the new directory and fail if it is open to everyone because the queue's ACL was masked and not inherited.
   if (!isNew || acl !== undefined || !isOpenAcl((await client.getAcl(claims)).acl)) return
   await client.delete(claims, { recursive: true })
   throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })

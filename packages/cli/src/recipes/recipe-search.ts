@@ -65,7 +65,7 @@ export async function searchQueues(source: ClientRecipeSource, top: string): Pro
   const found: string[] = []
   await walk(source, top, async (path, names) => {
     const isKnown = (await new RecipeReader(source, 0).queue(path, names, 0)) !== null
-    // The reader needs the name of a job, but the entries may be empty, protected or too many to list.
+    // `RecipeReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
     const isQueue =
       isKnown || (names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length)
     if (isQueue) found.push(path)
@@ -131,7 +131,7 @@ export class ClientRecipeSource implements RecipeSource {
     return null
   }
 
-  /** Counting first avoids a list that would keep the server busy, or exceed the size of a reply. */
+  /** Reads the child count from the Stat, so that callers can skip a listing that would be slow or too large for a reply. */
   countChildren(path: string): Promise<number | null> {
     return this.client.exists(path).then(
       (stat) => stat?.numChildren ?? 0,
@@ -166,7 +166,7 @@ export class ClientRecipeSource implements RecipeSource {
     }
   }
 
-  /** Each read already waits for the server. */
+  /** Does nothing: each read already yields to the event loop while it waits for the server. */
   async pause(): Promise<void> {}
 
   private denied(path: string, error: unknown): null {

@@ -38,7 +38,7 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
   try {
     const { server: _, ...access } = settings.values
     const connector = await Connector.open(access, settings.environment)
-    // The members announce their admin ports. A guess could reach any service, and its timeout would delay the answer.
+    // Let the members announce their admin ports. A guessed port could belong to any service, and cost a timeout.
     const named = (await clientAddresses(settings.servers, 'A server')).map((client) => ({ id: null, client, admin: null }))
     const { members } = await queryEnsemble({ endpoints: named, membership: null, known: [], areAdminsNamed: true }, connector)
     const replies = await Promise.all(members.map((member) => connectionsOf(member, connector)))
@@ -66,7 +66,7 @@ async function connectionsOf(member: MemberInfo, connector: Connector): Promise<
   if (admin === null) return `${name} ${member.client.kind === 'silent' ? 'is unreachable' : 'has no usable admin port'}`
   try {
     const response = await streamAdminCommand(admin, 'connections', connector.anonymous, null, AbortSignal.timeout(TIMEOUT_MS))
-    // A JSON number cannot hold the 64 bits of a session id.
+    // Quote the session ids before parsing, because a JavaScript number cannot hold their 64 bits.
     const fields = JSON.parse((await readText(response)).replace(/("session_id"\s*:\s*)(-?\d+)/g, '$1"$2"'))
     if (!Array.isArray(fields.connections)) return `${name} does not list its connections: ${fields.error}`
     return [...fields.connections, ...(fields.secure_connections ?? [])]

@@ -36,7 +36,7 @@ export async function checkRevertSteps(
   }
   await forEachConcurrently(trials.values(), async (step) => {
     const error = await tryStep(client, step)
-    // The revert's own deletions may free some quota.
+    // Ignore conflicts, which the revert skips, and quota errors, which its own deletions may resolve.
     if (error === null || CONFLICT_CODES.has(error.code) || error.code === 'QUOTA_EXCEEDED') return
     const verb = { create: 'create', delete: 'delete', set: 'write', 'set-acl': 'set the ACL of' }[step.type]
     const what = step === trials.get('ttl') ? 'TTL nodes' : shownText(step.path)

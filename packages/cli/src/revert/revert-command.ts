@@ -99,14 +99,14 @@ export async function runRevert(args: readonly string[], environment: Environmen
   }
 }
 
-/** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */
+/** Chooses the history source. Local data takes precedence over `--server`, because Apache's servers cannot serve history. */
 async function historyLocation(
   values: ParsedOptionValues<typeof SYNTAX.options>,
   servers: string,
   environment: Environment,
 ): Promise<HistoryLocation> {
   const location = { ...values, server: undefined }
-  // One connector serves all queries, and warns even during those whose own warnings are left out.
+  // Share one connector, so that connection warnings are printed even for queries whose other warnings are suppressed.
   if (location.admin !== undefined) return { ...location, connector: await connectorOf(location, environment) }
   const isLocal = values.server !== undefined && hasLocalData(environment)
   return isLocal || (await serversToQuery(location, environment)) === null

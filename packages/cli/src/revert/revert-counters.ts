@@ -21,11 +21,11 @@ interface LaterLife {
   floor: number
   isDeleted: boolean
   isSequential: boolean
-  /** The node of the target moment still exists, so it has its counter, unless a restore has set that back. */
+  /** The node was never deleted since the target moment, so it has kept its counter, unless a restore has reset the counter. */
   readonly hasSurvived: boolean
 }
 
-/** Warns of each node whose counter cannot be determined. */
+/** Computes the sequence counters that the revert must raise. Warns about counters that cannot be determined. */
 export async function requiredCounters(
   source: RevertSource,
   now: ReadonlyMap<string, LiveNode>,
@@ -77,7 +77,7 @@ export async function requiredCounters(
     if (to <= from + (isSequential ? 0 : count) || isUnusedContainer(past)) continue
     const least = byName(past.children.filter((name) => created.has(childPath(path, name)))) - count
     const mayVanish = live?.stat.cversion === 0 && count === 0 && (source.reapablePaths?.has(path) ?? path !== '/')
-    // A new container gets its first child before the raise, and that child counts.
+    // A new container gets its first child before its counter is raised, so the raise is smaller by one.
     const early = Number(live === undefined && past.kind === 'container' && count > 0)
     wanted.push({ path, from, to: to - early, least, isOwn: live === undefined, mayVanish })
   }

@@ -29,7 +29,8 @@ export interface RevertPlan {
   /** Nodes that cannot be recreated, because an ephemeral node now exists at their path or at an ancestor's path. */
   readonly blocked: readonly string[]
   /**
-   * Nodes whose ACL differs, but on which this session lacks the admin permission. If it has new readers, the data is not reverted either.
+   * Nodes whose ACL cannot be reverted, because this session lacks the admin permission. If the current ACL allows additional readers, the
+   * data is not reverted either.
    */
   readonly locked: readonly string[]
   /**
@@ -51,7 +52,7 @@ export function* pastNodes(tree: Pick<TreeView, 'node'>, root: string): Generato
     if (node === null && path !== root && path !== SYSTEM_PATH) throw truncatedResponseError(path)
     if (node === null) continue
     if (node === 'denied' || node.acl.some(isMasked)) throw unreadableNodeError(path)
-    // Another command may have had temporary ACL entries on the node at that moment.
+    // Drop the temporary ACL entries that another command, such as `cp`, may have had on the node at that moment.
     yield [path, { ...node, acl: withoutTemporaryEntries(node.acl) }]
     for (const name of [...node.children].reverse()) waiting.push(path === '/' ? `/${name}` : `${path}/${name}`)
   }

@@ -41,7 +41,7 @@ export interface RevertSource {
   readonly isBehind: boolean
   /** The counter of the subtree's parent at the target moment, if the root may be a sequential node. */
   readonly parentCounter: number | null
-  /** See `HistoryEnd`; null if the history was not compared with the servers. */
+  /** The live containers and TTL nodes; null if the history was not compared with the servers. */
   readonly reapablePaths: ReadonlySet<string> | null
 }
 
@@ -64,7 +64,7 @@ interface HistoryEnd {
 }
 
 export const TRUST_HISTORY_HINT = 'If you are sure, add --trust-history'
-/** Within this time, a running member logs a committed transaction and records that it is alive. */
+/** How long to wait for a lagging history: enough for a member to log a committed transaction and record that it is alive. */
 const CATCH_UP_MS = 1500
 /** The number of children of each ancestor that are compared. */
 const NEIGHBOURS_MAX = 100

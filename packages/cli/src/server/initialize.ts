@@ -65,7 +65,7 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   const directories = locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir)
   const live = [...new Set([directories.snapshotDirectory, directories.logDirectory])]
   for (const directory of live) disk.makeDirectory(directory)
-  // A server in the foreground, as under systemd or in a container, has no PID file.
+  // Also take the directory lock, because a foreground server, as under systemd or in a container, has no PID file.
   const lock = disk.lock(
     live.map((directory) => join(directory, LOCK_NAME)),
     program,
@@ -85,7 +85,7 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
     environment.out(`Using myid of ${options.myId}\n`)
     writeFileAtomically(disk, join(dataDir, 'myid'), Buffer.from(`${options.myId}\n`))
   }
-  // This also makes the removal of the disk's record durable.
+  // This write syncs `dataDir`, which also makes the deletion of `membership.json` durable.
   writeFileAtomically(disk, join(dataDir, 'initialize'), Buffer.alloc(0))
   return 0
 }

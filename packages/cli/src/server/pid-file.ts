@@ -38,7 +38,7 @@ export function readPid(path: string): number | null {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null
     throw error
   }
-  // Signalling 0 or a negative number would reach a whole process group.
+  // Accept only positive ids, because signalling 0 or a negative number would reach a whole process group.
   if (/^[1-9]\d*\s*$/.test(text)) return Number(text)
   throw new CommandError(`${path} does not hold a process id: remove it when no server runs`)
 }

@@ -35,7 +35,7 @@ export async function start(settings: LaunchSettings, environment: Environment):
   try {
     writeFileSync(pidFile, String(child.pid))
   } catch (error) {
-    // Without a PID file, `stop` could not find the server.
+    // Stop the new server, because `stop` could not find it without a PID file.
     child.kill('SIGTERM')
     return fail('FAILED TO WRITE PID', messageOf(error), environment)
   }

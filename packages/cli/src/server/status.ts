@@ -57,7 +57,7 @@ function explain({ isConnected, text }: FourLetterResult, { port, isSecure }: Cl
   return 'It is probably not running.'
 }
 
-/** A server closes the connections beyond its limits before it reads from them, so only its configuration can name the limit. */
+/** Explains a dropped connection with the configured connection limits, because the server sends no reason. */
 function limitHint({ port, isSecure }: ClientAddress, { configPath }: LaunchSettings, { variables }: Environment): string {
   const keys = readPropertiesFile(configPath)
   const { properties } = parseLaunchArguments([], variables)

@@ -6,7 +6,7 @@ import { locatePidFile, readPid, readServerPid } from './pid-file.ts'
 
 /** The shortest delay between sending SIGTERM and printing STOPPED. */
 const PAUSE_MS = 1000
-/** The longest delay. A member may need over 2 s to transfer leadership, and a `start` right after `stop` needs its ports and its files. */
+/** The longest wait for the exit. A leader transfer may take over 2 s, and a following `start` needs the ports and files. */
 const EXIT_TIMEOUT_MS = 3000
 const STEP_MS = 100
 

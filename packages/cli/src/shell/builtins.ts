@@ -95,7 +95,7 @@ export const builtins: readonly Builtin[] = [
     run: printWatches,
   },
   quit,
-  // Apache's 3.10 also has this name.
+  // `exit` is an alias of `quit`, as in Apache ZooKeeper 3.10.
   { ...quit, name: 'exit', isExtra: true },
   {
     name: 'redo',

@@ -24,7 +24,7 @@ import { DATA_FILE_OPTION, STANDARD_INPUT } from './input.ts'
 type Name = 'create' | 'set' | 'delete' | 'watch'
 
 const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
-  // An ephemeral node would end with the command.
+  // `-e` is not offered, because an ephemeral node would be deleted as soon as the command exits.
   create: {
     ...createCommand,
     synopsis: '[-s] [-c] [-t ttl] [-p] path [data|-] [acl]',
@@ -116,7 +116,7 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
   if (command.options.includes(DATA_FILE_OPTION) && !options.has(DATA_FILE_OPTION.name)) {
     const hasNoData = words.length === 1
     if (hasNoData && command.name === 'set') {
-      // An unset variable, or a failed program before the pipe, must not erase the node.
+      // Reject empty input, so that an unset variable or a failed program in a pipeline cannot erase the node's data.
       if (!(await hasInput()))
         throw new ShellError("The data is missing. Pass it after the path or on standard input, or '' for none")
       options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
@@ -125,7 +125,7 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
       words.splice(1, 1)
       options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
     } else if (hasNoData && (fstatSync(0).isFIFO() || fstatSync(0).isFile())) {
-      // Data is optional for `create`, and the input may belong to a loop around it.
+      // Warn instead of reading stdin: data is optional for `create`, and the input may belong to an enclosing shell loop.
       environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)
     }
   }
@@ -146,7 +146,7 @@ async function hasInput(): Promise<boolean> {
   return process.stdin.readableLength > 0
 }
 
-/** Replaces the name of Java's exception, which only scripts for Apache's shell expect. */
+/** Parses the options. Errors omit the Java exception name, which only scripts for Apache's shell expect. */
 function parse(command: NodeCommand, args: readonly string[]): ReturnType<typeof parseOptions> {
   try {
     return parseOptions(args, command.options)
@@ -161,7 +161,7 @@ async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
   const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
   try {
     await refuseUnreachable(servers)
-    // `watch` outlives an outage, and a write finds out its result after a lost connection.
+    // `renewSession` lets `watch` survive an outage, and `retryWrites` recovers a write's result after a lost connection.
     return await openSession(settings, servers, { renewSession: true, retryWrites: true })
   } catch (error) {
     throw error instanceof CommandError ? new ShellError(error.message, { code: 'NO_SESSION' }) : error

@@ -6,7 +6,7 @@ import { ACCESS_OPTIONS, type ConnectOptionValues } from '../connect/options.ts'
 
 /** How the shell was called. */
 export interface ShellArguments {
-  /** The options that the other commands have, too. */
+  /** The connection options (servers, TLS and credentials), which the shell shares with the other commands. */
   readonly connect: ConnectOptionValues
   readonly sessionTimeoutMs: number
   /** Whether the client may connect to a read-only server. */
@@ -25,7 +25,7 @@ export interface ShellArguments {
 const DEFAULT_SESSION_TIMEOUT_MS = 30_000
 
 const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help'])
-/** The options that other commands have, too, in any spelling. Ignoring one could send a login in plain text. */
+/** Matches the connection options with one or two dashes. Ignoring a TLS option could send credentials in plain text. */
 const SHARED = new RegExp(`^--?(server|${Object.keys(ACCESS_OPTIONS).join('|')})(?:=(.*))?$`, 's')
 
 /** Unknown options are ignored, as in Apache's shell. */

@@ -68,7 +68,7 @@ type Connection = Pick<ShellSessionOptions, 'servers' | 'client' | 'settle'>
 async function shellOptions(parsed: ShellArguments, settings: ConnectSettings): Promise<Connection> {
   const [servers, session] = [settings.servers, await settings.session()]
   const client = { ...session.options, sessionTimeoutMs: parsed.sessionTimeoutMs, readOnly: parsed.isReadOnlyAllowed }
-  // With only the settings of Apache's shell, this shell also starts without a connection, and prints the same errors.
+  // Skip the TLS preflight if only Apache's settings are used, so that the shell starts offline and fails as Apache's does.
   if (!settings.mayBePlain && !settings.asksForTls) return { servers, client }
   const settle = (target: SessionTarget): Promise<SessionTarget> =>
     preflightTls(settings, { ...session, ...target }).catch((cause: unknown) => {

@@ -31,7 +31,7 @@ export interface DisplayedEvent {
 export interface ShellSessionOptions {
   readonly servers: string
   readonly client: ClientOptions
-  /** Decides on TLS anew for each connect string. */
+  /** Determines whether to use TLS. Called for each new connect string. */
   readonly settle?: (target: SessionTarget) => Promise<SessionTarget>
   /** How long a command waits for a connection. */
   readonly connectionWaitMs: number
@@ -248,7 +248,7 @@ export class ShellSession {
     })
   }
 
-  /** A server that is silent is not asked again, because that would delay the error. */
+  /** After a reset or TLS error, checks whether the servers require TLS. Skipped after a timeout, to avoid a second wait. */
   private async tlsCause(servers: string, failure: string | null = this.lastFailure): Promise<string | null> {
     return this.options.client.tls === undefined && /TLS|ECONNRESET/.test(failure ?? '') ? tlsOnlyReason(servers) : null
   }

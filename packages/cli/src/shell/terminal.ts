@@ -118,7 +118,7 @@ export class InteractiveTerminal implements Terminal {
       this.lines.push(line)
     })
     this.editor.on('close', () => this.leave())
-    // Closing changes the mode, and so may report another error.
+    // Close the editor on the first error, and ignore later ones: closing resets the terminal mode, which may fail, too.
     this.editor.once('error', () => this.editor.on('error', () => undefined).close())
     this.editor.on('SIGINT', () => this.interrupt())
   }

@@ -23,7 +23,7 @@ import { timeoutSeconds } from '../text/time-arguments.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500
-/** A starting member may open its TLS port before its admin port, and is unknown meanwhile. */
+/** How many polls to wait for a member of unknown state, because a starting one may open its TLS port before its admin port. */
 const STARTING_POLLS = 10
 
 const SYNTAX = {
@@ -77,7 +77,7 @@ async function untilInSync(
   let earlierZxid: number | null = null
   let unknownPolls = 0
   for (;;) {
-    // The named member may be the one that restarts, so the membership is kept.
+    // Reuse the last known membership, because the server that the user named may be restarting.
     const ensemble = await queryEnsemble({ ...start, membership }, connector)
     membership = ensemble.membership
     const status = await measureEnsembleStatus(ensemble, connector)

@@ -12,7 +12,7 @@ import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { adminUnavailableReason, adminUrlOf, findEnsemble } from '../survey/find-ensemble.ts'
 import { type AbsentMember, type TopOutput, topLines } from './top-text.ts'
 
-/** A member measures for two seconds. */
+/** The timeout of one `top` request, for which the member samples its load for two seconds. */
 const TIMEOUT_MS = 10_000
 const RETRY_MS = 2000
 /** Without refreshing, `top` waits this many measurements for the sizes of a large tree. */
@@ -41,7 +41,7 @@ export async function runTop(args: readonly string[], environment: Environment):
   const connector = await Connector.open(connectTargetOf(given.values, given.positionals), environment)
   const find = async (): Promise<readonly MemberInfo[]> => (await findEnsemble(connector)).members
   const meter = new EnsembleMeter(await find(), connector)
-  // `hasTerminal` is also true for /dev/null.
+  // Check `isTTY` as well, because `hasTerminal` is also true for /dev/null.
   if (!once && !json && environment.hasTerminal === true && process.stdout.isTTY) {
     await refresh(meter, find, environment)
     return 0
@@ -54,7 +54,7 @@ export async function runTop(args: readonly string[], environment: Environment):
 
 /** No member has answered. */
 class NoReportError extends CommandError {
-  /** Asking again would fail the same way, and could lock the caller's address out. */
+  /** A member refused the credentials. A retry would fail, too, and could get the caller's address locked out. */
   isLoginRefused = false
 }
 
@@ -146,7 +146,7 @@ async function refresh(
       }
       if (round % ROUNDS_PER_SEARCH > 0 || quit.signal.aborted) continue
       const found = await find().catch(() => [])
-      // If the named server is down, the search finds only that one.
+      // Keep the old member list if discovery reached no admin port, as happens when the seed server is down.
       if (found.some((member) => adminUrlOf(member) !== null)) meter.members = found
     }
   } finally {

@@ -28,14 +28,14 @@ interface Screen {
 interface Table {
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
-  /** The first columns hold numbers. */
+  /** The number of leading columns that are numeric, and so right-aligned. */
   readonly numberCount: number
   readonly ifEmpty: string
 }
 
 const HIDDEN = '(hidden)'
 const NUMBER_WIDTH = 9
-/** A client that waits less than this in a second is not worth a note. */
+/** Clients whose writes are throttled for fewer milliseconds per second than this are not reported. */
 const HELD_MS_MIN = 10
 
 /** With a screen, rows and lines are cut to fit it. */
@@ -122,7 +122,7 @@ function tableLines({ head, rows, numberCount, ifEmpty }: Table, rowsMax: number
   const cut = (line: string): string => (line.length > columns ? `${line.slice(0, columns - 1)}…` : line)
   const lines = cells.map(lineOf)
   if (lines.every((line) => line.length <= columns)) return lines
-  // A path is cut in the middle, because its end says most.
+  // Truncate paths in the middle, because their end is the most informative part.
   const half = Math.floor(columns / 2)
   if (head.length === numberCount + 1)
     return lines.map((line) => (line.length > columns ? `${line.slice(0, columns - half - 1)}…${line.slice(-half)}` : line))

@@ -47,7 +47,7 @@ export const CONFLICT_CODES: ReadonlySet<string> = new Set([
   'NO_CHILDREN_FOR_EPHEMERALS',
 ])
 
-/** This many transactions of a plan with a small `batchSize` are in flight. */
+/** If a plan's `batchSize` is below `batchSizeMax`, up to `width` of its transactions are in flight at once. */
 const PIPELINE = { width: 10, batchSizeMax: 100 }
 
 /** Throws a `ShellError` with the plan's report unless the plan is complete. */
@@ -68,12 +68,12 @@ class PlanExecution {
   private readonly client: ZooKeeper
   private readonly plan: ChangePlan
   private readonly context: ChangeContext
-  /** Aborts requests only some time after an interruption, because their replies tell what was changed. */
+  /** Aborts pending requests after a grace period once the command is interrupted, so that their replies can still be counted. */
   private readonly timeoutController = new AbortController()
   private readonly operation: OperationOptions = { signal: this.timeoutController.signal }
   private readonly access: TemporaryAccess
   private readonly openNodes: OpenAclNodes
-  /** The changed nodes, each with a zxid that is not before its change, and before any later one of another client. */
+  /** Maps each node that this command changed to a zxid at or after that change, but before any later change by another client. */
   private readonly done = new Map<string, bigint>()
   /** The items that need no further attempt. */
   private readonly finished = new WeakSet<BatchItem>()
@@ -83,7 +83,7 @@ class PlanExecution {
   /** Skipped creations, and the parents of skipped deletions. */
   private readonly blocking = { create: new Set<string>(), delete: new Set<string>() }
   private readonly overwritten: { path: string; zxid: bigint }[] = []
-  /** The items for which the servers refuse more than a check of the version. */
+  /** The items that are sent with only a version check, because the servers refused their additional guard operation. */
   private readonly unguarded = new Set<BatchItem>()
   private hasChecks = false
   private hasConflict = false
@@ -126,7 +126,7 @@ class PlanExecution {
       if (!(await access.openExisting(step.path, step.acl, step.seen))) this.onConflict(step, changedError(step.path))
     })
     const batches = (): Iterable<BatchItem[]> => batchesOf(batchItemsOf(plan), plan.batchSize)
-    // The second pass then finds only the transactions that were refused.
+    // Pipeline small batches first. The sequential loop below then resends only the refused ones.
     if (batchSize < PIPELINE.batchSizeMax) await forEachConcurrently(batches(), (batch) => this.attempt(batch), PIPELINE.width)
     for (const batch of batches()) await this.commit(batch)
     this.stopIfRefused()
@@ -169,7 +169,7 @@ class PlanExecution {
     if (ops.length === 0) return null
     this.stopIfInterrupted()
     if (this.done.size > 0) this.showProgress()
-    // Whatever fails from here on, the cleanup must not take these nodes for unwritten, and give them their former ACLs.
+    // Mark the nodes as possibly written before sending, so that cleanup after a failure does not restore their old ACLs.
     for (const { path } of units) this.doubtful.add(path)
     try {
       const results = await this.send(ops.map(({ operation }) => operation))
@@ -182,7 +182,7 @@ class PlanExecution {
       const failed = ops[error instanceof TransactionError && !isTooLong(error) ? error.failedIndex : 0]
       if (failed === undefined || error.mayHaveBeenApplied || !(error.category === 'server' || isTooLong(error))) throw error
       const { unit, operation } = failed
-      // A refusal of the whole request, as by a throttling server, is no reason to give up a check.
+      // Blame the guard operation only if it failed or the transaction was too long, and not for errors such as throttling.
       const isGuard =
         unit.type !== 'raise' && unit.type !== operation.type && (error instanceof TransactionError || isTooLong(error))
       return { error, units, unit, guard: isGuard ? operation.type : null }
@@ -205,14 +205,14 @@ class PlanExecution {
     const expected = this.unguarded.has(unit) ? null : this.expected(unit)
     if (expected !== null && this.hasChecks) return [nodeIdentityCheck(path, expected), own]
     if (expected === null || type === 'set' || this.plan.skipsChanged !== true) return [own]
-    // A deletion returns no Stat. That of a write shows at least afterwards whether the node had been recreated.
+    // A delete returns no Stat, so precede it with a set, whose Stat reveals afterwards whether the node had been recreated.
     return [
       { type: 'set', path, data: null, version },
       { type, path, version: version + 1 },
     ]
   }
 
-  /** The identity that the item's node must have. The ACL is part of it, because another ACL has other readers. */
+  /** The Stat fields that the node must still have. They include the ACL version, because a new ACL may allow other readers. */
   private expected(unit: BatchItem): ExpectedStat | null {
     const stat = unit.type === 'set' || unit.type === 'delete' ? (this.access.statOf(unit.path) ?? unit.seen) : undefined
     if (stat === undefined) return null
@@ -252,7 +252,7 @@ class PlanExecution {
       this.hasChecks = await supportsNodeIdentityChecks(client, operation)
       if (!this.hasChecks) return
     }
-    // Inherited ACLs can make a transaction too long.
+    // Split an oversized transaction in half. Inherited ACLs can make it longer than estimated.
     if (isTooLong(error) && units.length > 1) {
       for (const half of batchesOf(units, units.length >> 1)) await this.commit(half)
       return
@@ -306,17 +306,17 @@ class PlanExecution {
     const parents = new Set(rest.map(({ path }) => parentPath(path)))
     await forEachConcurrently(rest, async ({ path, seen }) => {
       this.stopIfInterrupted()
-      // The ACL may already allow the deletions. If not, they will fail with their own error.
+      // Ignore a refused ACL change: the old ACL may allow the deletions, and otherwise they report their own error.
       if (parents.has(path)) await this.access.openExisting(path, null, seen).catch(ignoreErrorCodes('NO_AUTH', 'NO_NODE'))
     })
   }
 
-  /** A move must notice a deletion by another client. But servers delete a container whose children the command has deleted. */
+  /** Whether a deletion may ignore NO_NODE. `mv` ignores it only for parents, which may be containers that the servers reaped. */
   private mayBeGone({ type, seen }: BatchItem): boolean {
     return type === 'delete' && (seen === undefined || seen.numChildren > 0 || this.plan.skipsChanged === true)
   }
 
-  /** Looks for all deleted nodes of a transaction, so that it does not fail once for each. */
+  /** Drops all deletions whose nodes are already gone, so that the transaction does not fail once for each. */
   private async dropGone(failed: BatchItem, units: readonly BatchItem[]): Promise<void> {
     await forEachConcurrently(units, async (unit) => {
       const stat = this.mayBeGone(unit)
@@ -351,7 +351,7 @@ class PlanExecution {
     const { client, operation } = this
     const { path, acl, seen } = step
     if (this.changed.has(path)) return
-    // The ACL's version does not show that another client has written or replaced the node, whose new data may be secret.
+    // Compare the mzxid first: the ACL version would not reveal that another client has written new, possibly secret, data.
     const stat = seen && (await client.exists(path, operation).catch(ignoreErrorCodes('NO_AUTH')))
     if (seen !== undefined && stat?.mzxid !== (this.done.get(path) ?? seen.mzxid))
       return this.onConflict(step, changedError(path))
@@ -361,7 +361,7 @@ class PlanExecution {
       this.done.set(path, client.lastZxid)
       if (this.done.size % 1000 === 0) this.showProgress()
     } catch (error) {
-      // One forbidden node, such as /zookeeper/config, must not leave the later ones open.
+      // Defer NO_AUTH errors, so that one forbidden node, such as /zookeeper/config, does not leave the remaining ones unprotected.
       if (isZooKeeperError(error, 'NO_AUTH')) this.refusal ??= error
       else if (!isZooKeeperError(error) || !CONFLICT_CODES.has(error.code)) throw error
       else if (error.code !== 'NO_NODE' || seen !== undefined || step === this.plan.steps[0]) this.onConflict(step, error)

@@ -35,11 +35,11 @@ export interface ChangePlan {
   readonly skipsChanged?: boolean
   /** If given, the other transactions still run after a refused one, and the command ends with this error. */
   readonly refusal?: ShellError
-  /** If their ACLs forbid a deletion, the parents among the steps get the temporary entry. */
+  /** If a deletion fails with NO_AUTH, add a temporary ACL entry for this session to the parent nodes in the plan. */
   readonly mayOpenParents?: boolean
   /** The progress report of an unfinished command. It may be empty if the command has changed nothing. */
   report(stop: { readonly done: ReadonlySet<string>; readonly isUnknown: boolean; readonly hasConflict: boolean }): string[]
-  /** Follows the report, and completes the words "To finish,". */
+  /** Advice that is printed after the report of a failure, as "To finish, <nextStep>". */
   readonly nextStep?: string
 }
 
@@ -79,7 +79,7 @@ export function* batchesOf(units: Iterable<BatchItem>, batchSize: number = BATCH
   let batch: BatchItem[] = []
   let byteCount = 0
   for (const unit of units) {
-    // An item may have two operations.
+    // Count the path twice, because an item may become two operations.
     let bytes = 2 * Buffer.byteLength(unit.path)
     if ('data' in unit)
       bytes += (unit.data?.length ?? 0) + Buffer.byteLength(unit.acl?.map(({ scheme, id }) => scheme + id).join() ?? '')

@@ -79,7 +79,7 @@ export async function planWrite(
     const child = paths.find((path) => parentPath(path) === parent)
     throw new ShellError(`Node does not exist: ${parent}, the parent of ${child}`, { code: 'NO_NODE', path: parent })
   }
-  // `/` always exists. If it has nothing to lose, it gets the data and ACL of the subtree's root.
+  // `/` always exists. It gets the data and ACL of the subtree's root if that overwrites nothing.
   const top = wanted.get('/')
   const isTopUntouched = top !== undefined && !target.mayOverwrite && (await isReplaceable(target, present.get('/'), top))
   const steps: PlanStep[] = []
@@ -127,14 +127,17 @@ export async function planWrite(
   return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters }
 }
 
-/** A chroot may be created with data or an ACL, and `tskeeper init` restricts the root's ACL, so versions of 0 are not enough. */
+/**
+ * Whether `/` can be overwritten without losing data or an ACL. Versions of 0 do not prove that: a chroot node may be created with either,
+ * and `tskeeper init` restricts the root's ACL.
+ */
 async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | undefined, top: NodeRecord): Promise<boolean> {
   if (stat?.version !== 0 || stat.aversion !== 0 || stat.dataLength > 0) return false
   if (top.acl === null || !hasContent(top) || (client.chroot === '' && !isOpen(top.acl))) return true
   return isOpen((await client.getAcl('/', operation)).acl)
 }
 
-/** The subtree's root may be a sequential node, so its new parent must not issue that name again. */
+/** The sequence counter that the target's parent needs, so that it does not reissue the name of a copied sequential root. */
 async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: NodeRef | null): Promise<RequiredCounter> {
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
@@ -145,7 +148,7 @@ async function parentCounter({ root, operation }: SubtreeTarget, from: number, s
   return { ...counter, to, least: to }
 }
 
-/** Servers delete a container after its last child, so one that gets a new value also gets a pin. Returns those steps by container. */
+/** Plans a pin child for each container that gets new data, so that the servers do not reap it. Keyed by container path. */
 async function findPins(
   { client, operation, warn }: SubtreeTarget,
   wanted: ReadonlyMap<string, NodeRecord>,
@@ -160,7 +163,7 @@ async function findPins(
     if (now !== null && Buffer.compare(now.data, data) === 0) return
     if ((await client.children(container, { ...operation, withPin: true })).includes(PIN_NAME)) return
     const refusal = await dryRun(client, [{ type: 'create', path }])
-    // A command that replaces the ACL gives itself the permission.
+    // Warn if the pin is refused. NO_AUTH is harmless if the command replaces the ACL, because it then grants itself access.
     if (refusal !== null && (refusal.code !== 'NO_AUTH' || acl === null))
       return warn(
         `${container} is a container, so its value ends with its last child: the servers refuse a pin (${refusal.code})`,
@@ -181,7 +184,7 @@ export async function withCounterRaises(
   const report: ChangePlan['report'] = ({ done, isUnknown }) => {
     const paths = steps.map(({ path }) => path).filter((path) => baseName(path) !== PIN_NAME)
     const count = paths.filter((path) => done.has(path)).length
-    // At a full quota, the nodes that become shorter come first.
+    // Mention the path order only if it was followed: at a full quota, nodes whose data shrinks are written first.
     const order = paths.slice(0, count).every((path) => done.has(path))
       ? `, in the order of their paths, up to ${paths[count - 1]}`
       : ''

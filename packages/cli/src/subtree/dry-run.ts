@@ -39,7 +39,7 @@ export async function mayFitQuotaAfter(
     const trials = refused.flatMap((unit): TransactionOperation[] => {
       if (unit.type !== 'create' && (unit.type !== 'set' || growthOf(unit) <= bytes)) return []
       const data = new Uint8Array(Math.max((unit.data?.length ?? 0) - bytes, 0))
-      // A larger trial could exceed the request size limit.
+      // Leave large nodes out of the dry run, which could otherwise exceed the request size limit.
       if (data.length > BATCH_BYTES_MAX) return []
       return unit.type === 'set' ? [{ type: 'set', path: unit.path, data }] : operationsOf({ ...unit, data })
     })

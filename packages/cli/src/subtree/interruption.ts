@@ -1,4 +1,4 @@
-// A signal must not end a command between two transactions: it would leave temporary ACL entries, and say nothing of its changes.
+// Turns process signals into an orderly abort, so that a command can remove its temporary ACL entries and report its changes.
 
 import { isZooKeeperError, type OperationOptions } from '@tskeeper/client'
 import type { Environment } from '../command/environment.ts'
@@ -8,7 +8,7 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** The part of a command's context that a change of a subtree needs. */
 export interface ChangeContext {
-  /** Its signal interrupts the command. */
+  /** The options for all requests. Aborting their `signal` interrupts the command. */
   readonly operation: OperationOptions
   readonly environment: Pick<Environment, 'progress'>
   readonly warn: (line: string) => void
@@ -32,7 +32,7 @@ export async function interruptible<Context extends ChangeContext, Result>(
   try {
     return await work({ ...context, operation: { signal } })
   } catch (error) {
-    // `applyPlan` explains its own interruption, so this one came during the planning.
+    // A raw ABORTED error comes from the planning stage, before any change, because `applyPlan` wraps its own errors.
     const failure = isZooKeeperError(error, 'ABORTED') ? interruptedError('. No node was changed') : error
     lastWords = failure instanceof Error ? failure.message : String(failure)
     throw failure

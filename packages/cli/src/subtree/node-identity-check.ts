@@ -13,7 +13,7 @@ export function nodeIdentityCheck(path: string, stat: ExpectedStat, version: num
   return check
 }
 
-/** Asks the present leader. It needs no permission, and changes nothing. */
+/** Probes whether the current leader supports `nodeIdentityCheck`. The probe needs no permission, and changes nothing. */
 export async function supportsNodeIdentityChecks(client: Pick<ZooKeeper, 'multi'>, options?: OperationOptions): Promise<boolean> {
   try {
     await client.multi([{ type: 'check', path: '/', version: CHECK_STAT_PROBE_VERSION }], options)

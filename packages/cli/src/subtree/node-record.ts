@@ -37,7 +37,7 @@ export interface NodeRecord {
   readonly acl: readonly Acl[] | null
   /** The number of the next sequential child. Null if the names of the children imply it, or if it is unknown. */
   readonly counter: number | null
-  /** An unknown field of a line without data. It may hold the data, so the line must not erase any. */
+  /** The name of an unknown field in an imported line without `data`. It may be misnamed data, so `import -f` refuses to erase. */
   readonly doubtfulField?: string
 }
 
@@ -77,7 +77,7 @@ export function kindOf(stat: Pick<Stat, 'ephemeralOwner'>): NodeKind {
 /** Yields the subtree at `root`, parents first, without the server's own nodes. */
 export async function* readSubtree(client: TreeClient, root: string, options: ReadingOptions): AsyncGenerator<SourceNode> {
   const { operation, hasAcl, hasCounters = false } = options
-  // Below a chroot these names belong to the application.
+  // Below a chroot, `/zookeeper` and `/keeper` are ordinary application nodes, so they are not skipped.
   const hasChroot = client instanceof ZooKeeper && client.chroot !== ''
   const keeperNodes = hasChroot ? 'none' : await findKeeperNodes(client, operation)
   const isOwn = (path: string): boolean =>
@@ -131,7 +131,7 @@ function readNodes(
       client.children(path, { ...operation, withPin: true }),
       hasAcl ? client.getAcl(path, operation) : null,
     ])
-    // An ACL that another client has set between the requests may have readers who must not see this data.
+    // Read again if the node or its ACL was replaced between the requests, so that the data is never paired with the wrong ACL.
     if (list !== null && (list.stat.czxid !== stat.czxid || list.stat.aversion !== stat.aversion)) return read(path)
     const children = names.sort().map((name) => childPath(path, name))
     return { path, data: isNull ? null : data, acl: list?.acl ?? [], stat, children: children.filter((each) => !isOmitted(each)) }
@@ -143,7 +143,7 @@ function impliedCounter(children: readonly string[]): number {
   return children.reduce((counter, path) => Math.max(counter, counterAfterName(baseName(path))), children.length)
 }
 
-/** Few counters get this high, but account and phone numbers often have nine digits. */
+/** A larger number in a node name is more likely an account or phone number than a sequence number. */
 const LIKELY_COUNTER_MAX = 100_000_000
 
 /** The counter of a node whose record has none. A very high number in a name counts only if a sibling has the number before it. */
@@ -224,7 +224,7 @@ export function recordFromJson(line: string, onIgnored: (field: string) => void 
 
 const FIELDS = ['path', 'data', 'encoding', 'kind', 'acl', 'counter']
 
-/** The lines of `get --json` can be imported, too. */
+/** Also accepts the field `stat`, so that the output of `get --json` can be imported. */
 function isKnown(name: string): boolean {
   return FIELDS.includes(name) || name === 'stat'
 }

@@ -21,9 +21,9 @@ import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 export class OpenAclNodes {
   private readonly client: ZooKeeper
   private readonly access: TemporaryAccess
-  /** The new open nodes. Those that inherit from each other share a list, which begins with the highest one. */
+  /** Maps each new open-ACL node to its group: the connected open-ACL nodes, listed from the topmost one down. */
   private readonly groups = new Map<string, string[]>()
-  /** The ACLs to create open nodes with, where only the temporary entry of a new parent would let the user open them. */
+  /** The parent ACLs that open-ACL nodes get instead, if only the temporary entry on a new parent would permit the open ACL. */
   private readonly inherited = new Map<string, readonly Acl[]>()
   /** The nodes that get children, if only to raise their counters. */
   private readonly parents = new Set<string>()
@@ -52,12 +52,12 @@ export class OpenAclNodes {
     }
   }
 
-  /** The ACL to create any node of the plan with. */
+  /** Returns the `acl` option for a create step. */
   aclOption({ path, acl: wanted, data }: Extract<PlanStep, { readonly type: 'create' }>): { readonly acl?: readonly Acl[] } {
     if (wanted === null) return {}
     const acl = this.inherited.get(path) ?? wanted
     if (!isOpenAcl(acl)) return { acl: this.parents.has(path) ? this.access.listForNew(path, acl) : acl }
-    // The longer ACL could push a large node over the request size limit, so `end` opens such a node.
+    // `DELIBERATELY_OPEN_ACL` could push a large node over the request size limit, so `end` sets the ACL of such a node instead.
     return { acl: this.groups.get(path)?.[0] === path && (data?.length ?? 0) <= BATCH_BYTES_MAX ? DELIBERATELY_OPEN_ACL : acl }
   }
 
@@ -73,7 +73,7 @@ export class OpenAclNodes {
       for (const path of paths) {
         const { acl, stat } = await client.getAcl(path, operation)
         if (isOpenAcl(acl) && path === paths[0]) return
-        // Another client's node or ACL stays. Removing a temporary entry raises the version, too.
+        // Skip nodes that another client has recreated or given an ACL. Removing our temporary entry accounts for one ACL version.
         const version = Number(this.inherited.has(path) && this.parents.has(path))
         if (stat.czxid <= (created.get(path) ?? 0n) && stat.aversion <= version)
           await client.setAcl(path, OPEN_ACL, { ...operation, version: stat.aversion }).catch(ignoreErrorCodes('BAD_VERSION'))

@@ -126,7 +126,7 @@ export async function planCounterRaises(
   const spareOf = ({ from, to, least }: RequiredCounter): number => to - Math.max(from, least)
   const stepped = [...raises.values()].filter(({ canJump }) => !canJump).sort((left, right) => spareOf(right) - spareOf(left))
   let steps = isAll ? 0 : stepped.reduce((sum, each) => sum + stepsOf(each), 0)
-  // First give up the numbers that no child depends on, and then the longest raises.
+  // To stay within the limit, first lower the counters to their safe minimum, and then drop the most expensive raises.
   const lowered = new Map<CounterRaise, number>()
   for (const raise of stepped) {
     if (steps <= COUNTER_INCREMENTS_MAX || spareOf(raise) <= 0) break

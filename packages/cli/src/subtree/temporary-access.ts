@@ -26,7 +26,7 @@ type IsWritten = (path: string, stat: Stat) => boolean | null
 export class TemporaryAccess {
   private readonly client: ZooKeeper
   private readonly operation: OperationOptions
-  /** Empty before `findEntry`. */
+  /** The temporary ACL entry for this session. Empty until `findEntry` has run. */
   private entries: readonly Acl[] = []
   private readonly open = new Map<string, OpenedNode>()
 
@@ -54,8 +54,8 @@ export class TemporaryAccess {
   }
 
   /**
-   * Adds the entry to an existing node, which requires the admin permission. Until `end`, only those may read the node whom both
-   * its ACL and `newAcl` let read it. Returns false if the node differs from `seen`, or changes during the call.
+   * Adds the temporary entry to an existing node, which requires the admin permission. Until `end`, a reader needs permission in both the
+   * old ACL and `newAcl`. Returns false if the node differs from `seen`, or changes during the call.
    */
   async openExisting(path: string, newAcl: readonly Acl[] | null, seen?: Stat): Promise<boolean> {
     const { client, operation } = this
@@ -80,7 +80,7 @@ export class TemporaryAccess {
     return this.open.get(path)?.stat
   }
 
-  /** Removes the entries. Each node gets the ACL that belongs to its data, and keeps the entry if neither ACL is safe. */
+  /** Removes the temporary entries. Written nodes get the new ACL, others the old one. If neither is safe, the entry stays. */
   async end(isWritten: IsWritten = () => true, operation: OperationOptions = this.operation): Promise<void> {
     const remove = async (path: string, { wanted, before, stat: opened }: OpenedNode): Promise<void> => {
       const { acl, stat } = await this.client.getAcl(path, operation)
@@ -106,7 +106,7 @@ export class TemporaryAccess {
   async restoreAcls(isWritten: IsWritten): Promise<readonly string[]> {
     const operation = { deadlineMs: ACL_RESTORE_TIMEOUT_MS }
     try {
-      // A write whose reply was lost may still be on its way.
+      // Sync first, because a write whose reply was lost may still be in flight.
       if (this.open.size > 0) await this.client.sync('/', operation)
       await this.end(isWritten, operation)
     } catch (error) {
@@ -121,7 +121,7 @@ export class TemporaryAccess {
   }
 }
 
-/** The entries of new readers stay, without `read` and `admin`, so that the servers refuse an invalid one before any write. */
+/** Strips `read` and `admin` from new readers. Their entries stay, so that the servers reject an invalid one before any write. */
 function withoutNewReaders(before: readonly Acl[], wanted: readonly Acl[]): Acl[] {
   return [
     ...wanted.map((entry) => (grantsRead(before, entry) ? entry : { ...entry, perms: entry.perms & ~(Perm.read | Perm.admin) })),
@@ -143,7 +143,7 @@ async function ownEntry(client: ZooKeeper, operation: OperationOptions): Promise
   const [address] = identities
   const entry = address === undefined ? logins : { perms: NEEDED, scheme: 'ip', id: address.id }
   if (/^[\d.]+$/.test(entry.id)) return entry
-  // Without whoAmI the session may have no login, and most of Apache's releases accept no IPv6 address in an ACL.
+  // Fall back to `world` if the entry is invalid: the session may be unauthenticated, and most Apache releases reject IPv6 ACLs.
   return (await dryRunSetAcl(client, '/', [entry]))?.code === 'INVALID_ACL'
     ? { perms: NEEDED, scheme: 'world', id: 'anyone' }
     : entry

@@ -6,7 +6,7 @@ import { isArchive } from '@tskeeper/server/internal/tools'
 import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareVersionOf } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 
-/** An archive reports twice a tick, so a healthy one is far below this. */
+/** The most lag that an archive in sync may have. A healthy one reports twice per tick, and stays far below this. */
 const LAG_MS_MAX = 10_000
 
 export interface ArchiveStatus {
@@ -16,12 +16,12 @@ export interface ArchiveStatus {
   readonly release: string | null
   /** Whether the archive is in contact with the leader. Null if neither of them reports that. */
   readonly isUp: boolean | null
-  /** See `ArchiveReport`. Null if the leader does not report it. */
+  /** The number of transactions that the archive's disk lacks. Null if the leader does not report it. */
   readonly lag: number | null
   readonly lagMs: number | null
   /** Why the archive would not restore the latest writes. */
   readonly problem: string | null
-  /** See `HistoryReport`. Missing if neither the archive nor the leader reports it. */
+  /** The oldest restorable moment. Null if only the latest state is kept; undefined if neither archive nor leader reports it. */
   readonly oldestRestorableMs: number | null | undefined
   readonly lostFromMs: number | null
   readonly gaps: readonly {
@@ -33,7 +33,7 @@ export interface ArchiveStatus {
 }
 
 export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStatus[] {
-  // The member list of a new ensemble lacks the archive of the old one.
+  // Include the queried archives, because the member list of a new ensemble lacks the archive of its predecessor.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])
     if (isArchive(member)) hosts.set(member.id, member.addresses[0]?.host ?? '')
@@ -64,7 +64,7 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
   })
 }
 
-/** An archive that has just joined may still be behind. Only its own `phase` is known if the leader measures no lag. */
+/** Whether the archive has joined and caught up. If the leader reports no lag, the archive's own `phase` decides. */
 export function isArchiveInSync(archive: ArchiveStatus | undefined, phase: Diagnosis['phase'] | undefined): boolean {
   const hasJoined = (archive?.isUp === true && archive.lag !== null) || phase === 'broadcast'
   return hasJoined && (archive?.lagMs ?? 0) <= LAG_MS_MAX

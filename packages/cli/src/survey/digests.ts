@@ -17,7 +17,7 @@ export interface DigestMismatch {
 
 export const DIGEST_MISMATCH_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
 
-/** Earlier releases report their digests only in the command `hash`. */
+/** Fetches the digests with the admin command `hash` if the diagnosis lacks them, as in earlier releases. */
 export async function withDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
   const { diagnosis, endpoint } = info
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return info

@@ -11,7 +11,7 @@ export interface EnsembleInfo {
   readonly archives?: readonly MemberInfo[]
   /** Null for a standalone server, and if no member reports it. */
   readonly membership: Membership | null
-  /** Reported by a leader that counts its followers, but does not name them. */
+  /** The number of synced followers, if the leader does not report their ids. */
   readonly followerCount?: number | null
   /** The local configuration file; null if none was read. */
   readonly file: ConfigFileInfo | null
@@ -99,9 +99,9 @@ export interface Diagnosis {
   /** Days until each certificate expires, keyed by its use. */
   readonly certificates: Readonly<Record<string, number>>
   readonly set_aside: readonly string[]
-  /** False after a timeout or a disk error. Missing in earlier releases, which omit `security` after a timeout. */
+  /** Whether `set_aside` was read without a timeout or disk error. Missing in earlier releases, where a timeout omits `security`. */
   readonly is_set_aside_read?: boolean
-  /** The problem of each background task whose last run has failed. Missing in earlier releases. */
+  /** The corrupt files of the last day and, below, the error of each failing background task. Missing in earlier releases. */
   readonly disk_repairs?: readonly string[]
   readonly failed_side_jobs?: Readonly<Record<string, string>>
   /** Missing in earlier releases. */
@@ -111,7 +111,7 @@ export interface Diagnosis {
   readonly oversized_lists?: readonly { readonly path: string; readonly children: number; readonly bytes: number }[]
   /** Recent refusals of clients that have seen a later zxid, and the latest such zxid. Missing in earlier releases. */
   readonly refused_zxid?: { readonly zxid: number; readonly count: number } | null
-  /** Containers and TTL nodes whose deletion is behind, and its limit if there is one. Missing in earlier releases. */
+  /** The number of containers and TTL nodes overdue for deletion, and the deletion rate limit. Missing in earlier releases. */
   readonly container_backlog?: number
   readonly container_max_per_minute?: number | null
   readonly data_bytes: number
@@ -130,7 +130,7 @@ export interface Diagnosis {
 interface HistoryReport {
   /** The oldest restorable moment; null if there is only the latest state. */
   readonly oldest_time?: number | null
-  /** The moment that an archive should reach back to, if it does not. */
+  /** Set if an archive has lost its oldest history: the time at which that history should begin. */
   readonly lost_from_time?: number | null
   readonly gaps: readonly {
     readonly after_zxid: number
@@ -163,7 +163,7 @@ export function isServing({ diagnosis, client }: MemberInfo): boolean {
   return client.kind === 'refused' || (client.kind === 'report' && client.report.mode !== 'read-only')
 }
 
-/** The membership does not say where the member listens, so it may well be serving. */
+/** Whether the member could not be queried because the membership lacks its client address. It may still be serving. */
 export function hasUnknownAddress({ endpoint, diagnosis, adminProblem }: MemberInfo): boolean {
   return endpoint.client === null && diagnosis === null && adminProblem === null
 }

@@ -12,7 +12,7 @@ export interface EnsembleMemberStatus {
   readonly info: MemberInfo
   /** The member follows a leader, leads, or runs standalone. */
   readonly isUp: boolean
-  /** See `isNonMember`. */
+  /** False for a server that the user named but the membership lacks. */
   readonly isMember: boolean
   /** As `srvr` shows it. Null unless the member is up and reports its role. */
   readonly role: string | null
@@ -99,7 +99,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
   return { ...found, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
 }
 
-/** Null unless several standalone servers were named. Two names of one server do not count. */
+/** A warning if the user named several distinct standalone servers, and otherwise null. */
 export function multipleStandalonesText(members: readonly MemberInfo[]): string | null {
   const alone = members.filter(({ diagnosis }) => diagnosis?.server_state === 'standalone')
   if (new Set(alone.flatMap(({ diagnosis }) => diagnosis?.instance ?? [])).size < 2) return null

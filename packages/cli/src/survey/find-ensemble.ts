@@ -50,7 +50,7 @@ export function defaultSeeds(): Promise<DiscoverySeeds> {
   return clientStart([DEFAULT_CLIENT_ADDRESS], 'A server')
 }
 
-/** Lets the search open a session, if a member does not list the others at its admin port. */
+/** Lets discovery read `/zookeeper/config` through a session, for members whose admin port does not report the membership. */
 export function withMembershipReader(start: DiscoverySeeds, connector: Connector): DiscoverySeeds {
   return { ...start, readMembership: (address) => readMembership(address, connector) }
 }
@@ -80,7 +80,7 @@ async function clientStart(connectStrings: readonly string[], source: string): P
   return { endpoints: endpointsOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
 }
 
-/** Begins with the server of a local configuration file. */
+/** Returns the server of a local configuration file as the discovery seed. */
 export function localSeeds(localConfig: LocalConfig): DiscoverySeeds {
   const { info, config } = localConfig
   if (config === null) throw new CommandError(`A server cannot start with ${info.path}: ${info.error}`)
@@ -112,7 +112,7 @@ export async function readMembership(
     import('@tskeeper/client'),
   ])
   const isRequired = connector.target['require-tls'] === true || connector.speaksTls(address)
-  // The PEM files may be meant for the admin ports alone, so a session without a login may do without them.
+  // PEM files alone do not force TLS on an anonymous session, because they may be meant only for the admin ports.
   const { options } = await connector.session(isRequired || (withLogin && connector.asksForTls))
   const { auth = [], sasl, ...anonymous } = options
   try {

@@ -26,9 +26,9 @@ export interface DiscoverySeeds {
   readonly known: readonly KnownEndpoint[]
   /** The user named the admin ports, so only those of members without a plain port are guessed. */
   readonly areAdminsNamed: boolean
-  /** Counts a server with a member's id as that member, whatever its own list of members. It gets no login. */
+  /** Accepts a server with a member's id even if it reports a different member list. No credentials are sent to such a server. */
   readonly acceptsAnyList?: true
-  /** Also asks the archives that the user has not named. Otherwise one that is out of reach would delay every command. */
+  /** Also queries archives that the user did not name. Off by default, because an unreachable one would delay every command. */
   readonly includesArchives?: true
   /** Asks a member that has no diagnosis, such as Apache's, for its id and the membership. */
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
@@ -36,7 +36,7 @@ export interface DiscoverySeeds {
 
 export type Ensemble = Omit<EnsembleInfo, 'file'>
 
-/** Also tells the connector which admin ports may get the login. */
+/** Discovers and queries all members, and tells the connector which admin ports may receive credentials. */
 export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
   const ensemble = await search(start, connector)
   // Two members can resolve to the same admin port, so the verified ports are marked as trusted last.
@@ -97,7 +97,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Ense
     const alias = aliases.find((each) => idOf(each) === idOf(reply))
     const isNamed = reply.instance !== undefined && aliases.some(({ instance }) => instance === reply.instance)
     if (alias !== undefined && !isBetter(reply, alias, isValid)) return memberInfo(alias, memberAt(alias, membership), true)
-    // A named TLS port must not be forgotten, or a session would take the plain port.
+    // Keep the TLS port that the user named, so that sessions do not fall back to the plain port.
     const client = alias?.endpoint.client ?? null
     const tls = client !== null && connector.speaksTls(addressText(client)) && { secure: client }
     return memberInfo(
@@ -106,7 +106,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Ense
       isNamed || alias !== undefined,
     )
   })
-  // A second name of a member is left out.
+  // Of the other named addresses, list only non-members, so that no member appears twice.
   const strangers = aliases.filter((reply) => memberAt(reply, membership) === null)
   const named = [...direct, ...strangers].map((reply) => memberInfo(reply, memberAt(reply, membership), true))
   const members = await Promise.all([...named, ...others].map((info) => withPorts(info, membership)))
@@ -126,8 +126,8 @@ function isBetter(own: MemberProbeResult, alias: MemberProbeResult, areAddresses
 }
 
 /**
- * Servers on one machine often have the same admin port in their files, and the first to start gets it. So the server at the
- * configured port must have a client port of the file or, since the file may have been edited, belong to the file's ensemble.
+ * Discards the diagnosis if it came from another server on this machine with the same configured admin port. The right server has a client
+ * port from the configuration file or, since that may have been edited, belongs to the file's ensemble.
  */
 async function withoutOtherServer(
   reply: MemberProbeResult,
@@ -182,9 +182,9 @@ async function whyForeign(reply: MemberProbeResult, own: Membership | null, memb
 }
 
 /**
- * The member lists of one ensemble differ while members come and go, so one common member is enough. That cannot be the server `id`
- * itself, which may have moved to another ensemble, or the only member of one list, which forms a quorum of its own. A line with
- * 0.0.0.0, as servers have for themselves, has only ports to compare.
+ * Whether two member lists belong to the same ensemble. Lists differ during reconfiguration, so one common member is enough. Server `id`
+ * does not count, because it may have moved to another ensemble. A single-member list forms its own quorum, so it never matches a longer
+ * one. For the address 0.0.0.0, only the ports are compared.
  */
 async function isSameEnsemble(one: Membership, other: Membership, id: number | null): Promise<boolean> {
   const isAlone = one.members.size === 1

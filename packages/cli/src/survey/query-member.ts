@@ -20,7 +20,7 @@ export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdmi
   Examination & {
     /** The server instance id that the client port has announced. */
     readonly instance?: string
-    /** That instance has another id than the member at this address should have. */
+    /** Whether the server's id differs from that of the member expected at this address. */
     readonly hasOtherId?: boolean
   }
 type Examination = Pick<MemberInfo, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
@@ -55,9 +55,9 @@ async function queryByAdminPort(endpoint: Endpoint, connector: Connector): Promi
   const port = examined.diagnosis?.client_port ?? -1
   const client = admin !== null && port > 0 ? { host: hostPortOf(admin).host, port } : null
   const reply = client === null ? { kind: 'unasked' as const } : await queryClientPort(client, connector)
-  // Without an id, the address can only come from the user.
+  // An endpoint without an id was named by the user, so its admin port is trusted.
   const isAdminVerified = id === null || isConfigured(endpoint, examined)
-  // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
+  // Drop the reported client port if another server instance answers there, as can happen with a forwarded admin port.
   const instance = examined.diagnosis?.instance
   const isCheckable = client !== null && instance !== undefined && reply.kind !== 'silent'
   if (isCheckable && (await queryAdminAnnouncement(client, connector))?.instance !== instance)
@@ -96,7 +96,7 @@ async function queryByClientPort(
       isAdminVerified: isConfigured(endpoint, examined),
     }
   }
-  // The default port is asked first, to spare a TLS port the plain text. Other guesses may hit any service, so they come last.
+  // Try the default admin port first, to avoid sending plain text to a TLS client port. Other guesses may hit any service, so go last.
   const usual = guess?.port === USUAL_ADMIN_PORT ? await query(guess, isPlausible) : null
   const isSecure = client.port === usual?.diagnosis?.secure_client_port
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
@@ -107,7 +107,7 @@ async function queryByClientPort(
   const { instance } = announced
   if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), reply), instance }
 
-  // Port numbers prove nothing where ports are forwarded, as to containers. Only the instance does.
+  // Identify the server by its instance id, because ports may be forwarded, as with containers.
   const isSame = ({ instance: other, server_id: serverId }: Diagnosis): boolean =>
     other === instance && (id ?? serverId) === serverId
   const urls = adminUrls(client.host, announced.admin, isTlsRequired)
@@ -159,7 +159,7 @@ export async function queryClientPort(client: HostPort, connector: Connector): P
   return { kind: 'silent', problem: tlsError?.kind === 'refused' ? tlsError.message : isDropped ? DROPS : SAYS_NOTHING }
 }
 
-/** `isWanted` tells the intended server from another one. */
+/** Runs the admin command `diagnosis`. `isWanted` checks that the reply comes from the intended server. */
 export async function queryDiagnosis(
   admin: URL | null,
   { anonymous }: Connector,

@@ -7,7 +7,7 @@ import { CommandError } from '../command/command-error.ts'
 export { timeText }
 
 const ZXID_HEX_DIGITS_MAX = 14
-/** The leader's clock may be slightly ahead of the local one. */
+/** How far the leader's clock may be ahead of the local one before a time counts as being in the future. */
 export const CLOCK_SKEW_MS = 5000
 
 /** The accepted forms, for `--help`. */

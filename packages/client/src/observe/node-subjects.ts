@@ -19,7 +19,7 @@ interface Aspect<T extends { readonly stat: Stat }> {
   changeCount(stat: Stat): number
   /** The zxid of the last change. After a restore, a node can reach the same count again with another value. */
   readonly zxid: 'mzxid' | 'pzxid'
-  /** Absent if the consumer gets only the latest value after a lost connection. */
+  /** Converts a value that the server replayed after a reconnect. Absent if the consumer gets only the latest value. */
   readonly fromMissed?: (missed: MissedValue, path: string) => T
 }
 
@@ -58,7 +58,7 @@ const CHILDREN: Aspect<ChildrenValue> = {
   zxid: 'pzxid',
 }
 
-/** Servers whose data was deleted use the same zxids again, so the time of the creation must match, too. */
+/** Whether both Stats belong to the same node. Also compares ctime, because a wiped ensemble reuses its zxids. */
 export function isSameNode(one: { readonly stat: Stat }, other: { readonly stat: Stat }): boolean {
   return one.stat.czxid === other.stat.czxid && one.stat.ctime === other.stat.ctime
 }

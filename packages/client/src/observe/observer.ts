@@ -135,7 +135,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
     }
   }
 
-  /** The event consumed the watch, and only a read sets it again. */
+  /** Schedules a read after every event, because only a read sets the one-shot watch again. */
   #onOneShotEvent(event: WatchEvent): void {
     this.#subject.onEvent(event.type === 'none' ? { ...event, type: 'gap' } : event)
     this.#mustRefresh = true
@@ -150,7 +150,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   #onEvent(event: WatchEvent): void {
     if (event.type === 'none' || event.type === 'persistent-watch-removed') {
       this.#handle = null
-      // Changes cause no events until the watch is set again.
+      // Report a gap, because changes cause no events until the watch is set again.
       this.#subject.onEvent({ ...event, type: 'gap' })
     } else if (!this.#subject.onEvent(event)) return
     this.#mustRefresh = true

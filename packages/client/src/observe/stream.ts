@@ -113,7 +113,7 @@ export function watchStream(
   const listener = (event: WatchEvent): void => {
     if (event.type !== 'none') stream.push(event)
     else stream.end(event.state === 'closed' ? null : sessionEndedError(event.state, path))
-    // A removed watch gets no further event, not even for the end of the session.
+    // End the stream, because a removed watch gets no further event, not even at session expiry.
     if (event.type === 'persistent-watch-removed') stream.end()
   }
   addWatch(listener).then(

@@ -89,7 +89,7 @@ export class TreeSubject implements ObservedSubject<TreeObservation> {
     for (const path of this.#nodes.keys()) if (!seen.has(path)) this.#take(path, null)
   }
 
-  /** One-shot watches report a new node only as a change of its parent. */
+  /** Reads the paths and their new descendants, because one-shot watches report a new node only as a change of its parent. */
   async #readWithNewChildren(paths: readonly string[], oneShot: WatchFn): Promise<void> {
     for (let level = paths; level.length > 0; ) {
       const children = await this.#childrenOf(await this.#readAll(level, oneShot), oneShot)
@@ -136,7 +136,7 @@ export class TreeSubject implements ObservedSubject<TreeObservation> {
   }
 }
 
-/** The version is not enough: after a restore, a node can reach it again with other data. */
+/** Whether the node is unchanged. Also compares mzxid, because after a restore the same version can have other data. */
 function isSame(last: ReadableValue, value: ReadableValue): boolean {
   return isSameNode(last, value) && last.stat.mzxid === value.stat.mzxid && last.stat.version === value.stat.version
 }

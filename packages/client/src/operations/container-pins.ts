@@ -86,13 +86,13 @@ async function retryWithPins(
     try {
       return (await session.request(exists, pin.path, pin.serverPath, undefined, null, limits.remaining())) !== null
     } catch (error) {
-      // Servers report a missing node before they check its ACL.
+      // NO_AUTH proves that the pin exists, because servers report a missing node before they check its ACL.
       if (isZooKeeperError(error, 'NO_AUTH')) return true
       throw error
     }
   }
   if (!(await isThere(pins[failedIndex]))) return null
-  // The earlier operations have succeeded without the deletion of a pin.
+  // Look for pins only from the failed operation on, because the earlier operations succeeded without deleting one.
   const found = await Promise.all(pins.map(async (pin, index) => index === failedIndex || (index > failedIndex && isThere(pin))))
   const steps = ops.flatMap((multiOp, index) => {
     const pin = found[index] === true ? pins[index] : null

@@ -44,7 +44,7 @@ const RESULT_TYPES: Readonly<Record<MultiOp['op'], TransactionResult['type']>> =
 const RUNTIME_INCONSISTENCY = -2
 const END = -1
 
-/** The results of creates have server paths. */
+/** A transaction. The paths in its create results include the chroot. */
 export const multi: Operation<readonly MultiOp[], TransactionResult[]> = {
   op: Op.multi,
   name: 'multi',

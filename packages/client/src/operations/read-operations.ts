@@ -107,7 +107,7 @@ export const getAllChildrenNumber: Operation<undefined, number> = {
   decode: (input) => input.readInt(),
 }
 
-/** The results are server paths. */
+/** Lists the session's ephemeral nodes. The returned paths include the chroot. */
 export const getEphemerals: Operation<undefined, string[]> = {
   op: Op.getEphemerals,
   name: 'getEphemerals',
@@ -149,7 +149,7 @@ export function readChildren(input: ByteReader): string[] {
 
 /** Shorter lists are decoded name by name. */
 const BLOCKS_FROM_COUNT = 16
-/** Small, because a name that the program keeps also keeps the text of its block in memory. */
+/** The most bytes decoded at once. Kept small, because each name is a slice that keeps its whole block in memory. */
 const BLOCK_BYTES = 2_048
 
 /** Reads a vector of strings. A long list is decoded in blocks and then cut into names, which is several times faster. */
@@ -171,7 +171,7 @@ function readAsciiBlock(input: ByteReader, strings: string[], count: number): bo
     if (next > limit) break
     end = next
   }
-  // The lengths are decoded, too. Any byte outside ASCII either shortens the text or becomes U+FFFD.
+  // Decode the block including its length prefixes. A non-ASCII byte shows as a shorter text or as U+FFFD.
   const text = decodeText(bytes.subarray(start, end))
   if (end === start || text.length !== end - start || text.includes('\ufffd')) return false
   for (let at = 0; at < text.length; ) {

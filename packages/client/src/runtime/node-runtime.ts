@@ -58,7 +58,7 @@ const resolver: Resolver = {
     pending.push(thisLookup)
     lookups.set(host, pending)
     process.getBuiltinModule('node:dns').lookup(host, { all: true }, (error, found) => {
-      // After an error, the host's other lookups may still succeed.
+      // A success answers all pending lookups of the host. An error answers only this one, because the others may still succeed.
       const answered = (error === null ? pending : [thisLookup]).flatMap(({ callbacks }) => callbacks.splice(0))
       pending.splice(pending.indexOf(thisLookup), 1)
       if (pending.length === 0) lookups.delete(host)

@@ -19,7 +19,7 @@ export class AuthList {
   readonly #entries: Entry[] = []
   /** Sent on the current connection and awaiting a reply. Replies arrive in order. */
   #unanswered: Entry[] = []
-  /** How many of the unanswered credentials `present` has sent. Later ones follow requests, whose results must not precede `accepted`. */
+  /** The unanswered credentials that `present` sent. `accepted` waits only for these, so that it precedes all request results. */
   #presentedCount = 0
   #accepted: (() => void) | null = null
 

@@ -202,7 +202,7 @@ export class Connection implements TransportHandler {
    */
   takeUnanswered(cause: Error): InterruptedRequest[] {
     const taken: InterruptedRequest[] = []
-    // An old server that closes the connection after an unknown operation keeps no outcomes.
+    // Repeat nothing after an unsupported operation, because a server that old does not record write outcomes.
     for (let index = 0; this.unknown === null && index < this.#pending.size; index++) {
       const request = this.#pending.at(index)
       if (!request.isRepeatable) continue
@@ -248,7 +248,7 @@ export class Connection implements TransportHandler {
     }
     out.view.setInt32(start, length)
     if (request.isRepeatable && request.operation.isWrite) {
-      // The caller may modify its data before the write is sent again.
+      // Keep a copy of the encoded body for resending, because the caller may modify its data meanwhile.
       request.encoded ??= out.bytes.slice(start + FRAME_AND_HEADER_SIZE, out.position)
       request.sentAfterZxid = Math.max(this.#context.lastZxid.number, this.#pingZxid)
     } else request.encoded = null
@@ -410,7 +410,7 @@ export class Connection implements TransportHandler {
     else this.#settleRefused(request, wireCode)
   }
 
-  /** Apache's servers refuse an unknown operation at once, before they answer earlier requests, and end the connection. */
+  /** Handles an out-of-order UNIMPLEMENTED reply, which Apache's servers send ahead of earlier replies before they disconnect. */
   #takeEarlyRefusal(xid: number): boolean {
     for (let index = 1; index < this.#pending.size; index++) {
       const request = this.#pending.at(index)
@@ -450,7 +450,7 @@ export class Connection implements TransportHandler {
       return this.fail('the server is older than release 3.5: the client falls back to older operations', null)
     }
     request.fail(errorFromWire(wireCode, name, request.path))
-    // The login itself decides whether its refusal is final.
+    // SASL requests are excluded, because `SaslLogin` decides whether their failure is final.
     if (wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && name !== 'sasl') this.#owner.onAuthRequired(this)
   }
 

@@ -15,7 +15,7 @@ export class DeferredCalls {
     for (const call of calls) call()
   }
 
-  /** Also runs the calls that are deferred meanwhile. */
+  /** Runs the calls until none is left, including those that are deferred meanwhile. */
   drain(): void {
     while (this.#calls.size > 0) this.run()
   }

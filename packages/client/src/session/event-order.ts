@@ -7,7 +7,7 @@
 import { Ring } from '@tskeeper/protocol/basics'
 import { runInMicrotask } from '../runtime/microtask.ts'
 
-/** The client's longest chain of async functions needs about 10. The rest is for the program's own. */
+/** How many microtasks an event waits behind a reply. The client needs about 10; the rest covers the application's awaits. */
 const WAIT_MICROTASKS = 32
 
 const STORE_BYTES = 4 * 1024
@@ -24,7 +24,7 @@ interface HeldFrame {
 
 export class EventOrder {
   readonly #receive: Receive
-  /** Null unless an event waits. */
+  /** The delayed watch event and the frames behind it, or null if no event is delayed. */
   #held: Ring<HeldFrame> | null = null
   /** Whether a reply has passed whose result may not have reached its caller yet. */
   #hasReplied = false

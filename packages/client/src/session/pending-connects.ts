@@ -57,7 +57,7 @@ export class SharedSocket implements TransportConnection, TransportHandler {
   readonly #onLateOpen: () => void
   #state: 'opening' | 'open' | 'used' | 'closed' = 'opening'
   #transport: TransportConnection | null = null
-  /** Null between attempts. */
+  /** The connection attempt that uses this socket, or null between attempts. */
   #user: SocketUser | null = null
   #expiry: TimerHandle | null = null
 
@@ -133,7 +133,7 @@ export class SharedSocket implements TransportConnection, TransportHandler {
   }
 
   onData(bytes: Uint8Array, view: DataView, length: number): void {
-    // No ZooKeeper server sends before the connect request.
+    // Discard an idle socket that receives data: no ZooKeeper server sends before the connect request.
     if (this.#user === null) this.discard()
     else this.#user.handler.onData(bytes, view, length)
   }

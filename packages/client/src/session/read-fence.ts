@@ -13,7 +13,7 @@ import { type AnyRequest, internalRequest, type Operation, RequestStatus } from 
 export class ReadFence {
   readonly #connection: Connection
   readonly #onProbed: () => void
-  /** Null until the server has answered the probe. */
+  /** The fence that this server needs: a sync or a no-op write. Null until the server has answered the probe. */
   #operation: Operation<undefined, unknown> | null = null
   #isProbing = false
   /** The reads that depend on the last fence. */

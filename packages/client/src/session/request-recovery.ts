@@ -45,9 +45,9 @@ export class RequestRecovery {
   #isQuerying = false
   /** Whether a query for write outcomes must precede the next call on the current connection. */
   #isQueryDue = true
-  /** Whether the server of the current connection has answered that query with a body, and so supports it. */
+  /** Whether the current server supports the query for write outcomes, which it shows by replying with a body. */
   #canFenceCurrent = false
-  /** The same for the connection of the writes in doubt. If false, they may still be applied after a fence. */
+  /** Whether the lost connection's server supported outcome queries. If not, its writes may still be applied after a fence. */
   #canFenceLost = false
 
   /**
@@ -148,8 +148,8 @@ export class RequestRecovery {
   }
 
   /**
-   * A member that has just loaded a snapshot lacks records that the others still have. The client may come back to it before any of
-   * them has answered, so only answers count as tries. It always leaves once, because one address may stand for several members.
+   * Whether to try another server for missing write outcomes, which a member lacks after loading a snapshot. Only servers that replied
+   * count as tried. The first call always returns true, because one address may stand for several members.
    */
   #shouldLeave(server: HostPort): boolean {
     this.#serversWithGap.push(server)
@@ -163,7 +163,7 @@ export class RequestRecovery {
     for (const { xid, wireCode, body } of list) {
       const request = this.#doubts.get(xid)
       if (request === undefined) continue
-      // An earlier write without an outcome is in the gap, or a server refused it. To send it again would change the order.
+      // Reject earlier writes that have no outcome (unrecorded or refused), because resending them would reorder the writes.
       for (let earlier = doubts.next().value; earlier !== undefined && earlier !== request; earlier = doubts.next().value) {
         this.#doubts.delete(earlier.xid)
         this.#reject(earlier, hasGap || !this.#canFenceLost)
@@ -203,7 +203,7 @@ export class RequestRecovery {
     this.#isQuerying = true
     const failed = (error: ZooKeeperError): void => {
       if (!connection.isOpen || !this.#isQuerying) return
-      // The server would have refused the call in the same way, and that error tells the caller why the session ends.
+      // Pass an authentication error to the waiting call, which would have got it, too, so that the caller sees why the session ends.
       if (error.wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && first !== null)
         return connection.deliver(first, error.wireCode, new ByteReader(new Uint8Array(0)))
       // An earlier attempt to connect has arrived late at another server, and has taken the session there.

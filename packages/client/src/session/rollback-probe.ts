@@ -43,7 +43,7 @@ export class RollbackDetector {
   #probe: RollbackProbe | null = null
   /** Whether probes authenticate. They do so only once a server has demanded it, because a login is one more step that can fail. */
   #logsIn = false
-  /** A probe that cannot log in leaves its session behind, so the pauses double, up to the session timeout. */
+  /** The backoff after a failed probe login, which leaks a session. It doubles up to the session timeout. */
   #pauseMs = 0
   #nextProbeMs = Number.NEGATIVE_INFINITY
 
@@ -111,7 +111,7 @@ class RollbackProbe implements ConnectionOwner {
       lastZxid: this.#lastZxid,
       xids: plainXids(),
     }
-    // A login must end before the first ping, so it needs as much time as the client's own.
+    // With SASL, request at least the client's session timeout, because the login must finish before the first ping.
     const timeoutMs = this.#login === null ? TIMEOUT_MS : Math.max(settings.sessionTimeoutMs, TIMEOUT_MS)
     this.#connection = new Connection(context, this, target, {
       lastZxid: 0n,
@@ -138,7 +138,7 @@ class RollbackProbe implements ConnectionOwner {
   }
 
   #query(connection: Connection): void {
-    // The replies of a login do not count, because the server may still lag.
+    // Discard the zxids of the SASL replies, because the server may lag until the sync.
     this.#lastZxid.reset()
     this.#stage = 'asking'
     this.#auth.present(connection, () => {})

@@ -39,7 +39,7 @@ function placeholderOf(service: string): HostPort {
 /** The progress of an attempt to reach one server. */
 interface Attempt {
   readonly server: HostPort
-  /** Null during the lookup. */
+  /** The attempt's socket, or null during the DNS lookup. */
   socket: SharedSocket | null
   /** The untried addresses. */
   addresses: TransportTarget[]
@@ -67,7 +67,7 @@ export class ServerSelector {
   #current: Attempt | null = null
   /** Late results and interrupted attempts. They go before the next server of the list. */
   #deferred: Attempt[] = []
-  /** Oldest first. Besides the newest, at most one is pending for each address of a server. */
+  /** The dialled sockets, oldest first. Apart from the newest socket, at most one is pending per server address. */
   #sockets: SharedSocket[] = []
   #lookups: { readonly server: HostPort; readonly lookup: LookupRace<TransportTarget> }[] = []
   /** Set if the server list comes from SRV records. They are looked up before each round of attempts. */
@@ -113,7 +113,7 @@ export class ServerSelector {
   /** Tries another address of a server that did not answer. Returns false if there is none. */
   tryNextAddress(failed: Connection): boolean {
     const attempt = this.#current
-    // A server that has ignored one request must not cost a second timeout through its other socket.
+    // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
     const isTimedOut = attempt !== null && attempt.endMs - this.#nowMs < ATTEMPT_MS_MIN
     if (isTimedOut && attempt.socket?.wasUsed) this.#oldestTo(attempt.socket.target)?.discard()
     if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
@@ -275,7 +275,7 @@ export class ServerSelector {
       attempt.addressCount = addresses.length
       if (!connection.isOpen) {
         if (!this.#usesLateResults) return
-        // An outstanding request will probably succeed, which would waste the handshake.
+        // Do not dial while another attempt awaits its connect reply, because that attempt will probably succeed.
         const waits = this.#owner.connection?.isOpening === false
         this.#deferred.push(restOf(attempt, waits ? [...addresses] : others))
         if (!waits && this.#oldestTo(first) === undefined) this.#newSocket(first, attempt).openInBackground()
@@ -353,12 +353,12 @@ export class ServerSelector {
     return this.#settings.runtime.clock.monotonicMs()
   }
 
-  /** An explicit timeout ends the lookup and the handshake with their attempt. */
+  /** Whether lookups and handshakes may outlive their attempt. An explicit `connectTimeoutMs` turns that off. */
   get #usesLateResults(): boolean {
     return this.#settings.connectTimeoutMs === null
   }
 
-  /** The time that Apache's Java client gives a server, after the lookup. */
+  /** Each server's share of the session timeout. Apache's Java client uses it as its connect timeout, excluding DNS. */
   get #shareMs(): number {
     return this.#sessionTimeoutMs / this.#hosts.size
   }

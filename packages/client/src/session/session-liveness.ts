@@ -31,7 +31,7 @@ export class SessionLiveness {
 
   /** Called when a server has granted the session with this timeout. */
   begin(timeoutMs: number): void {
-    // Another server may grant a shorter timeout, for which the running timer would be late.
+    // Cancel the running timer if this server granted a shorter timeout, because the timer would fire too late.
     if (timeoutMs < this.#timeoutMs) this.end()
     this.#timeoutMs = timeoutMs
     this.#isActive = true

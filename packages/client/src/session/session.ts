@@ -261,13 +261,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     return ![this.#ready, this.#lost, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
   }
 
-  /** Adds an identity. It must not overtake the requests behind a guard, because it would change their rights and ACLs. */
+  /** Adds an identity. It waits behind requests that `WriteGuards` holds back, so that it cannot change their permissions or ACLs. */
   addAuth(credentials: AuthCredentials): Promise<void> {
     if (this.#isOver || this.#closing !== null) return Promise.reject(this.#terminalError('addAuth'))
     this.start()
     const connection = this.#ready
     return this.#auth.add(credentials, (send) => {
-      // A later connection begins with all credentials.
+      // Send only on this connection, because every new connection sends all credentials anyway.
       const proceed = (): void => {
         if (connection?.isOpen === true) send(connection)
       }
@@ -400,16 +400,16 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   #hasWaitedTooLong(): boolean {
     const waitedMs = this.#runtime.clock.monotonicMs() - this.#startedMs
     if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
-    // While logins fail, each handshake keeps the session alive, so it never becomes suspect.
+    // Limit the wait by elapsed time, too: while logins fail, each handshake renews the session, so it never becomes suspect.
     if (waitedMs >= this.#negotiatedTimeoutMs) return true
-    // A silent server is noticed only after two thirds of the timeout, so `retryWrites` waits on: a suspect session is often alive.
+    // `retryWrites` keeps waiting: detecting a silent server takes two thirds of the timeout, so a suspect session is often alive.
     return this.#liveness.isSuspect && !this.settings.retryWrites
   }
 
   // ---- handshake and authentication
 
   onGrant(connection: Connection, grant: SessionGrant): void {
-    // The probe's zxid may be older than the replies on this connection.
+    // Cancel the rollback probe, because its zxid may be older than this connection's replies and look like a rollback.
     this.#rollback.stop()
     if (grant.timeoutMs <= 0) return this.#refused(connection)
     this.#sessionId = grant.sessionId

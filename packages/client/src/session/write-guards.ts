@@ -2,8 +2,8 @@
 // or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
 // wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
 //
-// The first sending waits, too. If a pipelined read lost its reply together with the write, a node that is newer than all that the
-// client has seen could be either the one that the write never reached or its successor.
+// Even the first attempt waits for the read instead of pipelining it. If both replies were lost, the client could not tell whether a node
+// newer than its last zxid is the intended one or a successor.
 
 import { Op } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
@@ -51,7 +51,7 @@ export class WriteGuards {
   }
 
   #mayChange(serverPath: string): boolean {
-    // A sequential create names its node without the number.
+    // Also match the path without its sequence number, which is how a sequential create names it.
     return [serverPath, serverPath.replace(/\d{10}$/, '')].some((path) => this.#changing?.has(path) === true)
   }
 
@@ -66,7 +66,7 @@ export class WriteGuards {
     }
     const finish = (error: ZooKeeperError | null): void => {
       if (error !== null) refuse(error)
-      // A batch that kept growing would hold back its first write forever.
+      // Close the batch of checks, because a batch that kept growing would delay its first write forever.
       this.#changing = null
       this.#pendingCount -= 1
       if (this.#pendingCount === 0 && connection.isOpen) this.#onChecked()
@@ -74,11 +74,11 @@ export class WriteGuards {
     const judge = (found: FoundNode): void => finish(request.status === RequestStatus.settled ? null : guard.refusal(found))
     this.#pendingCount += 1
     this.pass(request)
-    // The client's server may lag.
+    // Sync before reading the node, because the connected server may lag.
     read(sync, () => undefined, refuse)
     read(exists, judge, (error) => {
       if (error.code !== 'NO_AUTH') return finish(error)
-      // A session needs no permission to list its own nodes.
+      // If the node is unreadable, check its ownership with getEphemerals, which needs no permission.
       read(getEphemerals, (paths) => judge(paths.includes(serverPath) ? 'own' : 'unreadable'), finish)
     })
   }

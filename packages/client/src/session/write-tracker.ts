@@ -18,7 +18,7 @@ export function writeOpsOf(op: number, serverPath: string, body: unknown): reado
 
 /** Tells a call that takes several requests whether the session has meanwhile submitted another write to one of its nodes. */
 export class WriteTracker {
-  /** Has only the server paths that are being tracked. */
+  /** The write count of each server path that `track` is currently tracking. */
   readonly #counts = new Map<string, Count>()
 
   /** Call for each write that the session submits. */

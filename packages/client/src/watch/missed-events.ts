@@ -16,7 +16,7 @@ interface MissedEvent {
   readonly type: number
   readonly zxid: bigint
   readonly serverPath: string
-  /** Null if the server has sent none. */
+  /** The node's value after the event, or null if the server sent none. */
   readonly value: MissedValue | null
 }
 

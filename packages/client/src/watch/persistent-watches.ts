@@ -45,7 +45,7 @@ export class PersistentWatches {
     try {
       await this.#session.request(addWatch[mode], path, serverPath, undefined, wrapper, options)
     } catch (error) {
-      // The server still sets the watch of a cancelled request, and would send its events for as long as the connection lasts.
+      // Remove the watch of a cancelled request: the server still sets it, and would send its events until the connection closes.
       const isCancelled = isZooKeeperError(error, 'TIMEOUT') || isZooKeeperError(error, 'ABORTED')
       const isUnused = this.#adding.get(key) === 1 && !this.#session.watches.table.has(serverPath)
       if (isCancelled && isUnused && isConnectedState(this.#session.state))

@@ -21,7 +21,7 @@ export function useSubtreeFeed(path: string | null, onEvent: (event: ChangesEven
         setState('open')
         listener.current(JSON.parse(data) as ChangesEvent)
       })
-      // Browsers do not reconnect after an error response, such as that of a server without a leader.
+      // Reconnect manually, because browsers give up after an error response, such as that of a server without a leader.
       source.addEventListener('error', () => {
         source.close()
         setState('lost')

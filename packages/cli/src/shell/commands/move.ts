@@ -11,7 +11,7 @@ import { withPartialChangeReport } from '../partial-changes.ts'
 import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 import { checkCopy, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
-/** `cp -f` deletes nothing, so the named step alone would bring back a job that a client has taken from a queue. */
+/** The warning after a failed move: finishing with `cp -f` deletes nothing, so it could revive a consumed queue job. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
 
 export const moveCommand: ShellCommand = {
@@ -74,13 +74,13 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
   })
 }
 
-/** The text as one word of a command line. The shell has no escapes. */
+/** Quotes text that contains whitespace, for a suggested shell command. The shell has no escape characters. */
 function word(text: string): string {
   const quote = text.includes('"') ? "'" : '"'
   return /\s/.test(text) ? quote + text + quote : text
 }
 
-/** The target `/` is no collision although it exists. Under a chroot it can be the source, whose deletion would leave no copy. */
+/** Throws if the target is the root of a chroot that points at the source. The move would then delete the only copy. */
 async function refuseSameNode(source: NodeRef, target: NodeRef, { operation }: CommandContext): Promise<void> {
   if (target.path !== '/' || target.client.chroot !== source.client.chroot + source.path) return
   const [one, other] = await Promise.all([source, target].map(({ client, path }) => client.exists(path, operation)))

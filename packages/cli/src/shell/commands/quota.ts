@@ -26,7 +26,7 @@ const STATS_NAME = 'zookeeper_stats'
 interface LimitOption {
   readonly name: string
   readonly field: keyof QuotaLimits
-  /** Part of an error message that equals Apache's. */
+  /** The option's description. It also appears in an error message that must match Apache's. */
   readonly help: string
 }
 
@@ -158,7 +158,7 @@ async function quotaAcl(client: ZooKeeper, { operation }: CommandContext): Promi
     const { acl } = await client.getAcl(QUOTA_ROOT, operation)
     return acl.length === 0 || acl.some(isMasked) ? OPEN_ACL : acl
   } catch (error) {
-    // A user who may create quotas need not be allowed to read the ACL.
+    // Fall back to the open ACL, because a user who may create quotas may be unable to read this ACL.
     if (isZooKeeperError(error, 'NO_AUTH') || isZooKeeperError(error, 'NO_NODE')) return OPEN_ACL
     throw error
   }

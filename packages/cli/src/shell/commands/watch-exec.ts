@@ -28,7 +28,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   // own, because it would lose the terminal, at which sudo or ssh may ask for a password.
   let descendants: number[] = []
   const stop = (signal: NodeJS.Signals): void => {
-    // Ctrl-C has already reached the descendants, and a script's background jobs ignore it.
+    // Forward all signals but SIGINT to the descendants. They get Ctrl-C from the terminal, and background jobs ignore it.
     if (signal !== 'SIGINT' && child?.pid !== undefined) descendants = [...new Set([...descendants, ...descendantsOf(child.pid)])]
     child?.kill(signal)
     if (signal !== 'SIGINT') for (const pid of descendants) signalIfAble(pid, signal)
@@ -37,7 +37,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   for (const signal of SIGNALS) process.on(signal, stop)
   try {
     for await (const { nodes } of watchObservations(call, context.client, { signal: stopped.signal, resume: false })) {
-      // A tree omits unreadable nodes, but a missing login must not look like a deletion.
+      // `observeTree` omits unreadable nodes, so read a missing root directly to tell NO_AUTH from a deletion.
       if (call.has('R') && !nodes.has(path))
         await context.client.get(path, { signal: stopped.signal }).catch((error: unknown) => {
           if (isZooKeeperError(error, 'NO_AUTH')) throw error
@@ -55,7 +55,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
       })
       if (file !== null) closeSync(file)
       child = running
-      // The command need not read its input.
+      // Ignore write errors, because the command may exit without reading its input.
       running.stdin?.on('error', () => undefined).end(input)
       exitCode = await new Promise<number>((resolve, reject) => {
         running.on('error', reject).on('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal ?? 'SIGKILL']))
@@ -66,7 +66,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
         descendants = descendants.filter((pid) => readProcessStatus(`${pid}`)?.isZombie === false)
       }
       if (stopped.signal.aborted) break
-      // The reader may have ended, as in `watch /app -- cat | head -1`. Only a write shows whether the broken pipe is ours.
+      // If the command died of SIGPIPE, as in `watch /app -- cat | head -1`, write a line to test whether our stdout is closed.
       if (exitCode === 128 + constants.signals.SIGPIPE) context.print('')
       if (environment.isOutClosed?.()) return { json: null }
       if (exitCode !== 0) context.warn(`Warning: ${shownText(program)} has failed with exit code ${exitCode}`)
@@ -81,7 +81,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
     for (const signal of SIGNALS) process.off(signal, stop)
   }
   if (!stopped.signal.aborted) return { json: null, exitCode }
-  // A shell stops its script after Ctrl-C only if the program has died of the signal.
+  // Re-raise the signal, because a shell aborts its script on Ctrl-C only if the program died of the signal.
   const signal = stopped.signal.reason as NodeJS.Signals
   process.kill(process.pid, signal)
   return { json: null, exitCode: 128 + constants.signals[signal] }
@@ -95,7 +95,10 @@ function signalIfAble(pid: number, signal: NodeJS.Signals): void {
   }
 }
 
-/** Node's pipes are sockets, which Linux cannot open as /dev/stdin. Returns a descriptor, or null if a socket has to do. */
+/**
+ * Returns the descriptor of an in-memory file with `data`, or null if none can be created. A child process can open such a file as
+ * /dev/stdin, which fails on Linux for Node's pipes, because they are sockets.
+ */
 function fileInMemory(data: Uint8Array): number | null {
   if (process.platform !== 'linux') return null
   let file: number | null = null

@@ -31,7 +31,7 @@ async function watch(call: CommandCall, context: NodeContext): Promise<CommandRe
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
-      // After a closed pipe, the later lines of a script must still wait for the changes.
+      // A closed stdout pipe ends a one-shot watch. In a script the watch continues, because later lines rely on its wait.
       const { environment, isSingleCommand } = context
       if (view.isOver || (isSingleCommand ? environment.isOutClosed?.() : environment.outFailure?.())) break
     }
@@ -83,7 +83,7 @@ class WatchView {
     this.print(json, `${sign.mark} ${path}${describe(value)}`, sign.colour)
   }
 
-  /** The cause is quick changes or a lost connection. The client does not say which. */
+  /** Reports that values may have been skipped, after rapid changes or a lost connection. The client does not say which. */
   showGap(): void {
     if (!this.isFirstStep) this.print({ type: 'gap' }, '? values may have been skipped', '33')
   }

@@ -66,7 +66,7 @@ async function set(call: CommandCall, context: NodeContext): Promise<CommandResu
 }
 
 function decodeBase64(lines: string): Uint8Array {
-  // `base64` breaks its lines. The message omits data that could be a key.
+  // Remove the line breaks that the `base64` tool inserts. The error message omits long data, which could be a secret key.
   const text = lines.replace(/[\r\n]/g, '')
   const subject = text.length > DISPLAYED_LENGTH_MAX ? 'The data' : text
   if (!isBase64(text)) throw new ShellError(`${subject} is not base64: groups of four of A-Z, a-z, 0-9, + and /, padded with =`)

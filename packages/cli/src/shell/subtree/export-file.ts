@@ -30,7 +30,7 @@ async function writeAndRename(file: string, text: AsyncIterable<string>, isNew: 
   const { syncDirectoryEntry } = await import('../../command/sync-directory-entry.ts')
   const unfinished = `${file}.unfinished`
   try {
-    // An export contains data that ACLs protect, and password digests.
+    // A new export file is readable only by its owner, because it contains ACL-protected data and password digests.
     const fd = createFile(unfinished, { like: file, isSecret: isNew })
     await pipeline(text, createWriteStream(unfinished, { fd, flush: true }))
     await rename(unfinished, file)
@@ -51,7 +51,7 @@ async function isWritable(folder: string): Promise<boolean> {
 /** The shell's banner and event lines. They appear in captured sessions and in exports of the first release, and are skipped. */
 const SHELL_OUTPUT_LINE = /^(Connecting to |WATCHER::$|WatchedEvent |Welcome to ZooKeeper!$|JLine support is )/
 
-/** The most unknown fields that an import names. */
+/** The maximum number of unknown fields that an import warns about. */
 const IGNORED_FIELDS_MAX = 10
 
 /** Reads and validates all nodes in the file, or in standard input for `-`. */

@@ -16,7 +16,7 @@ function shortened(lines: readonly string[]): string[] {
   return [...lines.slice(0, DISPLAYED_MAX), ...(lines.length > DISPLAYED_MAX ? [`and ${lines.length - DISPLAYED_MAX} more`] : [])]
 }
 
-/** The target with the options `-f` and `-counters`. */
+/** Builds the destination of a copy from its path and the options `-f` and `-counters`. */
 export function copyTargetOf(
   { client, path }: Pick<NodeRef, 'client' | 'path'>,
   call: CommandCall,
