@@ -55,7 +55,7 @@ export function routeHash(route: Route): string {
   }
 }
 
-/** A URL typed by hand can contain an unescaped percent sign. */
+/** Percent-decodes the text, or returns it unchanged if it is malformed, as a URL typed by hand can be. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -52,7 +52,7 @@ export const kafkaTopicSettings: Decoder = ({ path, json }) => {
   return { what: `Settings of the Kafka topic ${name}`, details: allDecodedFieldsOf(config) }
 }
 
-/** Kafka writes -1 for a port or a leader that does not exist. */
+/** Shows -1 as "none". Kafka writes -1 for a port or a leader that does not exist. */
 function withNone(details: readonly DecodedField[]): DecodedField[] {
   return details.map(([name, value]) => [name, value === '-1' ? 'none' : value])
 }

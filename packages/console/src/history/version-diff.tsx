@@ -42,7 +42,7 @@ export function VersionDiff({ from, to }: { readonly from: Version; readonly to:
   )
 }
 
-/** Null and empty data both have no lines, so they are shown by name. */
+/** Like `diffData`, but shows a change between null and empty data as `(null)` and `(empty)`, because neither has lines. */
 function diffVersions(before: string | null, after: string | null): DiffLine[] {
   if (before === after || before || after) return diffData(before, after)
   const name = (data: string | null): string => (data === null ? '(null)' : '(empty)')

@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useId } from 'preact/hooks'
 
 interface ChoiceProps<Value> {
-  /** For screen readers. */
+  /** The group's name for screen readers. */
   readonly label: string
   readonly options: readonly (readonly [value: Value, name: string])[]
   readonly value: Value

@@ -1,6 +1,6 @@
 const list = new Intl.ListFormat('en-GB')
 
-/** A standalone server has no id. Its journal records 0. */
+/** `Server 2`, or `The server` for a standalone server, whose id is null (0 in its journal). */
 export function serverName(server: number | null): string {
   return server === null || server === 0 ? 'The server' : `Server ${server}`
 }

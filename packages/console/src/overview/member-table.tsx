@@ -111,7 +111,7 @@ function roleText({ state, report, isVoter, isHanging }: MemberStatus): string {
   }
 }
 
-/** Members are queried at different moments, so under write load a small lag is normal. */
+/** Describes how far a member is behind. Members are queried at different moments, so under write load a small lag is normal. */
 function lagText(mode: string, lag: number | null): string {
   if (mode === 'leader' || mode === 'standalone' || lag === null) return ''
   return lag === 0 ? 'same zxid' : `${countText(lag)} behind`

@@ -39,7 +39,7 @@ export function mergeSessions(answers: readonly MemberAnswer<SessionsReply>[], o
   return { sessions: sessions.slice(0, cut?.reply.sessions.length), hasMore: cut !== undefined }
 }
 
-/** The start time of the connection. A client that has moved may still be listed at its former server, so the newer one wins. */
+/** When the session's connection began, or 0. If two servers list a client that has moved, the newer connection is used. */
 export function connectedMs({ connection }: SessionView): number {
   return connection?.sinceMs ?? 0
 }

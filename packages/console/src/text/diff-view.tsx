@@ -3,7 +3,7 @@ import { EscapedText } from './escaped-text.tsx'
 import type { DiffLine } from './line-diff.ts'
 import { pluralize } from './quantities.ts'
 
-/** Rendering more lines would freeze the page for seconds. */
+/** The most diff lines to render. More would freeze the page for seconds. */
 const LINES_MAX = 5000
 
 const SIGNS: Readonly<Record<DiffLine['kind'], string>> = { same: ' ', old: '−', new: '+' }

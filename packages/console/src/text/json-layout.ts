@@ -10,7 +10,7 @@ export interface JsonToken {
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*|true|false|null|[[\]{},:]/g
 
-/** The total size of the indentation grows with the square of the depth. */
+/** Deeper JSON is not pretty-printed, because the total indentation grows with the square of the depth. */
 const DEPTH_MAX = 64
 
 /** Returns null unless the source is a valid JSON object or array within the depth limit. */

@@ -8,7 +8,7 @@ import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesText, countText, durationText, compactNumberText } from '../text/quantities.ts'
 
-/** The members answer after measuring for two seconds. A pause after that would miss changes. */
+/** The polling period equals the members' two-second measurement, so that no changes fall between two requests. */
 const PERIOD_MS = 2000
 
 type Cell = JSX.Element | string

@@ -12,7 +12,7 @@ import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, pluralize, countText, durationText, timeText } from '../text/quantities.ts'
 
 const REFRESH_MS = 2000
-/** A node with more children is examined again only if it is a recipe, because each request lists them all. */
+/** A node with more children than this is polled only if it is a recipe, because each poll lists all children. */
 const POLLED_CHILDREN_MAX = 1000
 
 const HIDDEN = <i>hidden by its ACL</i>

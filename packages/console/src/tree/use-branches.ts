@@ -28,7 +28,7 @@ export function useBranches(selected: string): TreeViewState {
     const wanted = childNameTowards(path, target.current)
     apiGet<ChildrenReply>('children', { path, filter, after, limit: CHILDREN_PER_PAGE, wanted }).then(
       (reply) => setBranches((before) => withChildrenPage(before, reply, filter, after === '')),
-      // The node stays collapsed. Selecting it shows the error.
+      // If loading fails, the node stays collapsed. Selecting it shows the error.
       () => setBranches((before) => collapseBranch(before, path)),
     )
   }, [])

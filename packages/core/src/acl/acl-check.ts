@@ -47,7 +47,7 @@ function indexOf(list: AclList, schemes: AclSchemes): AclIndex {
   return index
 }
 
-/** An ACL can have tens of thousands of entries, and one request can check it thousands of times. */
+/** Permissions by identity for a long ACL, which can have tens of thousands of entries and be checked thousands of times per request. */
 class AclIndex {
   readonly schemes: AclSchemes
   private readonly worldPerms: number

@@ -11,8 +11,8 @@ export interface AclScheme {
   /** Whether the identity `identityId` matches an ACL entry with `aclId`. */
   matches(identityId: string, aclId: string): boolean
   /**
-   * `matches` for a long ACL: takes the permissions by ACL id, and returns a quick lookup of an identity's permissions. A scheme
-   * that only compares strings needs none.
+   * Builds a fast lookup of an identity's permissions, which replaces `matches` for a long ACL. A scheme that only compares strings can
+   * omit this method.
    */
   index?(permsById: ReadonlyMap<string, number>): (identityId: string) => number
   /** Whether identities of this scheme replace `auth` when an ACL is set. */

@@ -16,9 +16,9 @@ export const OPEN_ACL_ID = -1
 /** The id for a restored node whose ACL is missing from the snapshot. Only a super user can access the node. */
 export const MISSING_ACL_ID = -2
 
-/** A node record stores the id in a signed 32-bit field. The last value is left for a snapshot's placeholder. */
+/** The highest ACL id. Node records store it as a signed 32-bit number, whose maximum is reserved for `PLACEHOLDER_ACL`. */
 const ID_MAX = 0x7ffffffe
-/** Snapshots preserve the highest id, so it would grow for ever. A restored table with a higher id than this is renumbered. */
+/** A table loaded from a snapshot is renumbered if it has a higher id than this. Otherwise ids would grow forever. */
 const RETAINED_ID_MAX = 2 ** 30
 
 /** At most this many `digest` users are indexed, because a `Map` throws at 2^24 keys. */

@@ -51,7 +51,7 @@ function contains(network: Network, address: IpGroups): boolean {
   return true
 }
 
-/** A lookup tries each prefix length that occurs in the ACL. */
+/** Builds a lookup from a client address to its permissions. The lookup tries each prefix length that occurs in the ACL. */
 function indexNetworks(permsById: ReadonlyMap<string, number>): (identityId: string) => number {
   const permsByPrefix = new Map<string, number>()
   const lengths = new Set<number>()

@@ -25,7 +25,7 @@ const ATTRIBUTE = new RegExp(
   'iy',
 )
 const SEPARATORS = ',;+'
-/** `ATTRIBUTE` needs stack for each character, and throws on a few million. No identity is nearly that long. */
+/** Longer names are invalid, because `ATTRIBUTE` overflows the stack on a few million characters. Real names are far shorter. */
 const LENGTH_MAX = 1024 * 1024
 
 function isDistinguishedName(text: string): boolean {

@@ -42,13 +42,13 @@ export class BackupCursor implements TreeCursor {
   private readonly open: number[]
   /** The copies to write next. */
   private readonly ready = new Copies()
-  /** Set only during `writeNodes`. Between those calls, the walk visits a node only if it is about to be deleted. */
+  /** The output buffer, set only during `writeNodes`. Between those calls, the walk visits only nodes that are about to be deleted. */
   private out: ByteWriter | null = null
   private isWalking = true
   private copiedBytes = 0
   private failure: BackupAbortedError | null = null
 
-  /** No transaction may be half applied. */
+  /** Must not be called while a transaction is half applied. */
   constructor(tree: DataTree, placeholderId: number, allowance: CopyMemoryCheck) {
     this.tree = tree
     this.placeholderId = placeholderId
@@ -143,7 +143,7 @@ export class BackupCursor implements TreeCursor {
     return out.written()
   }
 
-  /** This can happen in the middle of a change to the tree, so the error is thrown later, by `writeNodes`. */
+  /** Aborts the backup. The tree may be in the middle of a change, so the error is thrown later, by `writeNodes`. */
   private abort(reason: string): void {
     this.failure ??= new BackupAbortedError(reason)
     this.close()

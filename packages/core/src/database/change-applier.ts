@@ -25,7 +25,7 @@ export class ChangeApplier {
   private readonly changes: TreeChanges
   private readonly acls: AclTable
   private readonly areExtendedTypesEnabled: boolean
-  /** Path of the last create, in the reader's bytes. A check also sets it, because a `createIfNotExists` may be logged as one. */
+  /** Offset of the last created path in the reader's bytes. A check op also sets it, since `createIfNotExists` may be logged as one. */
   private pathStart = 0
   private pathLength = 0
   private readonly newNode = new NewNode()

@@ -455,13 +455,13 @@ export class Database implements DatabaseState {
   }
 
   /**
-   * Call when this server's history, which ends at `zxid`, is known to have every committed transaction. It then has every transaction
+   * Resumes digest comparison after `zxid`. Call it once the local history, which ends there, has every committed transaction, and so all
    * that a leader's fuzzy snapshot may partly contain, even if an earlier role loaded that snapshot.
    */
   endOverlap(zxid: number): void {
     if (this.comparableFrom !== Number.POSITIVE_INFINITY) return
     this.compareDigestsFrom(zxid + 1)
-    // If clients wrote during the transfer, `keepRestoredDigest` may have seen parts of their transactions.
+    // Discard the recorded digests if clients wrote during the snapshot transfer: `keepRestoredDigest` may have seen partial writes.
     if (zxid > this.restoredAt && counterOf(zxid) > 0) this.digestHistory.length = 0
   }
 

@@ -8,7 +8,7 @@ import { byteAreaOf } from '../lib/byte-area.ts'
 import { ACL_ID, AVERSION } from '../nodes/node-fields.ts'
 import type { Database } from './database.ts'
 
-/** Undefined once a transaction has set the root's ACL. */
+/** Whether the root started with the open or the restricted ACL. Undefined once a transaction has set the root's ACL. */
 export function initialRootAclOf({ tree: { nodes, root } }: Database): FirstRoot | undefined {
   if (nodes.getInt(root, AVERSION) !== 0) return undefined
   return nodes.getInt(root, ACL_ID) === OPEN_ACL_ID ? 'open' : 'closed'

@@ -62,7 +62,7 @@ export class LongTransaction {
   /** Whether a read of this path could see a part of the transaction. */
   touches({ bytes, view }: ByteArea, start: number, length: number): boolean {
     if (!this.isChanging) return false
-    // Any change may alter the usage node of a quota.
+    // Paths below /zookeeper always count as touched, because any change may alter a quota's usage node.
     return isBelowReserved(bytes, start, length) || this.touched.first(this.tree.readers.hashOf(view, start, length)) !== 0
   }
 

@@ -78,7 +78,7 @@ export class MissedEvents {
     this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { bytes, view, isRecursive }])
   }
 
-  /** Each server updates the config node on its own, outside the zxid order, so its events cannot be replayed. */
+  /** Whether the client missed a change of the config node. Servers update it outside the zxid order, so it cannot be replayed. */
   private missesConfig(): boolean {
     const { database } = this
     const { persistent, recursive, since } = this.watches

@@ -16,7 +16,7 @@ export interface RequestedOp {
 export class MultiApplier {
   /** The buffer for the results, or null if no client needs them. */
   results: ByteWriter | null = null
-  /** In ascending order; null if there are none. */
+  /** The ops that are logged with a different type than the client sent, by ascending index; null if there are none. */
   requestedOps: readonly RequestedOp[] | null = null
   /** The first error of the ops so far. */
   code: number = ErrorCode.OK

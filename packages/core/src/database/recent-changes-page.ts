@@ -11,10 +11,10 @@ import { hashEnd, hashStep } from '../lib/path-hash.ts'
 
 export const ChangeField = { LENGTH: 0, TYPE: 4, ZXID: 8, ACL_ID: 16, PARENT_ACL_ID: 20, PATH_LENGTH: 24, PATH: 28 } as const
 
-/** No `EventType` has this number. */
+/** The record type of a write's result. It differs from every `EventType`. */
 export const WRITE_OUTCOME_TYPE = -2
 
-/** Enough for a record with the longest path. */
+/** The size of a page, which is enough for a record with the longest path. */
 export const CHANGE_PAGE_BYTES: number = 128 * 1024
 
 /** The estimated memory of an ACL entry, without its strings. */

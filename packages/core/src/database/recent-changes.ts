@@ -23,7 +23,7 @@ export class RecentChanges {
   /** The pages of records, oldest first. */
   readonly pages: ChangePage[] = []
   readonly pageCountMax: number
-  /** The pages contain every outcome after this zxid. Infinity while `completeAfter` is Infinity. */
+  /** The pages contain the result of every tracked write after this zxid. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
   /** If set, `record` adds the ACL of the parent of each created node, unless it is the open one. */
   parentAcls: Map<number, AclList> | null = null
@@ -49,7 +49,7 @@ export class RecentChanges {
     this.requestersChanged()
   }
 
-  /** Call it when the session sets a persistent watch. */
+  /** Records changes while this session is open. Call it when the session sets a persistent watch. */
   keepFor(sessionId: bigint): void {
     this.requesters?.add(sessionId)
     this.requestersChanged()
@@ -98,7 +98,7 @@ export class RecentChanges {
     if (this.requesters?.delete(sessionId) === true) this.requestersChanged()
   }
 
-  /** Call it after a node was created or changed, or before it is deleted. */
+  /** Records a change. Call it after a node was created or changed, or before the node is deleted. */
   record(type: number, node: number, path: ByteArea, start: number, length: number, zxid: number): void {
     if (this.isRecording) this.append(type, node, path, start, length, zxid)
     else this.forgetChangesUpTo(zxid)

@@ -16,7 +16,7 @@ const NODES_PER_STEP = 512
 export class EphemeralChecksums {
   private readonly sums = new Map<bigint, [number, number]>()
 
-  /** The tree may change between the steps. A session whose nodes change meanwhile gets an arbitrary checksum. */
+  /** Computes the checksums in steps. A session whose nodes change between the steps gets an arbitrary checksum. */
   static *of({ tree }: Database): Steps<EphemeralChecksums> {
     const marks = new EphemeralChecksums()
     let count = 0
@@ -70,7 +70,7 @@ export function* endRestoredSessions(
     const [then, now] = [yield* EphemeralChecksums.of(backup), yield* EphemeralChecksums.of(present)]
     ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
   }
-  // A client that has resumed its session with a longer timeout trusts its leases for that long.
+  // Keep the longer of the two timeouts, because a client that resumed its session with it trusts its leases for that long.
   for (const [id, timeoutMs] of backup.sessions) backup.sessions.set(id, Math.max(timeoutMs, present.sessions.get(id) ?? 0))
   for (const [index, id] of ended.entries()) {
     backup.sessions.delete(id)

@@ -87,8 +87,8 @@ export class SnapshotCursor {
   private isLeftToLog(node: number): boolean {
     const { nodes } = this.tree
     if (nodes.getInt(node, ACL_ID) < this.start.placeholderId) return false
-    // The czxid alone does not prove that a node is new, because a restored backup may have any. An older node has got this ACL
-    // from a setACL, which raises the version.
+    // Omit only nodes created after the snapshot began. The czxid alone cannot show that, because a restored backup may have any czxid. So
+    // also check the aversion: an older node got this new ACL from a setACL, which raises it.
     return nodes.getInt(node, AVERSION) === 0 && nodes.getNumber(node, CZXID) > this.start.zxid
   }
 
@@ -126,7 +126,7 @@ function writePlainStat(zxid: number, timeMs: number, out: ByteWriter): void {
   out.writeNumber(zxid)
 }
 
-/** Version, cversion, aversion and owner. */
+/** The number of 32-bit zero words for an unchanged node's version, cversion, aversion and ephemeralOwner. */
 const PLAIN_ZERO_WORDS = 5
 
 function writeRecordStat(page: DataView, at: number, out: ByteWriter): void {

@@ -72,7 +72,7 @@ export class SnapshotWalk extends TreeWalk {
     this.deleted = []
   }
 
-  /** Called when the node is removed or moved. The log deletes or creates it, so its own pzxid needs no copy any more. */
+  /** Updates the copies when a node is removed or moved. Copies of its children are dropped, because replay deletes or creates it. */
   private vacate(node: number, wasNext: boolean): void {
     if (!this.deleted.some(({ before, parent }) => before === node || parent === node)) return
     const following = nextAfterSubtree(this.tree.nodes, node, this.tree.root)

@@ -8,7 +8,10 @@ import { CHILD_COUNT, CTIME, MZXID, PERSISTED_CVERSION, PZXID } from '../nodes/n
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import type { Database } from './database.ts'
 
-/** The cversion holds the mark's epoch and these flags. An earlier release changes only the pzxid, and the epochs then differ. */
+/**
+ * Flags stored with the restore's epoch in the config node's cversion. An older release's restore sets only the pzxid, so the epochs then
+ * differ and the flags are ignored.
+ */
 const ENDS_SESSIONS = 1
 const SKIPS_EPOCHS = 2
 const FLAGS_END = 4

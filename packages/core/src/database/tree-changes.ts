@@ -84,8 +84,8 @@ export class TreeChanges {
   }
 
   /**
-   * A closeSession without its list of paths does not delete a node that was recreated later. Replay over a fuzzy snapshot may
-   * then have applied the changes of the ephemeral node to its successor, whose own changes are all still to come.
+   * Resets a recreated node to its state at creation. A closeSession without a path list does not delete such a node, so replay over a
+   * fuzzy snapshot may have applied the earlier ephemeral node's changes to it. Its own changes are replayed later.
    */
   private undoEarlierChanges(existing: number, node: NewNode): void {
     const { tree } = this

@@ -45,7 +45,7 @@ export class WriteOutcomes {
     const code = type === Op.multi ? ErrorCode.OK : database.code
     body.reset()
     if (code === ErrorCode.OK) database.writeResult(type === Op.create ? Op.create2 : type, body)
-    // The leader did not execute a write that came through the session's old server. Without a record, the client sends it again.
+    // Record nothing for SESSIONMOVED, so that the client resends the write. It came through the old server and was not executed.
     if (database.code !== ErrorCode.SESSION_MOVED) this.append(view, start, code)
     if (multi.results === this.multiResults) multi.results = null
     recent.parentAcls = null

@@ -65,7 +65,7 @@ export function knowsOfLostData(disk: DiskStatus): boolean {
   return withTrust(disk.trust, true) === 'emptied' || disk.kind === 'incomplete'
 }
 
-/** Whether the disk cannot tell what its member has accepted and acknowledged, although it has data. */
+/** Whether the disk has data, but no reliable record of the epochs and transactions that this member has acknowledged. */
 export function hasUnknownAcks(disk: DiskVerdict): boolean {
   return disk.kind === 'incomplete' ? disk.claim === null : disk.kind !== 'whole'
 }
@@ -80,15 +80,15 @@ export interface DiskPosition {
   readonly currentEpoch: number
 }
 
-/** An incomplete disk votes like a new one. */
+/** The zxid and epoch to vote with. A disk that has lost transactions votes like a new one. */
 export function voteOf(disk: DiskStatus, held: DiskPosition): DiskPosition {
   const vote = disk.kind === 'incomplete' ? { lastZxid: VoteZxidSentinel.incomplete, currentEpoch: 0 } : held
   return mayVote(disk) ? vote : { ...vote, lastZxid: VoteZxidSentinel.abstains }
 }
 
 /**
- * Rule lost-logs-forget-epoch. The current epoch claims the whole history of its leader. A disk that goes on with less could win an
- * election against disks that have more. Epoch 0 would let such disks start a new ensemble.
+ * The current epoch for a disk that has lost logs (rule lost-logs-forget-epoch). Keeping the old epoch would claim that leader's whole
+ * history, and could beat disks that have more. It is at least 1, or such disks could start a new ensemble.
  */
 export function epochAfterLogLoss(lastZxid: number): number {
   return Math.max(epochOf(lastZxid), 1)
@@ -96,7 +96,7 @@ export function epochAfterLogLoss(lastZxid: number): number {
 
 /** What the last election has shown about this member's disk. */
 export interface DiskAdmission {
-  /** False if the disk is new, and the winner may lack writes that the old one had. */
+  /** False if this member's disk is new, and the elected leader may lack writes that its previous disk had. */
   readonly supportsWinner: boolean
   readonly hasHeardAllVoters: boolean
 }

@@ -11,7 +11,7 @@ export interface DiskRecord {
   readonly floor: number
   /** Nothing was logged after `floor`. */
   readonly isSettled: boolean
-  /** The last zxids of recent logs whose successors begin in a later epoch, ascending. No gap in the zxids would show their loss. */
+  /** The last zxid of each recent log that is followed by a new epoch, ascending. Losing such a log would leave no gap in the zxids. */
   readonly logEnds: readonly number[]
   /** When the most recent log was started: the latest timestamp among the first entries of all logs. */
   readonly logBegunMs: number
@@ -36,7 +36,7 @@ export const EMPTY_DISK_RECORD: DiskRecord = {
 
 /** Evidence of whether a server that keeps no disk record, such as Apache's, has used the directory. */
 export interface DiskUsageEvidence {
-  /** A standalone server may have epoch files from its past. */
+  /** Whether the server is an ensemble member. A standalone server may still have old epoch files. */
   readonly isMember?: boolean
   /** Null if the file is missing or unreadable. */
   readonly acceptedEpoch: number | null
@@ -71,7 +71,7 @@ export function effectiveDiskRecord(copies: readonly DiskRecord[], traces: DiskU
     floor: newest.floor,
     isSettled: valid.every(({ floor, isSettled }) => isSettled || floor < newest.floor) && (newestLog?.zxid ?? 0) <= newest.floor,
     logEnds: newest.logEnds,
-    // A log that does not invalidate the record now must not invalidate it after the next epoch is accepted.
+    // Include the newest log's time, so that this log does not invalidate the record once the next epoch is accepted.
     logBegunMs: Math.max(highest('logBegunMs'), newestLog?.timeMs ?? 0),
     acceptedEpoch: highest('acceptedEpoch'),
     currentEpoch: highest('currentEpoch'),
@@ -93,7 +93,7 @@ export interface EpochVerdict extends Epochs {
   readonly areLost: boolean
 }
 
-/** Returns null if the files must stay as they are. `logEpoch` is the epoch in which the loaded data ends. */
+/** Recovers a member's epochs. Returns null if the epoch files must stay unchanged. `logEpoch` is the last epoch of the loaded data. */
 export function judgeEpochs(
   record: Epochs | null,
   accepted: EpochFileContent,
@@ -101,17 +101,17 @@ export function judgeEpochs(
   logEpoch: number,
 ): EpochVerdict | null {
   const numberIn = (found: EpochFileContent): number => (typeof found === 'number' ? found : 0)
-  // Without `acceptedEpoch`, the logs may be a copy from a later epoch, which then counts.
+  // If the `acceptedEpoch` file is missing, count the logs' epoch: they may have been copied from a later epoch.
   const copiedEpoch = accepted === 'missing' ? logEpoch : 0
   const acceptedEpoch = Math.max(record?.acceptedEpoch ?? 0, numberIn(accepted), copiedEpoch)
   const currentEpoch = Math.max(record?.currentEpoch ?? 0, copiedEpoch)
   const isPromiseLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
   const areLost = isPromiseLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
   if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
-  // A log beyond all readable epochs may come from another server, and follow a gap. The start must refuse it.
+  // Repair nothing if the log is beyond all readable epochs. Startup must refuse it: it may be another server's, and follow a gap.
   const hasNumber = typeof accepted === 'number' || typeof current === 'number'
   if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
-  // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. It is safe as the accepted epoch.
+  // Rule lost-logs-forget-epoch. The `currentEpoch` file may be wrong, so it raises only the accepted epoch, which wins no election.
   const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
   const usedEpoch = numberIn(current) < ADOPTED_EPOCH_MAX ? numberIn(current) : 0
   return { acceptedEpoch: Math.max(acceptedEpoch, heldEpoch, usedEpoch), currentEpoch: heldEpoch, areLost }
@@ -141,7 +141,7 @@ export interface DiskFindings {
   readonly lastZxid: number | null
   /** The highest zxid in the name of a file. */
   readonly namedZxid: number
-  /** Why the loading ended before the files did, or null. */
+  /** The corruption that stopped loading before the end of the files, or null. */
   readonly corruption: string | null
   /** The logs were replayed onto an empty tree, although the first snapshot may have had ACLs or nodes. */
   readonly lacksFirstSnapshot?: boolean
@@ -161,7 +161,7 @@ export interface DiskLoss {
   readonly missingZxid: number
   readonly isExact: boolean
   readonly cause: string
-  /** See `DiskFindings`. That is a loss even if no transaction is missing. */
+  /** The first snapshot is missing (see `DiskFindings`), which counts as data loss even if no transaction is missing. */
   readonly lacksFirstSnapshot?: boolean
   /** The time of the last remaining transaction, for operators. */
   readonly lastTimeMs?: number
@@ -181,7 +181,7 @@ export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'i
 export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isSyncForced = true): DiskVerdict {
   const { use, acceptedEpoch, currentEpoch, namedZxid } = findings
   const lastZxid = findings.lastZxid ?? 0
-  // The heartbeat file is never synced, and can be ahead of this server's own log.
+  // Use the heartbeat file only if the disk record may be stale: that file is never synced, and can be ahead of the local log.
   const isRecent = record !== null && (isSyncForced || record.isSettled)
   const floor = Math.max(record?.floor ?? 0, isRecent ? 0 : findings.unloggedCommit)
   const isExact = record?.isSettled === true && namedZxid <= Math.max(floor, lastZxid)
@@ -195,7 +195,7 @@ export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isS
 
 function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): string | null {
   const { lastZxid, corruption, doubt, currentEpoch, lacksFirstSnapshot } = findings
-  // A member has a snapshot before it adopts an epoch.
+  // An epoch without any data means data loss, because a member writes a snapshot before it adopts an epoch.
   if (lastZxid === null) return corruption ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
   // Rule floor-is-required: the files must reach the last zxid that the record lists as synced.
   if (lastZxid < floor) return corruption ?? doubt ?? 'a log was deleted, or has lost its end'

@@ -32,8 +32,8 @@ function isAhead(best: Vote, vote: Vote): boolean {
  */
 export class DiskVotingPolicy {
   /**
-   * Rule copied-disk-is-new. This server may have accepted a later epoch with its own disk. So it must not complete the quorum of a
-   * leader that has begun without it: that leader collects no more ACKEPOCHs, and may have been replaced.
+   * The disk is a copy, so this server may have accepted a later epoch with its previous disk (rule copied-disk-is-new). It must not
+   * complete the quorum of a leader that began without it: that leader collects no more ACKEPOCHs, and may have been replaced.
    */
   private readonly isCopy: boolean
   private isNew: boolean
@@ -44,7 +44,7 @@ export class DiskVotingPolicy {
   private readonly heardIds = new Set<number>()
   private readonly withHistory = new Set<number>()
   private best: Vote | null = null
-  /** The last candidate that this server has forgotten. Servers that still follow it repeat its lost history. */
+  /** The last candidate dropped by `forgetsBest`. Its followers' votes are ignored, because they still report the history it lost. */
   private forgottenId: number | null = null
 
   /** `selfVote` is the server's vote for itself, and `last` the outcome of its last election. */
@@ -97,7 +97,7 @@ export class DiskVotingPolicy {
     return isRelevant
   }
 
-  /** A candidate without weight belongs to no quorum, so its history does not count. */
+  /** Records a peer's vote. The history of a candidate with weight 0 is ignored, because that candidate belongs to no quorum. */
   private record(from: number, vote: CastVote, verifier: QuorumVerifier): void {
     if (vote.state === PeerState.following && vote.leader === this.forgottenId) return
     this.heardIds.add(from)
@@ -113,8 +113,8 @@ export class DiskVotingPolicy {
   }
 
   /**
-   * The best candidate may itself vote for a worse history, as after an operator has emptied its foreign disk. This server would
-   * wait forever for the history that is gone. So it forgets what it has heard, as a restart would, and returns true.
+   * Forgets all votes, as a restart would, and returns true if the best candidate now votes for a worse history, as after an operator has
+   * emptied its foreign disk. Otherwise this server would wait forever for a history that is gone.
    */
   private forgetsBest(from: number, vote: CastVote): boolean {
     if (!this.isNew || vote.zxid === VoteZxidSentinel.abstains) return false
@@ -139,7 +139,7 @@ export class DiskVotingPolicy {
     const isMet = claim === null || coversDiskClaim(vote.peerEpoch, vote.zxid, claim)
     // Rule new-disk-waits: a new disk votes only after it has heard from enough voters.
     if (isMet && (claim?.isExact === true || this.missing(verifier).length === 0)) return true
-    // This server may have led alone, so its partner need not have its writes.
+    // Refuse the candidate: with an oracle this server may have led alone, so the other voter may lack its writes.
     if (claim !== null && this.hasOracle) return false
     const others = [...verifier.voters].filter((id) => !this.withHistory.has(id))
     return !verifier.containsQuorum(new Set(others))
@@ -155,7 +155,7 @@ export class DiskVotingPolicy {
     if (!this.isNew) return null
     if (this.best === null) return this.isEnsembleOld ? this.missing(verifier) : null
     if (!this.maySupport(this.best, verifier)) return this.missing(verifier)
-    // The best candidate may have failed since its vote, and still rules out all others.
+    // Report the best candidate as awaited: it may have failed since its vote, but still rules out all others.
     return proposal !== null && isNewDiskVote(proposal) ? [this.best.leader] : null
   }
 }

@@ -26,7 +26,7 @@ export interface ElectionEffects {
    * its version is new; then the server has called `configure`.
    */
   adoptConfiguration(membership: Membership): boolean
-  /** Another voter looks for a leader while this server leads, or one with a new disk does while this server pauses. */
+  /** Reports a LOOKING voter while this server leads, or a LOOKING voter with a new disk during this server's election backoff. */
   voterLooking(serverId: number): void
   /**
    * Another voter leads in a later epoch, so this server's leader has been replaced. Called on observers and on servers that have
@@ -61,6 +61,6 @@ export interface ElectionParticipation {
   /** The server votes, but is no candidate. */
   readonly isElectorOnly: boolean
   readonly disk: DiskStatus
-  /** An operator has allowed the disk to count. */
+  /** An operator has allowed this server's disk to count towards a quorum. */
   readonly isApproved: boolean
 }

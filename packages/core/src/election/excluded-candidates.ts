@@ -17,11 +17,11 @@ type VoterTest = (serverId: number) => boolean
  * each acknowledged write. If no other leader is found, the search continues with all voters.
  */
 export class ExcludedCandidates {
-  /** In the order of their last failures. */
+  /** The ids of the failed candidates, in the order of their last failures. */
   private readonly ids = new Set<number>()
   /** The part of `ids` that the current search still excludes, in the same order. */
   private excluded = new Set<number>()
-  /** When the current search began to exclude them. */
+  /** When the current election began to exclude the failed candidates. */
   private sinceMs = 0
   /** For each leader: the voters that have reported it missing during this search. */
   private readonly reports = new Map<number, Set<number>>()
@@ -80,12 +80,12 @@ export class ExcludedCandidates {
     return true
   }
 
-  /** Returns true if the search includes more voters from now on. `isAvailable`: the voter may elect another leader. */
+  /** Ends exclusions that are due, and returns true if it ended any. `isAvailable` tests whether a voter may elect another leader. */
   expire(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest, nowMs: number): boolean {
     const { excluded } = this
     const mayContinue = (): boolean => nowMs < this.endMs && this.leavesQuorum(verifier, isAvailable, isLooking)
     if (excluded.size === 0 || nowMs - this.sinceMs < EXCLUSION_WITHOUT_QUORUM_MS || mayContinue()) return false
-    // A voter that failed earlier may have recovered. If all returned at once, the one that failed last could win for ever.
+    // Readmit the oldest failures first, since they may have recovered. If all returned at once, the latest could keep winning.
     for (const id of excluded) {
       excluded.delete(id)
       if (mayContinue()) break
@@ -101,7 +101,7 @@ export class ExcludedCandidates {
   /** Whether a quorum can be formed without the excluded voters and their supporters. */
   private leavesQuorum(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest): boolean {
     const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.excluded.has(id)))
-    // A voter abandons its silent leader once it hears that a quorum has none. If it stays, it cannot hear, and will elect nobody.
+    // Discount voters that stay with a silent leader although a quorum has lost it: they cannot receive, and will elect nobody.
     if (verifier.containsQuorum(new Set([...others].filter((id) => isLooking(id) || this.missedBy.has(id)))))
       for (const id of this.missedBy.keys()) others.delete(id)
     return verifier.containsQuorum(others)

@@ -134,7 +134,7 @@ export class FastLeaderElection {
     this.initialVote = this.outcome
     this.proposal = this.outcome
     this.electorate = new Electorate(options, options.isMultiAddressEnabled)
-    // Only a search restricts votes.
+    // Start with a policy that allows every vote. Restrictions apply only from `lookForLeader` on.
     this.disk = new DiskVotingPolicy(this.outcome, this.outcome, { ...DEFAULT_PARTICIPATION, isApproved: true }, options)
     this.outsiders = new ForeignVoters(options.quorumProofMs)
   }
@@ -243,7 +243,7 @@ export class FastLeaderElection {
     this.settled.clear()
     this.searchBegunMs = nowMs
     this.peers.electionStarted()
-    // This server has failed to lead, like the candidates that it excluded. It may need them, so it must not exclude them for ever.
+    // If this server has failed to lead too, clear the exclusions, because it may need the excluded candidates.
     if (this.isYielding) this.excludedCandidates.forget()
     this.excludedCandidates.electionStarted(nowMs)
     this.partnerAbsence.reset()
@@ -309,7 +309,7 @@ export class FastLeaderElection {
     this.announced = null
     this.excludedCandidates.forget()
     this.isYielding = false
-    // The disk has the leader's history now, and the next role may begin without an election.
+    // Trust the disk now: it has the leader's history, and the next role may begin without an election.
     this.disk.trust()
     this.outcome = { ...this.outcome, peerEpoch: epoch }
     this.peers.newDisks.clear()
@@ -563,7 +563,7 @@ export class FastLeaderElection {
     // counted without it. That candidate's own rounds must not take this server away from a winner.
     const isBallot = vote.state === PeerState.looking && vote.round >= this.roundNumber
     const mayWithdraw = isBallot && this.supporters.has(from) && this.excludedCandidates.has(vote.leader)
-    // A vote that a new disk may not support yet can still show that the proposal lacks a history.
+    // Recheck the proposal: even a vote that a new disk may not support yet can show that the proposed leader lacks data.
     const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
       this.takeLateSupport(from, vote)
@@ -591,7 +591,7 @@ export class FastLeaderElection {
   private reconsider(nowMs: number): void {
     if (this.phase === 'idle') return
     for (const ballot of this.ballots.votes()) {
-      // Former followers may still name this server with a history that it has lost.
+      // Skip stale votes for this server: former followers may still report a history that it has lost.
       if (ballot.leader === this.serverId && !this.isOwnState(ballot)) continue
       if (ballot.state !== PeerState.looking && this.mayHaveAcceptedEpochAfter(ballot)) continue
       if (this.prefers(ballot, this.proposal)) this.propose(ballot, nowMs)
@@ -608,7 +608,7 @@ export class FastLeaderElection {
     this.count()
   }
 
-  /** The vote of a server that also looks for a leader. */
+  /** Handles the vote of a server that is also LOOKING. */
   private takeBallot(from: number, vote: CastVote, nowMs: number): void {
     const hasVote = this.initialVote.zxid !== VoteZxidSentinel.abstains || this.isElectorOnly
     if (!hasVote || vote.zxid === VoteZxidSentinel.abstains) return
@@ -643,7 +643,7 @@ export class FastLeaderElection {
     this.sendProposal(nowMs)
   }
 
-  /** The vote of a server that has a leader. */
+  /** Handles the vote of a server that is FOLLOWING or LEADING. */
   private takeSettled(from: number, vote: CastVote, nowMs: number): void {
     if (this.excludedCandidates.has(vote.leader)) return
     if (vote.round === this.roundNumber) {

@@ -24,7 +24,7 @@ export class ForeignVoters {
 
   /** A voter that looks for a leader has proposed itself. `epoch` is the one in which this server serves, or null. */
   claimed(vote: Vote, epoch: number | null, nowMs: number): void {
-    // The voter has another disk now, with which it may rightly reach the foreign epoch.
+    // A voter whose epoch has changed has a different disk, so it is no longer foreign. It may later reach that epoch legitimately.
     if (!this.has(vote)) this.proven.delete(vote.leader)
     if (epoch === null) return
     if (vote.peerEpoch <= epoch || isNewDiskVote(vote)) this.claims.delete(vote.leader)
@@ -32,7 +32,7 @@ export class ForeignVoters {
       this.claims.set(vote.leader, { vote, sinceMs: nowMs })
   }
 
-  /** This server no longer serves. The time before the end of its last stall does not prove that the leader kept leading. */
+  /** Marks voters as foreign if this server kept serving for `proofMs` after their vote. Time before `stalledUntilMs` does not count. */
   servingEnded(nowMs: number, stalledUntilMs: number): void {
     for (const [id, { vote, sinceMs }] of this.claims)
       if (nowMs - Math.max(sinceMs, stalledUntilMs) >= this.proofMs) this.proven.set(id, vote)

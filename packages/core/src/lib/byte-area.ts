@@ -26,7 +26,7 @@ export function newByteArea(length: number): ByteArea {
   return byteAreaOf(new Uint8Array(length))
 }
 
-/** Creating a view costs as much as copying a hundred bytes, so callers should reuse the result. */
+/** Pairs the bytes with a new `DataView`. That costs as much as copying a hundred bytes, so callers should reuse the result. */
 export function byteAreaOf(bytes: Uint8Array): ByteArea {
   return { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) }
 }

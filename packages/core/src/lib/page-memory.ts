@@ -6,7 +6,7 @@
 
 import { type ByteArea, byteAreaOf } from './byte-area.ts'
 
-/** Large enough for the first page of each kind, and small enough to zero quickly: the simulator starts thousands of servers. */
+/** The smallest block: it holds the first page of each kind, yet is quick to zero for the simulator's thousands of servers. */
 const BLOCK_BYTES_MIN = 1 << 20
 const BLOCK_BYTES_MAX = 1 << 25
 

@@ -13,7 +13,7 @@ const RECORD_MASK = PAGE_RECORDS - 1
 export interface RecordKind {
   readonly part: 'nodes' | 'compact'
   readonly recordBytes: number
-  /** A multiple of the records in a page. Number 0 is never allocated. */
+  /** The first record number, a multiple of `PAGE_RECORDS`. Number 0 is never allocated. */
   readonly firstNumber: number
   /** A page with at most this many records is emptied when its chunk is evacuated. 0 if records must keep their numbers. */
   readonly sparseCount: number

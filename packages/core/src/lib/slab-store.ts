@@ -21,7 +21,7 @@ const GRANULE_SHIFT = 3
 /** The first granule of a chunk is never allocated, because reference 0 means no block. */
 const FIRST_OFFSET = 1 << GRANULE_SHIFT
 /**
- * From 32 MiB on, glibc's malloc always returns freed memory to the system. The unused part of a chunk costs only address space.
+ * Chunks are 32 MiB, the size from which glibc's malloc always returns freed memory. Their unused part costs only address space.
  */
 const CHUNK_SHIFT = 25
 const CHUNK_BYTES = 1 << CHUNK_SHIFT
@@ -230,7 +230,7 @@ export class SlabStore {
     return this.current
   }
 
-  /** The simulator replaces this method and the next one, so that even its small trees are compacted often. */
+  /** The size of a new chunk. The simulator overrides this and `sparseBytes`, so that even its small trees are compacted often. */
   chunkBytes(): number {
     return CHUNK_BYTES
   }

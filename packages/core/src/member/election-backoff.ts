@@ -32,7 +32,7 @@ export class ElectionBackoff {
   /** Multiplies the time that an election winner waits before it yields to a server that is ahead. Doubles until this server serves. */
   aheadBackoff = 1
   private outsideMs = 0
-  /** The last role that was refused, as a count of `failedJoins`. */
+  /** The value of `failedJoins` when the ensemble last refused this server's data. */
   private outsideJoin = 0
   private contradictedMs = 0
   private readonly config: ElectionBackoffSettings
@@ -97,7 +97,7 @@ export class ElectionBackoff {
    * happens in normal elections.
    */
   hasFailed(leaderId: number): boolean {
-    // The members resolve a conflict of histories by majority, and must connect to the leader to do so.
+    // Exclude no leader while histories conflict: members must connect to the leader to resolve the conflict by majority.
     if (this.outsideMs + this.contradictedMs > 0) return false
     return this.givenUp.has(leaderId) || (this.attempts.get(leaderId) ?? 0) >= 2
   }
@@ -114,7 +114,7 @@ export class ElectionBackoff {
 
   /** Returns the backoff in milliseconds. */
   after(wasObserving: boolean): number {
-    // A replaced leader refuses a member with a later epoch, too. That member must not miss all further elections.
+    // Use the long backoff only directly after a refusal. It may have come from a stale leader, and must not delay all later elections.
     const outsideMs = this.outsideJoin === this.failedJoins ? this.outsideMs : 0
     return Math.max(this.joinPauseMs(), outsideMs || this.contradictedMs, wasObserving ? this.observerPauseMs() : 0)
   }

@@ -28,7 +28,7 @@ export class EpochSkip {
     this.heardEpoch = Math.max(this.heardEpoch, epoch)
   }
 
-  /** The epoch that this server must exceed as a leader. It is not stored, so this server can still follow one of Apache's. */
+  /** The epoch that this server must exceed as a leader. It is not persisted, so this server can still follow an Apache leader. */
   get epochToExceed(): number {
     const accepted = Math.max(this.info.epochs.accepted, this.heardEpoch)
     const mark = this.info.restore

@@ -33,9 +33,9 @@ export interface MemberShellInfo {
   /** `lastZxid` may be the start of an epoch. */
   readonly replica: { readonly lastZxid: number; readonly lastTransactionZxid: number }
   readonly restore: RestoreMark
-  /** An operator has allowed the disk to count. */
+  /** An operator has allowed this member's disk to count towards a quorum. */
   readonly isApproved: boolean
-  /** The member cannot listen for learners. */
+  /** The member votes but cannot lead, because it cannot listen for learners. */
   readonly isElectorOnly: boolean
   /** A backoff that the shell needs before the next election, in milliseconds. */
   readonly pauseMs: number
@@ -67,15 +67,15 @@ export interface MemberEffects {
   listen(): void
   /** Schedules an election, replacing an earlier timer. WAITS for `startElection`. */
   scheduleElection(delayMs: number): void
-  /** WAITS for `epochStored`: lower the current epoch durably. */
+  /** Durably lowers the current epoch. WAITS for `epochStored`. */
   storeCurrentEpoch(epoch: number): void
   /** WAITS for `reloaded`: load the tree from the disk. */
   reload(): void
   /** WAITS for `reloaded`: quarantine all data, with the current epoch and the cluster ID. */
   quarantine(reason: string): void
-  /** WAITS for `beginRole`, in a later turn. */
+  /** Schedules a role for a later turn of the event loop. WAITS for `beginRole`. */
   beginRoleSoon(state: PeerState, leaderId: number): void
-  /** WAITS for `roleEnded`. */
+  /** Starts leading, following or observing. WAITS for `roleEnded`. */
   startRole(state: PeerState, leaderId: number): void
   /** Accepts the data loss: the disk counts as intact with the data that could be loaded. Durable on return. */
   acceptLoss(): void
@@ -85,11 +85,11 @@ export interface MemberEffects {
   looking(mayServeReadOnly: boolean): void
   /** The member serves. Consume the operator's approval, and record that the disk belongs to this member. */
   serve(epoch: number, duty: ServingStartTask): void
-  /** The shell must call `restartElection` in a later turn, because the role is the caller. */
+  /** Schedules `restartElection` for a later turn of the event loop, because the running role is still on the call stack. */
   restartElectionSoon(): void
   /** Tells the operator what to do. */
   reportConflict(data: DataConflict): void
   report(text: string): void
-  /** Logs a bug, because of which the member has not begun a role. */
+  /** Logs a violated invariant (a bug) that kept the member from starting a role. */
   reportViolation(invariant: string): void
 }

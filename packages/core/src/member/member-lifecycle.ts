@@ -27,9 +27,9 @@ import { type BackoffRandom, ElectionBackoff, type ElectionBackoffSettings } fro
 import { EpochSkip } from './epoch-skip.ts'
 import type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member-effects.ts'
 
-/** Longer than a quorum waits for better votes. */
+/** How long a follower with a slow disk delays its vote. It exceeds the time that a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
-/** Lets a new disk connect to the winner first. */
+/** The election delay that lets a voter with a new disk connect to the winner first. */
 const NEW_DISK_DELAY_MS = 500
 
 export interface MemberOptions {
@@ -52,7 +52,7 @@ interface Term {
   conflict: string | null
 }
 
-/** After a role, `term` is the one that has ended. */
+/** The member's lifecycle phase. Between roles, `term` is the term that has just ended. */
 type Phase =
   | { readonly name: 'starting' | 'looking' | 'stopping'; readonly term?: never }
   | { readonly name: 'pausing'; readonly term?: never; readonly isDiskBackoff?: boolean }
@@ -167,7 +167,10 @@ export class MemberLifecycle {
     this.effects.scheduleElection(delayMs)
   }
 
-  /** A new disk may need this voter's answer (`replaced-disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
+  /**
+   * Shortens the disk backoff for a voter with a new disk, which may need this member's reply (`replaced-disk-fence.ts`). Does nothing if
+   * the local disk is new too, because the two members would wake each other forever.
+   */
   voterIsLooking(serverId: number): void {
     if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
     if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.scheduleElection(NEW_DISK_DELAY_MS)
@@ -185,7 +188,7 @@ export class MemberLifecycle {
     if ((mayLead(disk) && mayVote(disk) && election.machine.awaitedVoters === null) || !info.isApproved) return false
     if (!mayLead(disk)) {
       if (this.state.name !== 'looking' || election.machine.state !== PeerState.looking) return true
-      // The round must not end with a role while the disk changes.
+      // Restart the election, so that the current round cannot assign a role while the disk changes.
       election.restart(info.configuration)
       this.forgetEpoch('loss')
     } else if (mayVote(disk)) election.approveNewDisk()
@@ -288,7 +291,7 @@ export class MemberLifecycle {
     if (this.leaderId !== null) this.backoff.joinFailed(this.leaderId)
   }
 
-  /** This winner needs an absent voter. That may be the former leader, which stays while it seems to synchronise a follower. */
+  /** Announces this server's win because it needs an absent voter, such as a former leader that still seems to sync a follower. */
   announceWin(): void {
     this.info.election.announceLeadership(this.info.configuration.committed.voters)
   }
@@ -299,7 +302,7 @@ export class MemberLifecycle {
     if (this.leaderId !== null) this.backoff.leaderAbandoned(this.leaderId)
   }
 
-  /** The role ends next, and the following one needs no election. */
+  /** Records the designated next leader. The current role is about to end, and the next one starts without an election. */
   successorNamed(leader: number): void {
     const { machine } = this.info.election
     this.leaderId = leader
@@ -369,10 +372,10 @@ export class MemberLifecycle {
 
   // --- configurations --------------------------------------------------------------------------
 
-  /** Another member's vote has brought a list with other members. */
+  /** Restarts the election after a different member list was adopted from a peer's vote. */
   configurationAdopted(): void {
     this.info.election.restart(this.info.configuration)
-    // Every other phase leads to an election by itself, and two elections would start two roles on the same data.
+    // Schedule an election only while looking. Other phases start their own, and two elections would run two roles on the same data.
     if (this.state.name === 'looking') this.scheduleElection(0)
   }
 

@@ -22,7 +22,7 @@ import { hasSameQuorumAddresses } from './member-equality.ts'
 import type { Membership } from './membership.ts'
 import type { QuorumVerifier } from './quorum-verifier.ts'
 
-/** The content of the node, as JSON. */
+/** The JSON content of the node `/zookeeper/replaced-<id>`. */
 export interface Replacement {
   /** The election addresses of the member's earlier machines, as `host:port`. */
   readonly formerAddresses: readonly string[]
@@ -36,7 +36,7 @@ export function replacementPath(serverId: number): string {
   return `${REPLACED_MEMBER_PREFIX}${serverId}`
 }
 
-/** Returns null for malformed data, which counts as no replacement. */
+/** Parses the data of a replacement node. Null or malformed data counts as no replacement. */
 export function parseReplacement(data: Uint8Array | null): Replacement {
   if (data === null) return NO_REPLACEMENT
   try {
@@ -60,15 +60,15 @@ export class MemberReplacements {
       const { tree } = database
       const node = tree.findPath(replacementPath(serverId))
       if (node === 0) return NO_REPLACEMENT
-      // A backup of another ensemble says nothing about the machines of this one.
+      // Ignore a node that was restored from another ensemble's backup: it does not describe this ensemble's machines.
       const { zxid, backupZxid } = restoreMarkOf(database)
       return parseReplacement(backupZxid > 0 && tree.nodes.getNumber(node, MZXID) < zxid ? null : tree.data(node))
     })
   }
 
   /**
-   * Rule replaced-machine-stays-out. Why a server that has `announced` these election addresses must get no link, or null. `listed` are its addresses in the committed
-   * and the proposed list. Static lists may differ for good reasons, such as NAT.
+   * Why a server that has `announced` these election addresses must be refused, or null (rule replaced-machine-stays-out). `listed` are its
+   * addresses in the committed and proposed member lists. Static lists are not checked: they may differ, as with NAT.
    */
   whyFormerMachine(
     serverId: number,

@@ -34,7 +34,7 @@ export type ReconfigPlan = { readonly next: QuorumVerifier } | { readonly next: 
 export interface ReconfigValidator {
   /** Checks a request without changing any state. `zxid` becomes the version of the new configuration. */
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan
-  /** A member that cannot store the proposal exits, and the other disks are probably as full. Check the ACL first. */
+  /** Whether this disk cannot store the proposal. Other disks are probably as full, and their members would exit. Check the ACL first. */
   isDiskUnwritable(): boolean
   /** Records that the transaction for `next` is prepared. Further reconfigurations are refused until it is committed. */
   prepared(next: QuorumVerifier): void
@@ -101,7 +101,7 @@ function planReconfig(
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
   if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)
   const next = makeQuorumVerifier({ ...membership, version: zxid })
-  // An archive never votes, so the ensemble would tolerate fewer failures than its list says.
+  // Refuse to make an archive a voter. It never votes, so the ensemble would tolerate fewer failures than its member list says.
   if ([...next.voters].some((id) => isArchive(lastSeen.member(id)))) return refusal(ErrorCode.BAD_ARGUMENTS)
   const votersMin = rules.isStandaloneEnabled ? 2 : 1
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
@@ -132,7 +132,7 @@ function requestedMembership(request: ReconfigRequest, present: Membership, isMu
   }
 }
 
-/** Dynamic files are Latin-1 property files, in which a backslash begins an escape. */
+/** Matches characters that a dynamic configuration file cannot hold. It is a Latin-1 property file, with backslash escapes. */
 const UNSTORABLE = /[^\n -[\]-\xff]/
 
 /**
@@ -183,7 +183,7 @@ function parseId(text: string): number {
   return parseBoundedInteger(text, 0, Number.MAX_SAFE_INTEGER, 'a server id must be a whole number')
 }
 
-/** Whether the member needs this address for other members. An observer never opens its quorum port. */
+/** Whether a client address collides with the member's election or quorum port. An observer never opens its quorum port. */
 export function isPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
   if (address === null) return false
   const ipOf = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host)

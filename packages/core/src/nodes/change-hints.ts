@@ -52,17 +52,17 @@ export class ChangeHints {
     return this.words[index * HINT_WORDS + 1] as number
   }
 
-  /** Signed, as stored in node records. */
+  /** The CRC of path and data, signed as in node records. */
   contentCrc(index: number): number {
     return this.words[index * HINT_WORDS + 2] as number
   }
 
-  /** Unsigned. */
+  /** The node's digest after the change, unsigned. */
   digest(index: number): number {
     return (this.words[index * HINT_WORDS + 3] as number) >>> 0
   }
 
-  /** Unsigned. */
+  /** The parent's digest after the change, unsigned. */
   parentDigest(index: number): number {
     return (this.words[index * HINT_WORDS + 4] as number) >>> 0
   }

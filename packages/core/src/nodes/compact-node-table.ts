@@ -37,7 +37,7 @@ import {
 } from './node-fields.ts'
 
 const SLASH = 0x2f
-/** As in record-pages.ts. */
+/** Must equal `PAGE_SHIFT` in record-pages.ts. */
 const PAGE_SHIFT = 12
 const PAGE_RECORDS = 1 << PAGE_SHIFT
 const RECORD_MASK = PAGE_RECORDS - 1

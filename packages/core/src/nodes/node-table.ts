@@ -35,7 +35,7 @@ import {
   VERSION,
 } from './node-fields.ts'
 
-/** As in record-pages.ts. */
+/** Must equal `PAGE_SHIFT` in record-pages.ts. */
 const PAGE_SHIFT = 12
 const PAGE_RECORDS = 1 << PAGE_SHIFT
 const RECORD_MASK = PAGE_RECORDS - 1

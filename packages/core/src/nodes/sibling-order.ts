@@ -48,7 +48,7 @@ export class SiblingOrder {
     this.lastCzxid = czxid
   }
 
-  /** Call it after the last node. */
+  /** Sorts the siblings that arrived out of order. Call it after the snapshot's last node. */
   finish(): void {
     for (const parent of this.unsorted) this.sort(parent)
     this.unsorted.clear()
@@ -81,7 +81,7 @@ export class SiblingOrder {
     nodes.setInt(before, NEXT_SIBLING, 0)
   }
 
-  /** Children created by one multi share a zxid, and the snapshot does not record their order. Their names usually ascend. */
+  /** Orders children of one multi by name. They share a zxid and the snapshot lacks their order, but their names usually ascend. */
   private compareNames(left: number, right: number): number {
     return this.pathOf(left) < this.pathOf(right) ? 1 : -1
   }

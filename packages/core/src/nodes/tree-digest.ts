@@ -25,7 +25,7 @@ export class TreeDigest {
     this.low = other.low
   }
 
-  /** Unsigned. */
+  /** The digest as an unsigned 64-bit number. */
   toBigInt(): bigint {
     return (BigInt(this.high >>> 0) << 32n) | BigInt(this.low)
   }

@@ -12,14 +12,14 @@
 
 import type { Session } from './session.ts'
 
-/** A member asks for a confirmation at least once a second. If a step takes longer than this, the member or its leader has stalled. */
+/** A longer gap between leader confirmations means that the member or the leader stalled. Members request one at least once a second. */
 const STEP_MS_MAX = 1500
 
 /** A session's id, and the milliseconds for which it was silent while the ensemble served. */
 export type SessionIdleTime = readonly [sessionId: bigint, silentMs: number]
 
 export class SessionIdleTimes {
-  /** The sessions whose last connection was here, each with the served time from which it is silent. That time may lie ahead. */
+  /** For each session last connected here, when its idle time starts, on the `servedMs` clock. The start may be in the future. */
   private readonly silentFrom = new Map<bigint, number>()
   private servedMs = 0
   /** The real time at which the served time was `servedMs`. Null while the member has no leader. */
@@ -32,7 +32,7 @@ export class SessionIdleTimes {
     return this.silentFrom.size
   }
 
-  /** Whether the last confirmation said that all members obey the rules on which the proof depends. */
+  /** Whether the leader's last confirmation said that all members follow the rules that make idle times reliable. */
   get isVouchedFor(): boolean {
     return this.vouchedFromMs <= this.servedMs
   }
@@ -41,33 +41,36 @@ export class SessionIdleTimes {
     this.silentFrom.set(sessionId, this.servedAt(nowMs))
   }
 
-  /** The rule `third-after-resumption`: a member that is partitioned may answer the older connection until its lease ends. */
+  /**
+   * Starts the idle time a third of the timeout from now, because a partitioned member may answer the older connection until its lease ends
+   * (the rule `third-after-resumption`).
+   */
   resumed(sessionId: bigint, longestTimeoutMs: number, nowMs: number): void {
     this.silentFrom.set(sessionId, this.servedAt(nowMs) + longestTimeoutMs / 3)
   }
 
-  /** The rule `activity-ends-silence`. Call with each report of activity, because a lease may begin with it. */
+  /** Resets the idle time (the rule `activity-ends-silence`). Call it for each activity report, because each may start a lease. */
   heard(sessionId: bigint, nowMs: number, agoMs = 0): void {
     const fromMs = this.silentFrom.get(sessionId)
     if (fromMs !== undefined) this.silentFrom.set(sessionId, Math.max(fromMs, this.servedAt(nowMs) - agoMs))
   }
 
-  /** An I/O thread may have answered the client until the end of the lease, and its report of that is lost with the connection. */
+  /** Counts the client as active until its lease ended: an I/O thread may have answered it, and that report is lost on disconnect. */
   disconnected({ id, leaseEndMs }: Pick<Session, 'id' | 'leaseEndMs'>, nowMs: number): void {
     this.heard(id, nowMs, Math.max(nowMs - leaseEndMs, 0))
   }
 
-  /** The log shows that the session has ended, or has another connection (the rule `only-last-member`). */
+  /** Stops tracking a session that the log shows as ended or reconnected (the rule `only-last-member`). */
   forget(sessionId: bigint): void {
     this.silentFrom.delete(sessionId)
   }
 
-  /** The rule `forget-when-unlogged`: any session may have moved without a record. */
+  /** Forgets all idle times, because any session may have moved without a log record (the rule `forget-when-unlogged`). */
   forgetAll(): void {
     this.silentFrom.clear()
   }
 
-  /** The member has applied a leader's history, which has these sessions. A session's creation may have been lost. */
+  /** Starts measuring under a new leader. Drops sessions that are not in its history, since their creation may have been lost. */
   attach(sessions: ReadonlyMap<bigint, unknown>, nowMs: number): void {
     for (const id of this.silentFrom.keys()) if (!sessions.has(id)) this.silentFrom.delete(id)
     this.stepMs = nowMs

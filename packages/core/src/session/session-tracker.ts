@@ -100,8 +100,8 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /**
-   * The session's client waits in some server's queue of connect requests. Owner and timeout stay, because the request may be dropped,
-   * and the client may still be with the owner.
+   * Keeps a session alive while its connect request is queued on some server. Owner and timeout do not change, because the request may be
+   * dropped, and the client may still be connected to the owner.
    */
   touchWaiting(id: bigint, nowMs: number): void {
     const session = this.byId.get(id)
@@ -124,9 +124,9 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /**
-   * Brings a session's expiry forward by the idle time that its last member has reported to this leader. The rule `only-unowned`: the
-   * report may be out of date if anything was said about the session over another link. A member that keeps rejoining could also
-   * prolong it.
+   * Brings a session's expiry forward by the idle time that its last member has reported to this leader. The report is ignored if another
+   * link owns the session (the rule `only-unowned`), because it may be stale. It never postpones the expiry, or a member that keeps
+   * rejoining could keep the session alive.
    */
   carry([id, silentMs]: SessionIdleTime, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
@@ -238,7 +238,7 @@ export class SessionTracker<Attachment extends object = object> {
   private extend(session: Session<Attachment>): void {
     const { owner, left, timeoutMs, expiryTick } = session
     let untilMs = this.unheardUntilMs(owner)
-    // A resumption may come from an attempt that the client has abandoned. The client is then still with an earlier owner.
+    // Check earlier owners too: the client may have abandoned the attempt that resumed the session, and still be with one of them.
     for (const earlier of left?.owners ?? NONE) untilMs = Math.max(untilMs, this.unheardUntilMs(earlier))
     const neededTick = Math.floor((untilMs + timeoutMs) / this.tickMs) + 1
     if (neededTick <= expiryTick) return

@@ -11,7 +11,7 @@ import type { TreeAccess } from './tree-access.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
 const STATS_NAME = '/zookeeper_stats'
-/** The usage that the server writes, which changes neither mzxid nor version, is always shorter than this. */
+/** Longer quota texts are cached by mzxid and version. The server's usage updates change neither, but are always shorter. */
 const SHORT_TEXT_BYTES_MAX = 128
 
 /** -1 means no limit. */

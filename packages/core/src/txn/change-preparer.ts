@@ -91,7 +91,7 @@ export interface PreparerOptions {
 export interface MemoryHeadroom {
   /** Whether about `bytes` more can be allocated. */
   take(bytes: number): boolean
-  /** Whether a small allowance has `bytes` left, after `take` has refused them. */
+  /** Whether the small memory reserve can supply `bytes` that `take` has refused. */
   takeAllowance?(bytes: number): boolean
   /** Like `take`, for a new ACL or quota. Both are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
@@ -124,7 +124,7 @@ export class ChangePreparer {
   readonly hints: ChangeHints = new ChangeHints()
   private readonly database: Database
   private readonly options: PreparerOptions
-  /** Null if no node inherits. */
+  /** The paths of `acl.inherit`, or null if there are none. */
   private readonly inheriting: AclInheritancePaths | null
 
   // The following fields describe the request that is being prepared.
@@ -294,7 +294,7 @@ export class ChangePreparer {
     return this.isAllowed(parent, Perm.admin) ? counterOfChildName(utf8Read(path, end - nameLength, end)) : 0
   }
 
-  /** The record of a replaced machine can keep a voter out, so changing it requires the reconfig permission. */
+  /** Whether the path records a replaced machine and the requester lacks the reconfig permission. Such a node can lock a voter out. */
   private isForOperators(bytes: Uint8Array, start: number, length: number): boolean {
     if (!isReplacementRecord(bytes, start, length)) return false
     const config = this.database.tree.findPath(CONFIG_PATH)

@@ -285,7 +285,7 @@ export class PendingView {
     return this.findPending(hash, nodes.slabs.chunk(ref).view, nodes.slabs.offset(ref), nodes.pathLength(node))
   }
 
-  /** Scans the whole queue. Sessions end so rarely that this is cheaper than keeping a list for each. */
+  /** Appends the session's pending new ephemeral nodes. Sessions end rarely, so scanning the queue is cheaper than a list for each. */
   private addFreshEphemeralsOf(owner: bigint, owned: number[]): void {
     const { nodes } = this.tree
     for (let i = 0; i < this.queueSize; i++) {

@@ -69,7 +69,7 @@ export class WatcherEntry {
 
 export class WatchStore {
   readonly paths: WatchedPaths
-  /** A watcher without watches keeps its holder, because it will probably set another watch or disconnect soon. */
+  /** The entry of each watcher. It outlives the last watch, because the watcher will probably set another or disconnect soon. */
   readonly holders: Map<Watcher, WatcherEntry> = new Map()
   /** The number of data watches and child watches, counting each pair of path and watcher once. */
   dataCount = 0

@@ -15,7 +15,7 @@ import { CTIME, CZXID, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts
  */
 export type ArchiveLeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
 
-/** `leadersId` is the cluster ID in LEADERINFO: see `Extension`. */
+/** Decides whether an archive may follow a leader. `leadersId` is the cluster ID in LEADERINFO: see `Extension`. */
 export function judgeLeaderForArchive(
   local: { readonly id: number; readonly lastZxid: number },
   leadersId: number | undefined,
@@ -61,7 +61,7 @@ export class ArchiveLag {
   private zxid: number | null = null
   /** The archive has all that was committed by this time, unless it has not reported yet. */
   private completeAtMs: number
-  /** Under load every report is a little behind. So it is compared with the leader's last zxid at an earlier report. */
+  /** The leader's last zxid at an earlier report. Reports are compared with it, because under load each lags the current zxid. */
   private goal: { readonly zxid: number; readonly atMs: number } | null = null
 
   constructor(nowMs: number) {

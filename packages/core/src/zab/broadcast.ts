@@ -31,7 +31,7 @@ export class Broadcast<Link extends object> {
   private readonly rounds: ConfirmationRounds
   private isAllowedToCommit = true
 
-  /** `sid` is this leader. */
+  /** `sid` is this leader's server id. */
   constructor(epoch: number, sid: number, configs: LeaderConfigs, learners: LearnerLinks<Link>, effects: LeaderEffects<Link>) {
     this.epoch = epoch
     this.sid = sid

@@ -124,7 +124,7 @@ export class EpochAckDiskTracker {
     return [...this.with('repeated')].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
   }
 
-  /** Whether the servers with a conflicting history form a quorum. A history that a standalone server has continued gives way to any. */
+  /** Whether the servers with a conflicting history form a quorum. Always true if this leader's disk was used in standalone mode. */
   isOutvoted(verifiers: readonly QuorumVerifier[]): boolean {
     return this.local.disk.kind === 'standalone' || verifiers.every((verifier) => verifier.containsQuorum(this.with('diverged')))
   }

@@ -31,8 +31,8 @@ const NO_QUORUM_MS = 1500
  */
 const NO_COMMIT_MS = 1500
 /**
- * A winner that stores its epoch sends heartbeats for this long after each completed disk call. Its followers then wait for their own
- * limit, so a sync may take 3.3 s by default, and a hung winner is still replaced within 5 s.
+ * An elected leader that is storing its epoch sends heartbeats for this long after each completed disk call. Its followers then wait for
+ * their own timeout, so an fsync may take 3.3 s by default, and a hung leader is still replaced within 5 s.
  */
 const DISK_TIMEOUT_MS = 1500
 
@@ -46,9 +46,9 @@ export interface FastHeartbeatSettings {
 
 /** The I/O and timers that `FastHeartbeats` needs from the server. */
 export interface FastHeartbeatEffects<Link> {
-  /** From the learner's first packet. `isAnnounced` is false if that had no extension, as with Apache's servers. */
+  /** The capabilities in the learner's first packet. `isAnnounced` is false if it had no extension, as with Apache's servers. */
   capabilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
-  /** `intervalPassed` must follow after this time, unless `cancelTimer` comes first. */
+  /** Schedules a call of `intervalPassed` after `delayMs`, unless `cancelTimer` comes first. */
   startTimer(delayMs: number): void
   cancelTimer(): void
   sendFastHeartbeat(link: Link, isFailoverAllowed: boolean, isUnheard: boolean): void
@@ -88,14 +88,14 @@ export class FastHeartbeats<Link extends object> {
     this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
   }
 
-  /** The winner has begun a write or a sync of its epoch. */
+  /** Call when the elected leader begins to write or fsync its epoch. */
   diskWorkStarted(): void {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
     if (this.diskIntervalsLeft === 0) this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
     this.diskIntervalsLeft = DISK_TIMEOUT_MS / FAST_HEARTBEAT_INTERVAL_MS
   }
 
-  /** Only releases with leases accept a fast heartbeat before their synchronisation. Apache's followers would exit. */
+  /** Sends fast heartbeats to waiting learners with leases. Others accept none before synchronisation: Apache's would exit. */
   private heartbeatDuringDiskWork(): void {
     const { effects } = this
     if (--this.diskIntervalsLeft > 0) effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
@@ -153,7 +153,7 @@ export class FastHeartbeats<Link extends object> {
     const { leader } = this
     if (this.interval - this.progressIn <= NO_COMMIT_MS / FAST_HEARTBEAT_INTERVAL_MS) return false
     const waiting = leader.forwarding.filter((each) => (this.ackedZxids.get(each) ?? -1) > leader.lastCommitted)
-    // If the servers that have acknowledged are a quorum, the proposal waits for a reconfiguration's other quorum, as a new leader would.
+    // No failover if those that acknowledged are a quorum: the proposal awaits a reconfiguration's new quorum, as any leader's would.
     return (
       waiting.includes(link) && !leader.committed.containsQuorum(new Set(waiting.flatMap((each) => leader.sidOf(each) ?? [])))
     )

@@ -63,8 +63,8 @@ export interface JoinContext {
 }
 
 /**
- * A learner that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
- * That hides whether it is ahead, which is safe only towards the leader that has already rejected the end of this history.
+ * Whether the learner has already refused this leader's TRUNC. It then requests a snapshot, and keeps its files until that arrives. The
+ * request hides whether the learner is ahead, so it is safe only with the leader that rejected the end of its history.
  */
 export function hasRefusedTruncation(now: JoinContext, refused: JoinContext | null): boolean {
   return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
@@ -101,7 +101,7 @@ export function compareHistories(
     const transaction = local.transactionAt(zxid)
     // A transaction that only one server has is no contradiction: it may never have been committed.
     if (typeof transaction !== 'number') continue
-    // The marks go back in time, and each further one may cost a scan of a log.
+    // Decide at the first comparable mark, because each older one may cost a log scan.
     return transaction === fingerprint ? 'same' : 'other'
   }
   if (agreement === 'same') return 'same'

@@ -17,7 +17,7 @@ export interface LeaderEffects<Link extends object> {
   readonly localHistory: LocalHistoryView
   /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
   persistAcceptedEpoch(epoch: number): void
-  /** A quorum has accepted the epoch. `epochStored` must follow in the same way. */
+  /** Stores the epoch that a quorum has accepted. The shell calls `epochStored` when it is durable. */
   persistCurrentEpoch(epoch: number): void
   /**
    * Stores `config` as the last proposed configuration, durable before the log's next entry. From now on its members receive election

@@ -44,20 +44,20 @@ export interface LeaderTransferEffects<Link, Requester> {
   isOpen(link: Link): boolean
   /** Whether all accepted writes are committed. */
   isDrained(): boolean
-  /** `timedOut` must follow after this time, unless `cancelTimer` comes first. There is one timer at most. */
+  /** Schedules a call of `timedOut` after `delayMs`, unless `cancelTimer` comes first. There is one timer at most. */
   startTimer(delayMs: number): void
   cancelTimer(): void
   refuse(requester: Requester, reason: string): void
   /** No more writes may be accepted. */
   closeWrites(): void
-  /** `progressed` must follow when `isDrained` is true. */
+  /** Requests a call of `progressed` once `isDrained` is true. */
   awaitDrain(): void
   /** Tells these learners, and then this server, which server leads next. */
   nameSuccessor(successorId: number, links: readonly Link[]): void
   resign(reason: string): void
 }
 
-/** `reason` says why the epoch ends. */
+/** The stage of a leader transfer. `reason` says why the epoch ends. */
 type Stage<Link, Requester> =
   /** `deciding` lies between two stages, so that an effect that closes a link cannot end the same stage again. */
   | { readonly name: 'leading' | 'deciding' | 'over' }
@@ -132,7 +132,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     this.progressed()
   }
 
-  /** Whether the stage has what it waits for. */
+  /** Whether the current stage's wait condition is met. */
   private isComplete(): boolean {
     const { stage, effects } = this
     switch (stage.name) {

@@ -37,7 +37,7 @@ export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over
 
 /** A replaced disk's wait is reported after this many heartbeats. A normal wait is much shorter. */
 const FENCE_REPORT_BEATS = 3
-/** The minimum wait for a follower's ACKEPOCH. It needs a disk sync, however short `tickTime` is. */
+/** The minimum wait for a follower's ACKEPOCH. The follower must fsync first, however short `tickTime` is. */
 const ACK_EPOCH_WAIT_MIN_MS = 2000
 
 /**
@@ -159,7 +159,7 @@ export class Leader<Link extends object> {
     return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
   }
 
-  /** Members pause their logs while they store a new configuration, so their acknowledgements are late even if their disks work. */
+  /** Whether members may still be storing a new configuration. They pause their logs meanwhile, so even healthy disks acknowledge late. */
   private get isConfigFresh(): boolean {
     return this.storing.beats > 0
   }
@@ -291,7 +291,7 @@ export class Leader<Link extends object> {
     return this.state === 'promises' || (this.state === 'newLeader' && this.fence.waiting.size > 0)
   }
 
-  /** Whether a quorum has accepted the epoch, but too few of its disks count. */
+  /** Whether a quorum has accepted the epoch, but too few of its members have trusted disks. */
   get needsAbsentVoter(): boolean {
     return this.awaitsApproval && (this.state === 'newLeader' || this.quorum.hasAllQuorums())
   }
@@ -377,8 +377,8 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * This server's disk has answered a call, and has synced up to `syncedZxid`. No follower is late with a proposal that neither this
-   * working disk nor a quorum has yet. A new log takes many calls, so otherwise slow disks would cause an election.
+   * Reports that the local disk has completed a call, and has synced up to `syncedZxid`. Followers get more time for proposals that neither
+   * this disk nor a quorum has yet. Starting a log takes many calls, so slow disks would otherwise cause an election.
    */
   diskResponded(syncedZxid: number, lastSyncMs: number): void {
     // A follower with an equally slow disk may have to finish an earlier sync first.
@@ -486,9 +486,9 @@ export class Leader<Link extends object> {
       this.close(link, `it has the id of this server, ${sid}: one of the two servers has a wrong myid file`)
       return
     }
-    // A replaced machine must not disconnect its successor. Only ACKEPOCH tells the two apart.
+    // If this member was replaced, keep its older link until ACKEPOCH shows which machine this is: the old must not disconnect the new.
     if (this.diskZxidOf(sid) === 0) this.closeOlderLinkOf(sid, link)
-    // The learner's last vote may not have arrived yet.
+    // Prefer the epoch in this packet, because the learner's last vote may not have arrived yet.
     const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
     if (this.refusesPreRestoreDisk(link, sid, adoptedEpoch)) return
     if (epochOf(zxid) < this.proposedEpoch) this.fence.forget(sid)
@@ -543,7 +543,7 @@ export class Leader<Link extends object> {
     return replacements?.diskZxidOf(sid, this.configs.committed, Math.max(lastZxid, this.lastProposed)) ?? 0
   }
 
-  /** Rule replaced-disk-stays-out. Returns true if it has closed the link. */
+  /** Refuses a disk from before its member was replaced (rule replaced-disk-stays-out). Returns true if it has closed the link. */
   private refusesFormerDisk(link: Link, sid: number, history: AckEpochHistory): boolean {
     const reason = replacedDiskRejection(sid, { ...history, zxid: history.claim?.zxid ?? history.zxid }, this.diskZxidOf(sid))
     if (reason === null) this.closeOlderLinkOf(sid, link)
@@ -551,7 +551,7 @@ export class Leader<Link extends object> {
     return reason !== null
   }
 
-  /** A server that connects again has given up its older connection, even if this leader has not noticed it yet. */
+  /** Closes the server's other links. A server that reconnects has abandoned them, even if this leader has not noticed yet. */
   private closeOlderLinkOf(sid: number, link: Link): void {
     for (const [other, learner] of this.learners) {
       if (learner.sid === sid && other !== link) this.close(other, `server ${sid} has connected again`)
@@ -578,7 +578,7 @@ export class Leader<Link extends object> {
     this.effects.persistAcceptedEpoch(epoch)
   }
 
-  /** The leader counts for the quorum of a phase when its own epoch for that phase is durable. Its learners wait until then. */
+  /** Whether the leader's epoch for this phase is durable. Until then the leader does not count for the quorum, and learners wait. */
   private get isEpochStored(): boolean {
     return this.quorum.acks.has(this.options.sid)
   }
@@ -635,7 +635,7 @@ export class Leader<Link extends object> {
     }
   }
 
-  /** Only this leader proposes transactions in its epoch. So a transaction of this epoch that it never proposed belongs to another history. */
+  /** Whether `lastZxid` is in this leader's epoch but was never proposed by it. Such a transaction belongs to a diverged history. */
   private isBeyondEpoch(lastZxid: number): boolean {
     return this.state === 'leading' && epochOf(lastZxid) === this.proposedEpoch && lastZxid > this.lastProposed
   }
@@ -764,7 +764,7 @@ export class Leader<Link extends object> {
   private isFenceWaivedWith(synced: Iterable<number>): boolean {
     const { disks, fence } = this
     const present = new Set([this.options.sid, ...synced])
-    // An approval and the findings of the election must not excuse a disk that is lost months later.
+    // Once leading, ignore the operator's approval and the election's findings: they must not cover a disk that is lost months later.
     if (this.state === 'leading') return isFenceWaived([this.configs.committed], new Set(fence.lostDisks()), present)
     const doubtful = new Set([...disks.with('new'), ...fence.lostDisks(disks.with('unbound'))])
     return disks.areNewDisksApproved || isFenceWaived(this.voters.verifiers, doubtful, present)
@@ -784,7 +784,7 @@ export class Leader<Link extends object> {
     const { lastZxid } = this.options
     if (relation === 'other' || clusterId === 0) return
     if (relation === 'same' || zxid === lastZxid) this.learnersClusterId = clusterId
-    // After a snapshot, this leader has no transaction to compare with a learner that is behind.
+    // Fall back to the cluster ID of a learner that is behind: after a snapshot, this leader has no transaction to compare with it.
     else if (zxid >= 0 && zxid < lastZxid) this.learnersClusterId ||= clusterId
   }
 
@@ -832,7 +832,7 @@ export class Leader<Link extends object> {
     learner.silentBeats = 0
     learner.deadlineTick = this.voters.tick + this.options.syncLimitTicks
     this.effects.sendUpToDate(link, learner.history)
-    // A round in flight may need this learner.
+    // Ping at once, because a confirmation round in flight may need this learner's reply.
     if (this.round > 0) this.effects.sendPing(link, this.round)
   }
 
@@ -906,8 +906,8 @@ export class Leader<Link extends object> {
   private beatPhase(): void {
     this.phaseBeats++
     if (this.state === 'promises' && this.disks.with('ahead').size > 0 && this.phaseBeats <= this.options.initLimitTicks * 2) {
-      // A server that is ahead can connect before this winner's voters, which wait for better votes or are far away. It may be unable
-      // to lead.
+      // Wait before yielding. A server that is ahead may be unable to lead, and can connect before this leader's own voters, which wait for
+      // better votes or are far away.
       if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
       this.yieldLeadership()
     }
@@ -933,8 +933,8 @@ export class Leader<Link extends object> {
     if (!this.voters.beat()) return
     const missing = this.voters.missingForQuorum()
     if (missing === null) {
-      // A proposal needs the quorums that applied when it was proposed. They may need a voter that has since become an observer, or one
-      // that still is.
+      // Resign if a proposal cannot get the quorums that applied when it was proposed. They may need a voter that has since become an
+      // observer, or a new voter that is still an observer.
       if (this.broadcast?.canCommitWith(this.voters.acknowledgingSids()) === false)
         this.resign('a proposal from the time of a reconfiguration cannot get its quorums: a later epoch completes it')
       return
@@ -951,7 +951,7 @@ export class Leader<Link extends object> {
     return this.voters.absentPartner(this.state === 'leading')
   }
 
-  /** The absent partner, if this server may act for it now. */
+  /** The id of the absent second voter, if the oracle lets this server acknowledge on its behalf; otherwise null. */
   private replacedPartner(): number | null {
     const partner = this.voters.standsInForPartner ? this.absentPartner() : null
     return partner !== null && this.effects.queryOracle() ? partner : null

@@ -22,7 +22,7 @@ export interface LearnerEffects {
    * version.
    */
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void
-  /** WAITS for `epochStored`. */
+  /** Durably stores the accepted epoch. WAITS for `epochStored`. */
   persistAcceptedEpoch(epoch: number): void
   /** WAITS for `epochStored`. Before this call, the disk has all transactions that the learner has logged. */
   persistCurrentEpoch(epoch: number): void

@@ -38,7 +38,7 @@ export class LearnerState {
   silentBeats = 0
   /** The round of the last heartbeat. The learner's answer, which reports its active sessions, is due at the next one. */
   private dueRound = 0
-  /** Heartbeats since that answer was last overdue. */
+  /** Heartbeats since the learner's PING reply was last overdue. */
   beatsSinceGap: number = Number.POSITIVE_INFINITY
   /** Until this tick the learner counts as active for the leader's own quorum. */
   deadlineTick: number
@@ -46,7 +46,7 @@ export class LearnerState {
   ackedRound = 0
   /** The learner has all transactions up to this zxid on its disk. */
   ackedZxid = 0
-  /** From ACKEPOCH. */
+  /** The history that the learner reported in ACKEPOCH. */
   history: LearnerHistory = { zxid: 0, relation: 'unknown', knowsFingerprints: false }
   /** The kind of synchronisation for which the learner has a slot, or null. */
   slot: SyncKind | null = null

@@ -3,7 +3,7 @@ import type { CommittedWindow } from './committed-window.ts'
 
 /** The most bytes that are sent at once, as a fraction of the window's limit. */
 const CHUNK_SHARE = 1 / 16
-/** Each chunk that is sent counts as progress, so even a slow link must carry one within `initLimit`. */
+/** The largest chunk to send. Progress is counted in chunks, so even a slow link must carry one within `initLimit`. */
 const CHUNK_BYTES_MAX = 256 * 1024
 
 /** The kinds of synchronisation. */
@@ -153,15 +153,15 @@ export class LearnerSync {
   /** Whether the remaining committed transactions are so few that `sendRemaining` can send them at once. */
   get isCaughtUp(): boolean {
     const { window } = this
-    // Under a heavy load, a stream may never gain on the commits. So it may leave as much to the link's buffer as has been proposed
-    // meanwhile, which a learner in the broadcast would have got in the same way. The window limits that amount.
-    // A buffer shows no progress, so it gets no more than the link has just proved to carry in time.
+    // Under heavy load, streaming may never catch up with the commits. So the final send may include as many extra bytes as were proposed
+    // meanwhile, which a live learner would have been sent too. The window limits that amount. Buffered bytes report no progress, so they
+    // are also capped at what the link carried in the current period.
     const isNear = window.indexAfter(this.queued) >= window.extraCount
     const loadBytes = isNear ? Math.min(window.appendedBytes - this.appendedBytesAtStart, this.periodBytes) : 0
     return !this.isBehindWindow && this.endOfChunk(loadBytes) >= window.committedCount
   }
 
-  /** Begins a new measurement of the link. A period must be well below the time for which the learner may be silent. */
+  /** Restarts the measurement of the link's throughput. A period must be well below the learner's timeout. */
   beginPeriod(): void {
     this.periodBytes = 0
   }
@@ -229,7 +229,7 @@ export class LearnerSync {
     return this.window.committedCount === 0 ? this.lastProcessed : this.window.zxidAt(this.firstIndex())
   }
 
-  /** For a learner without clients, `snapshotSizeFactor` decides whether a long DIFF is better than a snapshot. */
+  /** The first window entry to plan from. Without clients, extra entries are skipped, so `snapshotSizeFactor` picks DIFF or SNAP. */
   private firstIndex(): number {
     return this.hasClients ? 0 : this.window.extraCount
   }

@@ -327,7 +327,7 @@ export class Learner {
       this.committedCount++
       if (this.backlogBytes > this.effects.backlogBytesMax()) {
         this.logCommitted()
-        // A commit in the leader's own epoch proves that a quorum has its history. Waiting for each disk sync could be too slow.
+        // Skip the fsync wait, which could be too slow, if the commit is in the leader's own epoch: a quorum then has its history.
         if (epochOf(zxid) === this.epoch) this.applyBacklog(true)
         else this.flush()
       }
@@ -339,7 +339,7 @@ export class Learner {
 
   /** Frees the memory of the logged transactions. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
   private applyBacklog(isCommitted: boolean): void {
-    // Whether the clients may stay under this leader is decided only when its epoch is adopted.
+    // Disconnect retained clients, because whether they may stay under this leader is decided only when its epoch is adopted.
     if (this.state === 'syncing') this.effects.dropClients('backlog')
     while (!isCommitted && this.history.size > 0) this.effects.applyUnobserved(this.history.shift())
     this.applyHistory()
@@ -348,7 +348,7 @@ export class Learner {
   private applyUnlogged(zxid: number): void {
     this.backlogBytes = 0
     if (zxid <= this.operationZxid) this.effects.skip(zxid)
-    // A new leader sends COMMIT for its whole history, before a quorum has it.
+    // Transactions of earlier epochs may yet be truncated: a new leader sends COMMIT for its whole history before a quorum has it.
     else if (epochOf(zxid) < this.epoch) this.effects.applyUnobserved(zxid)
     else this.effects.apply(zxid)
   }
@@ -375,7 +375,7 @@ export class Learner {
     this.effects.writeSnapshot()
   }
 
-  /** The leader counts this observer's ACK for a configuration in which it votes, so the history must be on its disk. */
+  /** Forces a snapshot on an observer without a log that becomes a voter. The leader counts its ACK, so its history must be on disk. */
   private storeWholeTree(): void {
     this.needsSnapshot = true
     if (this.history.size === 0) return

@@ -49,7 +49,7 @@ export class KeeperPreparer {
     const code = this.write(op, input, out)
     out.view.setInt32(start - 4, this.type === Op.check ? Op.multi : this.type)
     if (code !== ErrorCode.OK || this.type !== Op.check) return code
-    // Apache's server cannot read a check outside a multi.
+    // Wrap the check in a multi, because Apache's server cannot read a check on its own.
     const record = out.bytes.slice(start, out.position)
     out.position = start
     out.writeInt(1)
@@ -86,7 +86,7 @@ export class KeeperPreparer {
     const begin = input.position
     const { flags } = readCreateRequest(input)
     if (!isCreateMode(flags) || isSequentialMode(flags)) return ErrorCode.BAD_ARGUMENTS
-    // ClickHouse asks for every ancestor of a path, from the root on. So a node that `exists` would show needs no right to create it.
+    // An existing, readable node needs no CREATE permission, because ClickHouse sends this request for every ancestor of a path.
     if (node !== 0 && this.changes.isAllowed(node, Perm.read)) return ErrorCode.OK
     input.position = begin
     const type = flags === CreateMode.container ? Op.createContainer : Op.create
@@ -103,7 +103,7 @@ export class KeeperPreparer {
     return code
   }
 
-  /** Releases of Keeper demand READ on the parent or on the node. Both are needed here, as for a list and for `exists`. */
+  /** Requires READ on both the parent and the node, as `getChildren` and `exists` do. Keeper releases require one or the other. */
   private checkNotExists(node: number, input: ByteReader, start: number, length: number): number {
     const { changes } = this
     const version = input.readInt()
