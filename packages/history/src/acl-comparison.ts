@@ -9,7 +9,7 @@ export function grantsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
   )
 }
 
-/** Whether somebody may read a node now who could not read it then. */
+/** Whether the ACL `now` grants READ to an identity that the ACL `then` did not. */
 export function hasNewReaders(then: readonly Acl[], now: readonly Acl[]): boolean {
   return now.some((entry) => (entry.perms & Perm.read) !== 0 && !grantsRead(then, entry))
 }

@@ -13,7 +13,7 @@ import { formatClientAddress, type SessionClient } from './session-clients.ts'
 /** The top byte of a session id is the id of the server that created the session. */
 const SERVER_SHIFT = 56n
 
-/** Times stay numbers: only the terminal or the browser knows the reader's time zone. */
+/** A fragment of an explanation. Times stay numbers, because only the terminal or the browser knows the reader's time zone. */
 export type StoryPiece = string | { readonly timeMs: number } | { readonly durationMs: number }
 
 /** Delimits a time or duration within the text. User text cannot contain it, because `shownText` escapes it. */
@@ -22,7 +22,7 @@ const MARK = '\0'
 const timeText = (timeMs: number): string => `${MARK}t${timeMs}${MARK}`
 const durationText = (durationMs: number): string => `${MARK}d${durationMs}${MARK}`
 
-/** Each sentence ends with a line break. */
+/** Formats an explanation as text and time fragments. Each sentence ends with a line break. */
 export function storyPieces(explanation: NodeStory): StoryPiece[] {
   return markedText(explanation)
     .split(MARK)
@@ -135,7 +135,7 @@ function lastMutation({ deed }: Change): string {
   return deed.type === 'created' ? `it was created with the data ${shownData(deed.data)}` : 'its ACL was set'
 }
 
-/** `by 10.0.0.7:41680 (digest:app), with session 0x1000a4f7b1c0000` */
+/** Names the author of a change, as in `by 10.0.0.7:41680 (digest:app), with session 0x1000a4f7b1c0000`. */
 function by(explanation: NodeStory, change: Change | null): string {
   if (change === null || change.sessionId === 0n) return 'by the servers'
   const { clients } = explanation
@@ -191,7 +191,7 @@ function silence(explanation: NodeStory): string {
   const client = clients.at(-1)
   if (client === undefined) return '.'
   const { server, heardMs, endedMs, endedBy } = client
-  // The client may have continued with the other server, so its last activity in this journal proves nothing.
+  // If a server without a journal took over, the client may have continued there, so its last recorded activity proves nothing.
   const isLeftBehind = ({ isTakenOver, fromMs, server: own }: ServerTrouble): boolean =>
     isTakenOver === true && own === server && fromMs >= client.sinceMs
   if (endedBy !== 'client' && troubles.some(isLeftBehind)) return '.'
@@ -214,7 +214,7 @@ function silence(explanation: NodeStory): string {
   return `${heard}\nNo more data arrived on its connection: the client hung or was paused, or the network lost what it sent.`
 }
 
-/** Only the journal of a standalone server that ran until the session's end proves that there was no later connection. */
+/** Says whether the client reconnected. Only the journal of a standalone server that ran until the session's end can rule it out. */
 function afterwards({ isExpiryNoted, areTroublesHidden, troubles, journals = [] }: NodeStory, server: number | null): string {
   const hasRun = areTroublesHidden !== true && !troubles.some(({ type }) => type === 'stopped' || type === 'killed')
   if (server === 0 && isExpiryNoted === true && hasRun) return ', and it did not come back.'

@@ -36,7 +36,7 @@ export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegme
   )
   const segments: HistorySegment[] = []
   for (const earlier of earlierSegments.reverse()) {
-    // A leader's snapshot can itself hold transactions that were never committed.
+    // Apply the limits of later segments, too, because a leader's snapshot can itself hold transactions that were never committed.
     lastZxid = Math.min(lastZxid, earlier.lastZxid)
     const versions: string[] = []
     for (const folder of folders.get(earlier.name) ?? []) {

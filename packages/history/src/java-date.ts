@@ -14,7 +14,7 @@ export function javaDateText(timeMs: number): string {
   const text = new Date(timeMs).toString()
   const [, day, year, time, zone] = FIELDS.exec(text) ?? []
   if (zone === undefined) return text
-  // Most servers run in UTC. This spares them the first `Intl` formatter, which blocks the thread for 20 ms or more.
+  // Fast path for UTC, which most servers use. Creating the first `Intl` formatter blocks the thread for 20 ms or more.
   if (zone === 'GMT+0000 (Coordinated Universal Time)') return `${day} ${time} UTC ${year}`
   const key = `${year} ${zone}`
   if (!zoneNames.has(key)) zoneNames.set(key, zoneName(timeMs))

@@ -26,7 +26,7 @@ const WAITING_BYTES_MAX = 1 << 20
  */
 const PROMPT_WRITES_MAX = 50
 const BATCH_DELAY_MS = 20
-/** Shorter delays are normal scheduling noise. */
+/** The shortest timer delay that is recorded as a pause. Shorter delays are normal scheduling noise. */
 const PAUSE_MIN_MS = 1000
 /** At most one quota event is recorded per interval. */
 const QUOTA_INTERVAL_MS = 60_000
@@ -55,7 +55,7 @@ export class Journal {
   private readonly fileBytesMax: number
   private fileBytes = 0
   private state: 'waiting' | 'open' | 'over' = 'waiting'
-  /** While a write is under way in the background, the file must stay open. */
+  /** The state of the background write. The file must stay open while a write is under way. */
   private writing: 'no' | 'soon' | 'under way' = 'no'
   /** The batching timer, set while the next write is being delayed. */
   private batchTimer: TimerHandle | null = null
@@ -195,7 +195,7 @@ export class Journal {
     const size = newest === undefined ? 0 : yield* io(disk, 'size', newest)
     const hasCapacity = newest !== undefined && size < this.fileBytesMax
     if (!hasCapacity) yield* this.removeOldest(paths)
-    // `close` has overtaken this job, and written its lines.
+    // Stop if `close` ran meanwhile, because it has already written the buffered lines.
     if (this.state === 'over') throw new Error('the journal is closed')
     const head: JournalEntry = { ms: clock.nowMs(), event: 'server', server }
     const file = yield* io(

@@ -15,7 +15,7 @@ import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './point-in-time.ts'
 
-/** A larger difference between clocks is not skew: one clock is wrong, by an unknown amount. */
+/** The largest clock difference that counts as skew. Beyond it, one clock is wrong by an unknown amount. */
 const SKEW_MAX_MS = 60_000
 /** A heartbeat older than this means that the server has stopped serving. */
 const HEARTBEAT_AGE_MAX_MS = 2.5 * HEARTBEAT_INTERVAL_MS
@@ -93,7 +93,7 @@ function isSilent(source: HistorySource): boolean {
 export function resolveMoment(source: HistorySource, moment: Moment | null): ResolvedMoment {
   // Read the heartbeat first, so that the logs contain everything that it refers to.
   const heartbeat = readHeartbeat(source)
-  // A standalone server commits all that it logs, and misses nothing while it is down.
+  // Only an ensemble member can be outdated. A standalone server commits all that it logs, and misses nothing while it is down.
   const isOutdated = isSilent(source) && source.disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
   const segments = historySegments(source)
   const isGap = runNow(gapFinder(segments))
@@ -103,7 +103,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   const { before, after, corruption } = search
   if (moment !== null && !('zxid' in moment)) refuseAmbiguous(moment.timeMs, search)
   const found = { zxid: before?.zxid ?? 0, timeMs: before?.timeMs ?? null }
-  // A leader makes no proposal until all transactions from earlier epochs are committed.
+  // Earlier epochs count as committed, because a leader proposes nothing until all their transactions are.
   const newestZxid = Math.max(after?.zxid ?? found.zxid, segments.at(-1)?.logs.at(-1)?.zxid ?? 0)
   const committedZxid = isOutdated ? Math.max(heartbeat?.committedZxid ?? 0, epochStart(epochOf(newestZxid))) : ZXID_MAX
   const unconfirmed = { ...found, missing: 'end', committedZxid } as const

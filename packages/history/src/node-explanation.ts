@@ -26,7 +26,7 @@ const CONFIG_PATH = '/zookeeper/config'
 const FIRST_ZXIDS: readonly number[] = [1, epochStart(1) + 1]
 const NOTHING_RECORDED = { clients: [], troubles: [], isEndedByOperator: false, overQuota: null } as const
 
-/** Servers of earlier releases leave the optional fields out. */
+/** The explanation of a node's state, for `tskeeper why`. Servers of earlier releases omit the optional fields. */
 export interface NodeStory {
   readonly path: string
   /** The last change; null if the logs have none. */
@@ -112,7 +112,7 @@ export async function explainNode(
     const node = await readStoredNode(source, snapshot, path)
     isContradicted = last === null ? node !== null && node.changed.zxid >= logsBegin : !leadsTo(last, node)
     if (isContradicted || last === null) origin = node
-    // The log that followed the snapshot is gone.
+    // Report a gap if the log that followed the snapshot is missing.
     if (reach !== null && snapshot.zxid < logsBegin && !isSuccessor(snapshot.zxid, logsBegin))
       gaps.push(...gapsWithin([{ afterZxid: snapshot.zxid, beforeZxid: logsBegin }], snapshot.zxid, untilZxid))
     // The Stat proves that the gaps before the snapshot held no change.
@@ -121,7 +121,7 @@ export async function explainNode(
   } else if (last === null && reach !== null && untilZxid < logsBegin) gaps.push({ afterZxid: 0, beforeZxid: logsBegin })
   else if (last === null) {
     origin = await findOrigin(source, path, logsBegin)
-    // No snapshot up to the moment is left, and a later one also lacks a node that was deleted after the moment.
+    // Report a gap: only snapshots after the moment remain, and they would also lack a node that was deleted since.
     if (origin === null && reach !== null && !FIRST_ZXIDS.includes(logsBegin)) gaps.push({ afterZxid: 0, beforeZxid: logsBegin })
   }
   if (last !== null && !isContradicted && changes.created === null && last.deed.type !== 'created' && !changes.hasEarlierGap)

@@ -30,7 +30,7 @@ export interface StoredNode extends NodeOrigin {
   readonly aclVersion: number
 }
 
-/** A snapshot that contains no change after `endZxid`. That is Infinity if unknown. */
+/** A snapshot that contains no change after `endZxid`, which is Infinity if unknown. */
 export interface SnapshotWithEndZxid extends StoredFile {
   readonly endZxid: number
 }
@@ -59,7 +59,7 @@ export async function findOrigin(source: HistorySource, path: string, logsBegin:
   return { acl: node.acl, created: node.created, changed: node.changed.zxid >= logsBegin ? null : node.changed }
 }
 
-/** Null if the snapshot has no such node. Throws `CorruptSnapshotError`. */
+/** Reads one node from a snapshot, or returns null if it is missing. Throws `CorruptSnapshotError`. */
 export async function readStoredNode({ disk }: HistorySource, snapshot: StoredFile, path: string): Promise<StoredNode | null> {
   const target = new OneNodeTarget(path === '/' ? '' : path)
   await loadSnapshot(disk, snapshot, target)

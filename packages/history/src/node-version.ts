@@ -16,7 +16,7 @@ export interface VersionRequest extends ChangePlace {
 
 export interface NodeVersion {
   readonly data: Uint8Array | null
-  /** Null if not requested or no longer known. */
+  /** The node's type and ACL. Null if not requested or no longer known. */
   readonly shape: NodeShape | null
 }
 
@@ -32,7 +32,7 @@ export interface NodeShape {
   readonly counter?: number
 }
 
-/** Null if that change wrote no data that the reader may see. */
+/** Returns the node version that the requested change wrote. Null if it wrote no data that the reader may see. */
 export async function findVersion(
   source: HistorySource,
   request: VersionRequest,
@@ -53,7 +53,7 @@ export async function findVersion(
   }
 }
 
-/** Null if the files no longer show the ACL at that change. An ACL from another time could expose the restored data. */
+/** Returns the node's type and ACL at the change. Null if that ACL is unknown, because another one could expose the restored data. */
 async function findShape(source: HistorySource, { path, zxid, part }: VersionRequest): Promise<NodeShape | null> {
   const history = new NodeHistory({ source, path, isRecursive: false, until: { zxid } })
   let acl: readonly Acl[] | null = null
@@ -87,7 +87,7 @@ function findLastAcl(source: HistorySource, { path, zxid, part }: VersionRequest
   return last === null ? {} : { lastAcl: last.acl, isOverwritten: isOverwritten || hasGap(zxid) }
 }
 
-/** Whether the logs have a new ACL for the path, or a gap, from the one zxid to the other. */
+/** Whether the logs have a new ACL for the path, or a gap, between `fromZxid` and `toZxid`. */
 function mayChangeAcl(source: HistorySource, path: string, fromZxid: number, toZxid: number): boolean {
   if (toZxid < fromZxid) return false
   const history = new NodeHistory({ source, path, isRecursive: false, since: { zxid: fromZxid }, until: { zxid: toZxid } })

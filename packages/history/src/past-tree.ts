@@ -129,7 +129,7 @@ export class PastTree {
     if (next === undefined || epochOf(next.zxid) === epochOf(zxid)) return false
     if (resolveMoment(source, { zxid: next.zxid - 1 }).zxid !== zxid) return false
     const tree = await PastTree.open(source, { zxid })
-    // An inexact tree cannot be checked, and is reported as inexact anyway. The end of a segment is recorded.
+    // Skip the check for an inexact tree, which is reported as such anyway, and at a segment's end, whose last zxid is recorded.
     if (!tree.isExact || next.zxid > tree.segment.lastZxid) return false
     tree.replay(next.zxid)
     if (tree.database.code !== 0) tree.replay(Math.min(next.zxid + LOOK_AHEAD_COUNT, tree.segment.lastZxid))
@@ -159,7 +159,7 @@ export class PastTree {
     }
     this.replay(wanted)
     if (moment === null || wanted === this.zxid) return
-    // The zxid of an epoch's start is never reached, because no transaction has it. That is no error.
+    // Stopping short of `wanted` is an error only if logs are missing, because no transaction has the zxid of an epoch's start.
     if (resolveMoment(this.source, moment).missing !== null) throw unreached(this.source, wanted, this.zxid)
   }
 
@@ -312,7 +312,7 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
   )
 }
 
-/** Throws like `loadSnapshot`. */
+/** Loads a snapshot into a new database. Throws like `loadSnapshot`. */
 export async function loadIntoNewDatabase(
   disk: Disk,
   file: StoredFile,

@@ -33,7 +33,7 @@ const VISIBLE: Present = { isVisible: true, isParentVisible: true, firstList: nu
 /** A caller with restricted access. */
 export interface Reader {
   readonly mayRead: (acl: readonly Acl[]) => Promise<boolean>
-  /** `top` is the path of the query. */
+  /** Returns the reader's access to `path` in the current tree. `top` is the path of the query. */
   readonly present: (path: string, top: string) => Promise<Present>
   /** True if the reader may read every node of the current tree. */
   readonly readsAll: boolean
@@ -98,7 +98,7 @@ export class ReadableChanges {
     const { reader } = this
     if (reader === null) return true
     for (const acl of acls) if (acl === null || !(await reader.mayRead(acl))) return false
-    // Asking the server about each node of a large subtree takes long. Complete logs have the present ACL of a node that still exists.
+    // Use the logs if they are complete: they have the current ACL of an existing node, and asking the server about each node is slow.
     const isLogged =
       this.isRecursive &&
       !this.hasGap(zxid, Number.POSITIVE_INFINITY) &&

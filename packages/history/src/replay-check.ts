@@ -24,7 +24,7 @@ import { collectTreeStatistics, compareTrees, differsAfterSameWrite, type TreeSt
 
 const PROGRESS_INTERVAL = 50_000
 const DISPLAYED_PATHS_MAX = 5
-/** The most differing nodes that are looked for in the logs. */
+/** The maximum number of differing nodes whose transactions are searched for in the logs. */
 const TRACED_PATHS_MAX = 10_000
 const STOP = new Error('the replay has reached a digest mismatch')
 
@@ -58,7 +58,7 @@ export class ReplayReport {
   hasTtlWrites = false
   /** The logs end within the fuzzy range of the last snapshot, or before an unusable one. */
   lacksLogs = false
-  /** See `findTruncatedLogs`. */
+  /** The logs that `findTruncatedLogs` has reported. */
   truncatedLogs: string[] = []
   lastTree: TreeStatistics | null = null
 }
@@ -110,7 +110,7 @@ class SegmentCheck {
     this.hooks = hooks
   }
 
-  /** Takes and returns the restorable period that is still open. */
+  /** Checks the segment. `period` and the result are the restorable periods that are open at its start and at its end. */
   async run(period: Period | null): Promise<Period | null> {
     this.period = period
     const { disk, snapshots, logs } = this.segment
@@ -134,7 +134,7 @@ class SegmentCheck {
       const next = mismatch && ((await this.restartBefore(tree)) ?? (await this.judge(tree, mismatch)))
       if (next !== null) return next
       if (mismatch !== null) this.replay(tree, this.segment.lastZxid)
-      // A running server has written its newer snapshots after the logs were listed.
+      // Consider only the snapshots that were listed with the logs, because a running server may have written newer ones since.
       if (!this.segment.snapshots.some(({ zxid }) => zxid > database.lastZxid && !isEpochStart(zxid))) return this.finish(tree)
     } catch (error) {
       cause = this.causeOf(error)
@@ -155,7 +155,7 @@ class SegmentCheck {
     return null
   }
 
-  /** A snapshot just before the mismatch may have another tree: a leader's, or one that a start has changed. */
+  /** Loads the snapshot just before the mismatch, if any. Its tree may have come from a leader, or have been changed at a start. */
   private async restartBefore({ database, agreedZxid }: Tree): Promise<Tree | null> {
     const next = await this.load(
       this.snapshotsFrom(agreedZxid)
@@ -186,7 +186,7 @@ class SegmentCheck {
     }
     this.replay(tree, next.heldZxid, false, inspect)
     if (database.lastZxid !== next.heldZxid) return null
-    // Apache's snapshot can hold a part of one more transaction than it says.
+    // Replay one more transaction, because Apache's snapshot can hold a part of the one after its stated end.
     this.replay(tree, next.heldZxid + 1, false, inspect)
     this.apply(next, database.lastZxid)
     this.readPaths.add(snapshotPath)
@@ -194,7 +194,7 @@ class SegmentCheck {
     const unexplained = new Set<string>()
     compareTrees(database, next.database, (path, changedZxid) => {
       if (shown.size < DISPLAYED_PATHS_MAX) shown.add(path)
-      // Without an equal digest, only a change that the logs lack counts. Zxids do not show the lost end of an epoch.
+      // If no digest has matched yet, trace only changes that the logs lack. Zxids do not reveal a lost end of an epoch.
       const isTraced = changedZxid < firstZxid && (agreedZxid > 0 || changedZxid > soundZxid)
       if (isTraced && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
     })
@@ -204,7 +204,7 @@ class SegmentCheck {
         for (const path of pathsIn(bytes, start, end))
           for (const each of [path, parentPath(path)]) if (database.find(each) !== 0) unexplained.delete(each)
       })
-    // A new session changes no node.
+    // A createSession changes no node, so a mismatch there explains none of the differences.
     const [untouched] = agreedZxid > 0 && mismatch.operation === opName(Op.createSession) ? shown : unexplained
     if (shown.size === 0) mismatch.reason = `all nodes equal those in ${name}`
     else if (untouched !== undefined)
@@ -218,7 +218,7 @@ class SegmentCheck {
 
   // --- logs ------------------------------------------------------------------------------------
 
-  /** With `stops`, it ends after the first mismatch, which it does not count. `inspect` runs before and after each entry. */
+  /** Replays up to `untilZxid`. With `stops`, returns the first mismatch uncounted. `inspect` runs before and after each entry. */
   private replay(tree: Tree, untilZxid: number, stops = false, inspect?: OnLogEntry): Mismatch | null {
     const { database } = tree
     let mismatch: Mismatch | null = null
@@ -305,7 +305,7 @@ class SegmentCheck {
       if (path === logs.at(-1)?.path && disk.size(path) === 0) return true
       cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH)
       while (cursor.next()) {
-        // Each step checks a checksum.
+        // `next` verifies each entry's checksum.
       }
       cursor.judge()
       const { ending, fileSize } = cursor
@@ -343,7 +343,7 @@ class SegmentCheck {
       const summary = await this.readSnapshot(file, () => loadIntoNewDatabase(this.segment.disk, file, true))
       if (summary === null) continue
       const { database } = summary
-      // A learner's copy of its leader's fuzzy snapshot holds more than its sections say.
+      // Check the nodes' zxids, too: a learner's copy of a fuzzy snapshot holds later changes than its trailing sections state.
       const ends = [
         file.zxid,
         summary.digest?.zxid ?? 0,
@@ -370,7 +370,7 @@ class SegmentCheck {
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return null
       if (!(error instanceof CorruptSnapshotError)) throw error
-      // Apache's server writes a snapshot under its final name.
+      // A truncated snapshot is only skipped, because Apache's server writes snapshots in place under their final names.
       if (isSealed || !error.isCutShort) this.recordCorrupt(error.message)
       else this.report.skipped.push(`${file.path}, which ends early at byte ${bytes}, as after a crash or while it is written`)
       return null

@@ -19,7 +19,7 @@ import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './point-in-time.ts'
 
-/** The size of a read. No file stays open between two of them, because the caller may drop the job. */
+/** The size of one read. Files are closed between reads, because the caller may abandon the job. */
 const STEP_BYTES = 256 * 1024
 
 /** The states after `afterZxid`, up to `lastZxid`, cannot be restored. Times are in milliseconds since 1970. */
@@ -39,7 +39,7 @@ export interface RestorableRange {
 
 type SnapshotEnd = number | 'corrupt' | 'pending'
 
-/** Remembers what it has read, so that a repeated search only looks at the sizes of the files. */
+/** Finds the restorable range. It caches its reads, so that a repeated search only checks the file sizes. */
 export class RestorableRangeSearch {
   private readonly source: HistorySource
   private readonly buffer = new LogBuffer()
@@ -67,7 +67,7 @@ export class RestorableRangeSearch {
    */
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<RestorableRange | null> {
     const { disk } = this.source
-    // A gap may follow each earlier segment.
+    // Without `findsGaps`, use only the last segment, because a gap may follow each earlier one.
     const segments = (yield* uninterruptible(historySegmentsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
@@ -151,7 +151,7 @@ export class RestorableRangeSearch {
     return end
   }
 
-  /** Reads the file once, and outside the job, because zlib has no synchronous streams. */
+  /** Returns the end zxid of a gzip snapshot. The file is read once, in the background, because zlib has no synchronous streams. */
   private gzipEndOf(file: StoredFile): SnapshotEnd {
     const end = this.gzipEnds.get(file.path)
     if (end instanceof DiskError) {

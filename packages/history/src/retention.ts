@@ -48,7 +48,7 @@ export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surpl
   let base: StoredFile | undefined
   for (const [index, file] of [...snapshots.entries()].reverse()) {
     if (base !== undefined || file.zxid > startZxid) continue
-    // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
+    // A fuzzy base snapshot must have ended before the period. If its end is unknown, the next snapshot's start is an upper bound.
     const endZxid = yield* readOr(ZXID_MAX, snapshotEndZxidOf(disk, file))
     if ((endZxid ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid) base = file
   }
@@ -86,7 +86,10 @@ export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surpl
   return retained
 }
 
-/** An unreadable snapshot must not stop the purge. It ages like the others, but none is deleted in its favour. */
+/**
+ * Returns `otherwise` after a disk error, so that an unreadable snapshot does not stop the purge. Such a snapshot expires normally, but
+ * never replaces another one.
+ */
 function* readOr<T>(otherwise: NoInfer<T>, read: DiskJob<T>): DiskJob<T> {
   try {
     return yield* read
@@ -121,7 +124,7 @@ function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numb
   }
 }
 
-/** The first transaction of the log that was open at that time. */
+/** The first transaction of the log that was open at `timeMs`. */
 function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJob<HistoryPoint | null> {
   for (const { path } of logs.toReversed()) {
     const first = yield* firstInLog(disk, path)
@@ -152,6 +155,6 @@ export function* findSegmentRetentionHours(
     nowMs - retainHours * HOUR_MS,
   )
   const isInEarlierSegment = first !== null && first.zxid <= (segments.at(-2)?.lastZxid ?? 0)
-  // The time in a folder's name is rounded to seconds.
+  // Add a second, because the time in a quarantine folder's name is rounded to seconds.
   return isInEarlierSegment ? (nowMs - first.timeMs + 1000) / HOUR_MS : retainHours
 }

@@ -22,7 +22,7 @@ import { lastReplacedFolder } from './replaced-history.ts'
 import { clientsOf } from './session-clients.ts'
 import { compareMoments } from './tree-difference.ts'
 
-/** A null `reader` is unrestricted. Throws `HistoryError`, `CorruptLogError` or `CorruptSnapshotError`. */
+/** Runs a history query. A null `reader` is unrestricted. Throws `HistoryError`, `CorruptLogError` or `CorruptSnapshotError`. */
 export async function* answer(source: HistorySource, query: Question, reader: Reader | null = null): AsyncGenerator<AnswerItem> {
   const path = query.ask === 'journal' || query.ask === 'ensemble' ? null : query.path
   // This check uses only the current tree, so a denial does not reveal whether the node ever existed.
@@ -242,7 +242,7 @@ async function* queryDifference(
   }
 }
 
-/** Only an unrestricted reader sees password hashes. */
+/** Masks the password hashes in the node's ACL, unless the reader is unrestricted. */
 function visibleTo(reader: Reader | null, node: PastNode): PastNode {
   return reader === null ? node : { ...node, acl: maskAcl(node.acl) }
 }

@@ -27,7 +27,7 @@ export function incidentsOf(entries: readonly ServerEntry[]): ServerTrouble[] {
   const open = new Map<string, ServerTrouble>()
   const begin = (incident: ServerTrouble): void => {
     const key = `${incident.type} ${incident.server}`
-    // A server may try several leaders before it joins one.
+    // Keep the incident that is already open, because a server may try several leaders before it joins one.
     if (open.has(key)) return
     open.set(key, incident)
     incidents.push(incident)

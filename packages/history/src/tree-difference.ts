@@ -9,7 +9,7 @@ import { NodeHistory } from './node-history.ts'
 import { type PastNode, PastTree, zxidOf } from './past-tree.ts'
 import type { Moment } from './point-in-time.ts'
 
-/** A node that differs. */
+/** A node that differs between two moments. */
 export interface NodeDifference {
   readonly path: string
   /** Null if the node did not exist at that moment. */

@@ -1,4 +1,4 @@
-// Walks whole trees for a verification: what a tree needs of a server, and in which nodes two trees differ.
+// Walks whole trees for verification: collects their statistics, and finds the nodes in which two trees differ.
 
 import { type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
@@ -8,7 +8,7 @@ import { isSameData } from './tree-difference.ts'
 const OLD_TTL_BITS = -0x800000n
 
 export interface TreeStatistics {
-  /** The last transaction that has left a trace in a node. */
+  /** The highest mzxid or pzxid of any node. */
   readonly newestZxid: number
   readonly longestDataBytes: number
   readonly ttlCount: number
@@ -69,7 +69,7 @@ function changedZxidOf({ tree: { nodes } }: Database, node: number): number {
   return Math.max(nodes.getNumber(node, NodeField.MZXID), nodes.getNumber(node, NodeField.PZXID))
 }
 
-/** Leaves out `/zookeeper`, which servers change without transactions. */
+/** Visits every node except the `/zookeeper` subtree, which servers change without transactions. */
 function forEachNode({ tree }: Database, visit: (node: number) => void): void {
   const reserved = tree.findPath('/zookeeper')
   const walk = new TreeWalk(tree, tree.root)

@@ -8,9 +8,9 @@ import { fileURLToPath } from 'node:url'
 import type { HelperCalls, HelperReply, HelperRequest } from './helper-protocol.ts'
 import { KerberosError } from './kerberos-error.ts'
 
-/** The path is the same from `src` and from `dist`. */
+/** The helper's entry point. This relative path works from both `src` and `dist`. */
 const MAIN = new URL('../dist/helper/main.js', import.meta.url)
-/** Longer than the library's own attempts to reach one KDC. */
+/** The timeout of a helper call. It exceeds the time that the Kerberos library spends on trying one KDC. */
 const CALL_TIMEOUT_MS = 45_000
 /** A running helper is replaced if it is silent for this long during a call that does not need the KDC. */
 const SILENCE_SECONDS_MAX = 10
@@ -78,7 +78,7 @@ export class HelperProcess {
       execArgv: [],
       env: this.environment(),
       serialization: 'advanced',
-      // An inherited pipe would become blocking for the parent too.
+      // Do not inherit stdio, because a shared pipe would become blocking for the parent, too.
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     })
     child.on('message', (reply: HelperReply) => this.settle(reply))
@@ -91,7 +91,7 @@ export class HelperProcess {
     return child
   }
 
-  /** Counts timer ticks, so that a pause of this process is not mistaken for silence of the helper. */
+  /** Starts the watchdog. It counts timer ticks, so that a pause of this process is not mistaken for a silent helper. */
   private watch(child: ChildProcess): void {
     let seconds = 0
     this.watchdog ??= setInterval(() => {
@@ -105,7 +105,7 @@ export class HelperProcess {
   }
 
   private environment(): NodeJS.ProcessEnv {
-    // The program's NODE_OPTIONS may open a debugger port or load an agent.
+    // Drop NODE_OPTIONS, which could make the helper open a debugger port or load an agent.
     const { NODE_OPTIONS: _, ...environment } = process.env
     environment['UV_THREADPOOL_SIZE'] = String(HELPER_THREADS)
     if (this.configFile !== undefined) environment['KRB5_CONFIG'] = this.configFile

@@ -14,7 +14,7 @@ type Helper = Pick<HelperProcess, 'call'>
 const NO_SECURITY_LAYER = 1
 /** The bit mask of layers, and three bytes for the largest wrapped message, which must be 0 without a layer. */
 const LAYER_HEADER = Uint8Array.of(NO_SECURITY_LAYER, 0, 0, 0)
-/** Active Directory's tickets have at most 48,000 bytes by default. */
+/** The size limit of a SASL token. Active Directory's tickets have at most 48,000 bytes by default. */
 const TOKEN_BYTES_MAX = 64 * 1024
 /** The first byte of an initial context token (RFC 2743, section 3.1). */
 const INITIAL_TOKEN_TAG = 0x60
@@ -81,7 +81,7 @@ export class GssapiServer implements ServerExchange {
   }
 }
 
-/** Like Java's client, it does not ask for mutual authentication: only the holder of the service's key can wrap the offer. */
+/** The GSSAPI client. Like Java's, it requests no mutual authentication: only the holder of the service's key can wrap the offer. */
 export class GssapiClient implements ClientExchange {
   private readonly helper: Helper
   private readonly credentials: Credentials

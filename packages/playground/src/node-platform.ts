@@ -9,7 +9,7 @@ import * as path from 'pathe'
 
 export { Buffer }
 
-/** A page without cross-origin isolation has no shared memory. The simulator's threads take turns, so they need none. */
+/** A substitute, because pages without cross-origin isolation lack shared memory. Simulated threads take turns, so they need none. */
 export const SharedArrayBuffer: ArrayBufferConstructor = ArrayBuffer
 
 // Not every browser has these symbols yet.

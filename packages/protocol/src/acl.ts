@@ -26,7 +26,7 @@ export function isOpenAcl(list: readonly Acl[]): boolean {
 /** The ACL that a child inherits: its parent's, without the entries that a command has added for the duration of its work. */
 export function withoutTemporaryEntries(parent: readonly Acl[]): readonly Acl[] {
   if (parent.every(isLasting)) return parent
-  // An empty ACL would grant everything.
+  // Keep the parent's ACL if all its entries are temporary, because an empty ACL would grant everything.
   return parent.some(isLasting) ? parent.filter(isLasting) : parent
 }
 

@@ -48,7 +48,7 @@ export class ByteWriter {
     this.position += 4
   }
 
-  /** A 64-bit value that may use all its bits: session ids, ephemeral owners, digests. */
+  /** Writes a value that may use all 64 bits, such as a session id, an ephemeral owner or a digest. */
   writeLong(value: bigint): void {
     this.ensure(8)
     this.view.setBigInt64(this.position, value)
@@ -62,7 +62,7 @@ export class ByteWriter {
     this.position += 8
   }
 
-  /** Length and bytes; null is length -1. */
+  /** Writes a length-prefixed buffer. Null is written as length -1. */
   writeBuffer(value: Uint8Array | null): void {
     if (value === null) {
       this.writeInt(-1)
@@ -72,7 +72,7 @@ export class ByteWriter {
     this.writeBytes(value)
   }
 
-  /** Length in bytes and UTF-8; null is length -1. */
+  /** Writes a UTF-8 string, prefixed with its length in bytes. Null is written as length -1. */
   writeString(value: string | null): void {
     if (value === null) {
       this.writeInt(-1)

@@ -22,13 +22,15 @@ export const KeeperOp = {
   listWithData: 506,
 } as const
 
-/** The children that a list includes. */
+/** The filter of a filtered list request: which kinds of children it returns. */
 export const ListFilter = { all: 0, persistent: 1, ephemeral: 2 } as const
 
 /** ClickHouse reads this node on each new connection, outside any chroot. */
 export const KEEPER_FLAGS_PATH = '/keeper/feature_flags'
 
-/** ClickHouse never splits a multiRead, and does not know `jute.maxbuffer`. Reads do not reach the log, so they may be longer. */
+/**
+ * The size limit of a multiRead. It may exceed `jute.maxbuffer`, which ClickHouse ignores: it never splits one, and reads are not logged.
+ */
 export const KEEPER_MULTI_READ_BYTES_MAX: number = 16 * 1024 * 1024
 
 /** The ordinary operation that an extension counts as. Any other opcode is returned unchanged. */

@@ -43,7 +43,7 @@ export interface ElectionAddress {
 /** The id and election addresses of the connecting server. */
 export interface ElectionHandshake {
   readonly serverId: number
-  /** Without wildcards; empty when none was announced. */
+  /** The announced election addresses, without wildcard addresses. May be empty. */
   readonly addresses: readonly ElectionAddress[]
   /** The size of the handshake in bytes. */
   readonly size: number

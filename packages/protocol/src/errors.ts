@@ -1,12 +1,12 @@
 // All result codes of the protocol. Codes below -100 are results of the operation itself, and those from -1 to -99 are system
 // errors.
 
-/** A row of the table. */
+/** A row of `errorTable`. */
 export interface ErrorEntry {
   readonly code: number
   /** The name used in this project. */
   readonly name: string
-  /** How Apache's client shows it after `KeeperErrorCode = `. */
+  /** The name that Apache's client prints after `KeeperErrorCode = `. */
   readonly apacheName: string
   /** A short human-readable description. */
   readonly meaning: string

@@ -2,7 +2,7 @@
 
 import type { ByteWriter } from './byte-writer.ts'
 
-/** Bytes of a frame's length. */
+/** The size of a frame's length prefix, in bytes. */
 export const FRAME_HEADER_SIZE = 4
 
 /** Leaves space for a frame's length; returns where the frame starts, for `endFrame`. */

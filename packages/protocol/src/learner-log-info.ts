@@ -27,7 +27,7 @@ export interface DiskClaim {
 export interface HistoryFacts {
   /** Set if the disk has lost transactions, but not its accepted epoch. Releases before 0.6.0 see only `isFromElsewhere`. */
   readonly claim?: DiskClaim | undefined
-  /** Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
+  /** The cluster's initial root ACL. Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
   readonly firstRoot?: FirstRoot | undefined
   readonly agreement: Agreement
   /** The cluster ID; 0 if there is none, as with Apache's leaders. */
@@ -36,7 +36,7 @@ export interface HistoryFacts {
   readonly isNewDiskApproved: boolean
   /** The disk came from another member or a standalone server, so it may lack transactions that this member acknowledged. */
   readonly isFromElsewhere: boolean
-  /** Newest first; the first is the last transaction if the member still has it. Empty when nothing is known. */
+  /** Fingerprints of logged transactions, newest first, starting with the last one if the member still has it. Empty if unknown. */
   readonly marks: readonly TransactionMark[]
 }
 

@@ -196,9 +196,9 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 // Apache's servers ignore it. The length tells which of the fields up to `unloggedEpoch` are present, so it counts no later field.
 // A flag announces each of those, and older servers do not read them.
 
-/** "tskp". */
+/** The marker that begins the extension: "tskp" in ASCII. */
 const EXTENSION_MARK = 0x74736b70
-/** Mark and length. */
+/** The size of the extension's marker and length fields. */
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
 const HAS_LEASES = 1

@@ -7,9 +7,9 @@ import { childPath, parentPath } from './paths.ts'
 export interface RecipeSource {
   /** The names of the children; none if the node is missing. Null if they may not be listed, or are too many. */
   list(path: string): Promise<readonly string[] | null>
-  /** Null if the node is missing. `textLengthMax` is passed on to `nameInData`. */
+  /** Reads a node, or returns null if it is missing. `textLengthMax` is passed on to `nameInData`. */
   node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null>
-  /** Lets other work run. */
+  /** Yields to the event loop, so that other work can run. */
   pause(): Promise<void>
 }
 
@@ -24,7 +24,7 @@ export interface RecipeNodeInfo {
   readonly text: string
 }
 
-/** A node that holds or waits. If it may not be read, only its name and its side are known. */
+/** The node of a lock's holder or waiter. If it is unreadable, only its path and its side are known. */
 export interface Contender {
   readonly path: string
   /** Null unless the node's name tells the side of a read/write lock. */
@@ -90,7 +90,7 @@ export interface JobFailure {
   readonly path: string
   /** Null if the job may not be read. */
   readonly failedAtMs: number | null
-  /** Null if none was stored, or it may not be read. */
+  /** Why the job failed. Null if no reason was stored, or it is unreadable. */
   readonly reason: string | null
 }
 
@@ -99,9 +99,9 @@ export type RecipeState = LineState | PartitionerState | QueueState
 const NAME_LENGTH_MAX = 200
 /** The most claims that are read to find the oldest. A claim's age is only in its Stat. */
 const CLAIMS_READ_MAX = 5000
-/** Larger data is not a name, and is not read: 10,000 waiters could have a megabyte each. */
+/** The largest node data that is read as a display name. Without a limit, 10,000 waiters could have a megabyte each. */
 const DATA_BYTES_MAX = 4096
-/** Reads that run at once. */
+/** The maximum number of concurrent reads. */
 const WINDOW = 64
 /** The most attempts to read a wait queue whose nodes keep leaving. */
 const ROUNDS_MAX = 4
@@ -160,12 +160,12 @@ export class RecipeReader {
     const isElection = waitQueue.every(({ kind }) => kind === layouts.LATCH_MARKER)
     const kind = (await this.isShard(path)) ? 'shard' : isElection ? 'election' : 'lock'
     const state = await this.lock(kind, path, waitQueue, this.listedMax)
-    // Persistent nodes without a UUID only look like a wait queue.
+    // Require a UUID prefix or an ephemeral holder. Other sequential nodes only look like a wait queue.
     const isMeant = waitQueue.some(({ name }) => UNIQUE_PREFIX.test(name)) || state.holders[0]?.session != null
     return isMeant && state.holderCount !== 0 ? { ...state, ...(await this.scheduleOf(path)) } : null
   }
 
-  /** Null unless the node is a partitioner with at least one held shard. */
+  /** Reads a partitioner's state. Null unless the node is a partitioner with at least one held shard. */
   async partitioner(path: string, names: readonly string[], shardsMax: number): Promise<PartitionerState | null> {
     const layout = PARTITIONERS.find(({ members, shards }) => names.includes(members) && names.includes(shards))
     if (layout === undefined) return null
@@ -182,11 +182,11 @@ export class RecipeReader {
     return { kind: 'partitioner', path, memberCount, shardCount: all.length, shards }
   }
 
-  /** Null unless the node is a queue. Like `tskeeper queue`, it reads a priority as a time, which is then long past. */
+  /** Reads a queue's state; null for other nodes. Like `tskeeper queue`, it treats a priority as a due time in the distant past. */
   async queue(path: string, names: readonly string[], nowMs: number): Promise<QueueState | null> {
     const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY } = layouts
     if (![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY].some((name) => names.includes(name))) return null
-    // The claims come first, so that a large backlog does not use up the source's limit before them.
+    // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
     const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
     const [entries, failed] = [
       await this.jobsIn(path, ENTRIES_DIRECTORY),
@@ -227,7 +227,7 @@ export class RecipeReader {
     })
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
     const byAge = jobs.flat().sort((left, right) => startOf(left) - startOf(right))
-    // A claim outlives an entry that an operator has deleted, and the counts leave it out.
+    // Skip claims whose entry an operator has deleted, as the counts do.
     const ifPresent = async (job: RunningJob) => ((await this.source.node(job.path)) === null ? [] : job)
     return (await this.inWindows(byAge.slice(0, this.listedMax), ifPresent)).flat()
   }
@@ -241,7 +241,7 @@ export class RecipeReader {
         reason: null,
       }
       const node = await this.source.node(job.path)
-      // A reason may quote the data, so it is hidden with the job.
+      // Hide the failure reason of an unreadable job, because the reason may quote the job's data.
       if (node === null || node === 'unreadable') return node === null ? [] : [job]
       const name = layouts.nameBeforeFailure(entry)
       const reason = name === null ? null : await this.facts(`${failed}/reasons/${name}`, DATA_BYTES_MAX)
@@ -255,7 +255,7 @@ export class RecipeReader {
     return listed && this.parsed(listed, layouts.parseEntryName)
   }
 
-  /** In the order of the queue. One sort of all jobs would stall the server. */
+  /** Returns the first `count` jobs in queue order. Sorts in slices, because one sort of all jobs would stall the server. */
   private async firstJobs(jobs: readonly layouts.EntryName[], count: number): Promise<layouts.EntryName[]> {
     let first: layouts.EntryName[] = []
     for (let start = 0; start < jobs.length; start += SLICE_NAMES) {
@@ -281,7 +281,7 @@ export class RecipeReader {
       return this.semaphore(path.slice(0, -layouts.KAZOO_REQUESTS_SUFFIX.length), true)
     if (names.includes(layouts.LEASES_DIRECTORY)) {
       const state = await this.semaphore(path, false)
-      // A lock on the same path does not exclude the semaphore. It comes first, and the semaphore is still found at its parts.
+      // If the path also has a lock, report the lock. The semaphore is independent of it, and is still found at its subdirectories.
       if (state !== null && !names.some((each) => layouts.parseSequentialName(each, layouts.WAIT_QUEUE_MARKERS) !== null))
         return state
     }
@@ -303,7 +303,7 @@ export class RecipeReader {
     const waitQueue = await this.sorted(paths.requests, requests ?? [], layouts.WAIT_QUEUE_MARKERS)
     if (names === null && waitQueue.length === 0) return null
     const waiting = await this.read(paths.requests, waitQueue, () => 0, this.listedMax)
-    // A permit waits only behind another one.
+    // The newest permit can be pending only if there is another permit.
     const isPending = permits.length > 1 && (await this.isPending(paths, permits.at(-1), waiting.waiters[0]))
     const held = await this.read(paths.leases, isPending ? permits.slice(0, -1) : permits, (all) => all.length, this.listedMax)
     return {

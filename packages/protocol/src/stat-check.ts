@@ -13,7 +13,7 @@ export const CHECK_STAT_PROBE_VERSION = -504
 /** The key under which a check of the client carries its `ExpectedStat`. Only our commands use it. */
 export const EXPECTED_STAT: unique symbol = Symbol.for('tskeeper.client.expectedStat')
 
-/** Absent fields are not compared. */
+/** The Stat fields that `CHECK_STAT` expects. Absent fields are not compared. */
 export interface ExpectedStat {
   readonly czxid: bigint
   readonly cversion?: number

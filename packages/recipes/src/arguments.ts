@@ -56,7 +56,7 @@ export const childNameRule: Rule = matching(/^(?!\.\.?$)[^/]+$/, 'the name of a 
 /** The start of a direct child's name. */
 export const namePrefixRule: Rule = matching(/^[^/]*$/, 'the start of the name of a node, without a slash')
 
-/** Checks only the type. Each recipe checks the range. */
+/** The rule for a count. It checks only the type, and each recipe checks the range. */
 export const countRule: Rule = rules.rule('a whole number', (value) => typeof value === 'number')
 
 /** Any value except a promise, which usually means a missing `await`. */
@@ -91,13 +91,13 @@ export function failureReasonText(thrown: unknown): string {
   }
 }
 
-/** An error's own text often says little, as with "fetch failed" or "AggregateError". */
+/** Formats an error with its causes, because its own text often says little, as with "fetch failed" or "AggregateError". */
 function withCauses(thrown: unknown, seen: Set<unknown>): string {
   const text = String(thrown)
-  // A cause may be a whole request, with its credentials.
+  // Print only a few fields of a cause, because it may be a whole request with credentials.
   if (text.startsWith('[object ')) return JSON.stringify(thrown, seen.size === 0 ? null : ['name', 'message', 'code', 'status'])
   seen.add(thrown)
-  // The last two are those of a SuppressedError, which `using` throws.
+  // `error` and `suppressed` are the fields of a SuppressedError, which `using` throws.
   const { cause, errors, error, suppressed } = Object(thrown)
   const causes = [
     cause,
@@ -174,9 +174,9 @@ export const SIGNAL_ONLY_HINTS: checks.rules.OptionAdvice = {
 type Rejecting = { readonly rejects: Signature }
 type Throwing = { readonly throws: Signature }
 
-/** A method that takes only `WaitOptions`, and waits for other clients. */
+/** The signature of a method that takes only `WaitOptions` and waits for other clients. */
 export const WAIT_SIGNATURE: Rejecting = { rejects: { options: WAIT_OPTIONS } }
-/** A method that waits only for the servers. */
+/** The signature of a method that waits only for the servers, not for other clients. */
 export const SERVER_CALL_SIGNATURE: Rejecting = { rejects: { options: TRY_OPTIONS } }
 
 const CLEANUP_LIMITS = rules.options<WaitOptions>(
@@ -184,14 +184,14 @@ const CLEANUP_LIMITS = rules.options<WaitOptions>(
   { instead: checks.waitAdvice },
 )
 
-/** False for the arguments that a listener gets, such as 'SIGTERM', an error, or a lease with its own `signal`. */
+/** Whether an argument is meant as cleanup options. False for listener arguments such as 'SIGTERM', an error, or a lease. */
 function isMeantAsLimits(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return typeof value === 'function'
   const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
   return isPlain || 'deadlineMs' in value || 'throwIfAborted' in value
 }
 
-/** A method that takes `CleanupOptions`. It refuses nothing, because a refused cleanup would keep locks and registrations. */
+/** The signature of a cleanup method. It accepts any arguments, because a rejected cleanup would leak locks and registrations. */
 export const CLEANUP_SIGNATURE: Rejecting = {
   rejects: {
     options: {
@@ -224,5 +224,5 @@ export const OPTIONS_ITERATOR_SIGNATURE: Throwing = {
   throws: { options: { check: (value, warn) => ({ signal: signalOf(value, warn) }) } },
 }
 
-/** Recipes log only through this function, because the program's logger may throw. */
+/** Returns the client's logger, guarded against exceptions. Recipes must log only through it. */
 export const loggerOf: typeof checks.loggerOf = checks.loggerOf

@@ -33,7 +33,7 @@ export class ReachableVoters<Link extends object> {
     this.learners = learners
   }
 
-  /** The leader needs a quorum of each of these configurations. */
+  /** The active configurations. The leader needs a quorum of each. */
   get verifiers(): readonly QuorumVerifier[] {
     return activeVerifiers(this.configs.committed, this.configs.lastSeen)
   }
@@ -87,7 +87,7 @@ export class ReachableVoters<Link extends object> {
     return next.containsQuorum(sids) && (partner === null || !next.voters.has(partner))
   }
 
-  /** This server, its active followers, and a partner for which it acts. */
+  /** The ids of this server, its active followers, and the absent second voter if the oracle lets this server lead alone. */
   acknowledgingSids(): Set<number> {
     const sids = this.syncedSids()
     for (const [, { sid, isObserver }] of this.learners) if (isObserver && sid !== null) sids.delete(sid)
@@ -124,7 +124,7 @@ export class ReachableVoters<Link extends object> {
     return partner
   }
 
-  /** Half a tick has passed. `isAllowed`: this server may act for the absent partner. */
+  /** Counts one heartbeat (half a tick). `isAllowed` is true if this server may act for the absent second voter. */
   beatPartner(isAllowed: boolean): void {
     this.loneBeats = isAllowed ? this.loneBeats + 1 : 0
   }
@@ -134,7 +134,7 @@ export class ReachableVoters<Link extends object> {
     return this.loneBeats >= LONE_BEATS_MIN
   }
 
-  /** While this server leads: the absent partner, if it counts as present. */
+  /** The id of the absent second voter, if this leader counts it as present; otherwise null. */
   private replacedPartner(): number | null {
     return this.loneBeats > 0 ? this.absentPartner(true) : null
   }

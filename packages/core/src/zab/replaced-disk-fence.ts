@@ -38,10 +38,10 @@ export class ReplacedDiskFence {
   private readonly lost = new Set<number>()
   /** For each server, the `leaderInfoSentAt` of its last accepted answer. An answer outlives its connection. */
   private readonly replies = new Map<number, number>()
-  /** Like `replies`, without those that a server sent while it was fenced itself. */
+  /** Like `replies`, but without the ACKEPOCHs of servers that were themselves waiting at the fence. */
   private readonly unfencedReplies = new Map<number, number>()
 
-  /** A server has connected that has not accepted this leader's epoch, so it may have another disk than before. */
+  /** Forgets a server's disk state. Call when it connects without having accepted this epoch, because its disk may have changed. */
   forget(sid: number): void {
     this.empty.delete(sid)
     this.lost.delete(sid)
@@ -50,7 +50,7 @@ export class ReplacedDiskFence {
   /** Call with each ACKEPOCH. `now` is null for an observer, and in an ensemble without transactions, which is still being set up. */
   promised(sid: number, currentEpoch: number, history: AckEpochHistory, now: BroadcastCheckpoint | null): void {
     const { zxid, claim, relation } = history
-    // An incomplete disk with a claim has kept its accepted epoch.
+    // A disk that reports lost transactions (`claim`) does not count as empty, because it still has its accepted epoch.
     const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === AckEpochZxidSentinel.uncounted) && claim === undefined
     const hasPassed = currentEpoch === EPOCH_ALREADY_ACKED && this.empty.has(sid)
     const isForeign = history.isFromElsewhere || relation === 'other'
@@ -87,7 +87,7 @@ export class ReplacedDiskFence {
     return [...this.waiting.keys(), ...others].filter((sid) => this.lost.has(sid))
   }
 
-  /** The synchronisation of a learner begins. */
+  /** Lifts the fence for a learner whose synchronisation begins. */
   passed(sid: number, lastZxid: number): void {
     this.waiting.delete(sid)
     if (lastZxid <= 0) this.empty.add(sid)

@@ -18,10 +18,10 @@ import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
 import { nextAfterSubtree } from '../nodes/node-links.ts'
 
-/** The lost ensemble is assumed to have had fewer leaders than this since its backup. */
+/** How many epochs a restore skips. The lost ensemble is assumed to have had fewer leaders than this since its backup. */
 export const SKIPPED_EPOCHS = 1000
 
-/** The number of the root's children that are compared. A wrong "not continued" only costs epochs. */
+/** How many children of the root `continues` compares. Missing a match is safe: the restore then only skips epochs needlessly. */
 const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {
@@ -78,7 +78,7 @@ function continues(present: Database, backup: Database): boolean {
 /** Whether a client that has seen `zxid` may rely on a change of its ephemeral nodes that the restore has undone. */
 export function isZxidLostByRestore(database: Database, zxid: number): boolean {
   const { restoredAt, lastZxid } = database
-  // Apache's leaders skip no epochs, so their transactions are within the range, too.
+  // Apache's leaders skip no epochs, so their new zxids can be below `restoredAt`, too. Those zxids are not lost.
   if (zxid >= restoredAt || (lastZxid < restoredAt && counterOf(lastZxid) !== COUNTER_EXHAUSTED)) return false
   const mark = restoreMarkOf(database)
   return mark.endsSessions && zxid > mark.backupZxid

@@ -18,7 +18,7 @@ export const LEADERLESS_TIMEOUT_MS = 5000
  * outlasts `LEADERLESS_TIMEOUT_MS`.
  */
 const UNSYNCED_MS = 1000
-/** A member that is receiving its leader's history waits up to this many times as long. */
+/** Multiplies `LEADERLESS_TIMEOUT_MS` for a member that is receiving its leader's history. */
 const CATCHING_UP_FACTOR = 3
 
 /** The reasons for which a connection does not outlive a leader change, with their texts for the log. */
@@ -46,7 +46,7 @@ export interface LeaderTerm {
   /** The latest epoch whose leader may not have logged resumptions. This is `epoch` itself if this leader does not. */
   readonly unloggedEpoch: number
   readonly isBehindObserverMaster: boolean
-  /** See `Extension`. */
+  /** Whether the leader supports ClickHouse Keeper's operations. See `Extension`. */
   readonly hasKeeper: boolean
 }
 
@@ -91,7 +91,7 @@ export class RetainedConnections {
     this.isEnabled = isEnabled
   }
 
-  /** A role has ended. `isGivingUp` is true if the caller closes all connections anyway. */
+  /** Handles the end of this member's role. `isGivingUp` is true if the caller closes all connections anyway. */
   detach(isGivingUp: boolean): void {
     const lost = this.state === 'served' ? this.servedTerm : null
     this.state = 'leaderless'
@@ -124,7 +124,7 @@ export class RetainedConnections {
     else this.effects.closeAll('leaderless')
   }
 
-  /** A leader begins to send its history. */
+  /** Call when a leader begins to send its history. */
   catchUp(): void {
     this.state = 'catchingUp'
   }
@@ -132,7 +132,7 @@ export class RetainedConnections {
   /** The `unloggedEpoch` that this server announces if it leads with the history of `currentEpoch`; undefined if it logs no resumptions. */
   unloggedEpochAfter(currentEpoch: number): number | undefined {
     if (!this.isEnabled) return undefined
-    // No leader between that epoch and the new one has had a quorum, or this server could not lead.
+    // No leader between `currentEpoch` and the new epoch has had a quorum, or this server could not lead.
     return this.adoptedTerm?.epoch === currentEpoch ? this.adoptedTerm.unloggedEpoch : currentEpoch
   }
 
@@ -148,10 +148,10 @@ export class RetainedConnections {
     else if (term.epoch === servedTerm.epoch && isMasterInvolved) effects.closeAll('master')
   }
 
-  /** The member has applied this leader's history. */
+  /** Resumes serving the retained connections. Call when the member has applied this leader's history. */
   attach(term: LeaderTerm, localState: { readonly isServing: boolean; readonly hasKeeper: boolean }): void {
     if (!localState.isServing) this.effects.closeAll('notServing')
-    // A client that has read other flags could send requests that this leader cannot read, or would never use the extensions.
+    // Close clients with outdated Keeper feature flags. They could send unsupported requests, or would never use the extensions.
     if (localState.hasKeeper)
       this.effects.closeEach(({ hasKeeperFlags }) => (hasKeeperFlags === !term.hasKeeper ? 'keeper' : null))
     this.state = 'served'

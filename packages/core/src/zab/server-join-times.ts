@@ -11,7 +11,7 @@ import { counterOf } from '@tskeeper/protocol/basics'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { isArchive } from '../membership/server-line.ts'
 
-/** See `Leader`. */
+/** The part of `Leader` that `ServerJoinTimes` needs. */
 interface JoinedLeader<Link> {
   readonly lastSeen: QuorumVerifier
   isReporting(link: Link): boolean
@@ -24,7 +24,7 @@ export class ServerJoinTimes<Link extends object> {
   private readonly localId: number
   private readonly leader: JoinedLeader<Link>
   private readonly tracedIds: () => Iterable<number>
-  /** By server id: its latest link. */
+  /** The latest link of each server and its join time, by server id. */
   private readonly joins = new Map<number, { readonly link: Link; readonly atMs: number }>()
 
   /** A server can follow and serve without being a member. `tracedIds` names all servers of which the caller has any trace. */
@@ -47,7 +47,7 @@ export class ServerJoinTimes<Link extends object> {
     if (this.isReconfigured) return NEVER
     const { lastSeen } = this.leader
     const { voters } = lastSeen
-    // An archive answers no client.
+    // Skip archive observers, because they serve no clients.
     const observers = [...lastSeen.observers].filter((id) => !isArchive(lastSeen.member(id)))
     let lastMs = Number.NEGATIVE_INFINITY
     for (const ids of [voters, observers, this.joins.keys(), [ownerId ?? this.localId], this.tracedIds()]) {
@@ -70,12 +70,18 @@ export class ServerJoinTimes<Link extends object> {
     return Math.min(timeoutMs + Math.ceil(timeoutMs / 3), LOGGED_TIMEOUT_MS_MAX)
   }
 
-  /** The rule `await-removed`. The zxid of a reconfig is its version. Nothing records which server it has removed, and that may still run. */
+  /**
+   * Whether a reconfig created the configuration (its zxid is the version). Rule `await-removed`: nothing records which server it removed,
+   * and that server may still run.
+   */
   private get isReconfigured(): boolean {
     return counterOf(this.leader.lastSeen.version) !== 0
   }
 
-  /** The rule `still-reporting`: a server keeps its leases when it joins, and may have been partitioned right afterwards. */
+  /**
+   * The join time, or Infinity if the server no longer reports. Rule `still-reporting`: a server keeps its leases when it joins, and may
+   * have been partitioned right afterwards.
+   */
   private joinMs(serverId: number): number {
     const join = this.joins.get(serverId)
     return join !== undefined && this.leader.isReporting(join.link) ? join.atMs : NEVER

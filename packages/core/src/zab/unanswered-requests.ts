@@ -31,7 +31,7 @@ export interface RequestEffects<Request> {
   sendSync(sessionId: bigint): void
   /** Queues and sends the request like a new one, but with its old `serial`. */
   sendAgain(request: Request): void
-  /** False until the reply to a long transaction is written. The shell then calls `replyToReleased`. */
+  /** False while the reply to a long transaction is being written. The server calls `replyToReleased` afterwards. */
   mayReply(): boolean
   replyToSync(sync: Request): void
   /** The write has left the queue, answered or not. */
@@ -48,7 +48,7 @@ export interface RequestEffects<Request> {
 type RequestsState = 'detached' | 'following' | 'leading'
 
 export class UnansweredRequests<Request extends UnansweredRequest> {
-  /** The shell appends to these queues in the order of `serial`, and removes nothing. */
+  /** The pending writes and syncs. The server appends to both queues in `serial` order, and only this class removes entries. */
   readonly writes: Ring<Request> = new Ring()
   readonly syncs: Ring<Request | LocalSync> = new Ring()
   private readonly effects: RequestEffects<Request>
@@ -112,7 +112,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
     while (index < writes.size && this.isSkipped(view, start, writes.at(index))) index++
     if (index === writes.size) return null
     const write = writes.at(index)
-    // The rule `unsent-is-unanswered`.
+    // Rule `unsent-is-unanswered`: a transaction cannot answer a write that was never sent to a leader.
     if (!looksLike(view, start, write) || (this.state === 'detached' && write.serial > this.sentSerial)) return null
     if (txnType(view, start) === Op.error && view.getInt32(start + TXN_HEADER_SIZE) === ErrorCode.SESSION_MOVED) {
       this.doubt(write)
@@ -121,17 +121,17 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
     // The leader answers in order, so the doubted writes before this one did fail with SESSION_MOVED.
     while (writes.at(0) !== write) this.dropOldest()
     if (this.state !== 'detached') return write
-    // The expiry of a session also has the xid 0, and may have been proposed before the syncs.
+    // Disconnect instead of replying: the transaction may be an expiry, which also has xid 0 and may predate the pending syncs.
     if (write.op === Op.closeSession && write.xid === 0) {
       this.dropOldest()
       return null
     }
-    // The lost leader will not answer the earlier syncs. It had received them before it proposed the write, so the commit proves as much.
+    // Release the earlier syncs, which the lost leader will never answer. It received them before this write, so the commit covers them.
     while ((this.syncs.peek()?.serial ?? write.serial) < write.serial) this.releaseSync()
     return write
   }
 
-  /** Whether a write behind this one may be the one that the transaction answers. */
+  /** Whether to skip this write when searching for the one that the transaction answers. */
   private isSkipped(view: DataView, start: number, write: Request): boolean {
     return this.isForgotten(write) || (write.isDoubted && !looksLike(view, start, write))
   }
@@ -191,7 +191,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
 
   // --- losing and finding a leader -------------------------------------------------------------
 
-  /** The member has lost its leader. Only the clients' requests remain. */
+  /** Call when the member loses its leader. Drops internal syncs and keeps the clients' requests. */
   detach(): void {
     this.state = 'detached'
     this.sentSerial = this.lastSerial

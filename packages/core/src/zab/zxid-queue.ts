@@ -2,7 +2,7 @@ import { assert } from '@tskeeper/protocol/basics'
 
 const CAPACITY_MIN = 64
 
-/** A first-in first-out queue of zxids. It grows as needed and never moves its elements. */
+/** A first-in first-out queue of zxids, in a ring buffer that grows as needed. */
 export class ZxidQueue {
   private slots = new Float64Array(CAPACITY_MIN)
   private head = 0

@@ -20,7 +20,7 @@ function correctedPath(path: string): string {
   try {
     text = readFileSync(path, 'latin1')
   } catch {
-    // The library decides whether it needs this file.
+    // Pass an unreadable path on unchanged. The Kerberos library decides whether it needs the file.
     return path
   }
   if (!SECTION_HEADER.exec(text)?.[1]) return path

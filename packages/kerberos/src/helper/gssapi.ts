@@ -63,7 +63,7 @@ export class Gssapi {
   private readonly library: Library
   private readonly native: Record<keyof typeof PROTOTYPES, NativeFunction>
   private readonly mechanism: Pointer
-  /** Only Kerberos, so that a client cannot choose another installed mechanism, such as NTLM. */
+  /** The allowed GSSAPI mechanisms: only Kerberos, so that a client cannot choose another installed one, such as NTLM. */
   private readonly mechanisms: Pointer
   private readonly principalType: Pointer
 
@@ -275,7 +275,7 @@ function input(bytes: Uint8Array): { length: number; value: Uint8Array } {
   return { length: bytes.length, value: bytes }
 }
 
-/** The library refuses an empty store, and takes null for the defaults. */
+/** Builds the native credential store. An empty store becomes null (the defaults), because the library would refuse it. */
 function storeOf(store: CredentialStore): object | null {
   const elements = Object.entries(store).flatMap(([key, value]) => (value === undefined ? [] : [{ key, value }]))
   return elements.length === 0 ? null : { count: elements.length, elements }

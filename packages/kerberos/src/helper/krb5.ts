@@ -148,7 +148,7 @@ export class Krb5 {
     })
   }
 
-  /** A new context sees the current `krb5.conf`. */
+  /** Creates a libkrb5 context, which reads the current `krb5.conf`. */
   private newContext(): Pointer {
     const context: OutParameter<Pointer> = [null]
     this.check(null, `read ${process.env['KRB5_CONFIG'] ?? 'krb5.conf'}`, this.native.initContext(context))

@@ -4,7 +4,7 @@
 import { createRequire } from 'node:module'
 import { KerberosError } from '../kerberos-error.ts'
 
-/** An address. Null is the null pointer. */
+/** A native memory address, or null for the null pointer. */
 export type Pointer = bigint | null
 /** An output parameter. */
 export type OutParameter<Value> = [Value]

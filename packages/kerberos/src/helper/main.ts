@@ -52,7 +52,7 @@ async function answer({ id, name, parameters }: HelperRequest): Promise<HelperRe
   }
 }
 
-/** `process.exit` would wait for the threads that wait for the KDC. */
+/** Exits at once with SIGKILL, because `process.exit` would wait for threads that are blocked on the KDC. */
 function end(): void {
   process.kill(process.pid, 'SIGKILL')
 }
@@ -60,5 +60,5 @@ function end(): void {
 process.on('message', (request: HelperRequest) => void answer(request).then((reply) => process.send?.(reply)))
 process.on('disconnect', end)
 process.on('error', end)
-// A terminal or a service manager signals the whole process group. The parent decides when this process ends.
+// Ignore the signals that a terminal or service manager sends to the whole process group. The parent stops this process.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {})

@@ -6,15 +6,15 @@ import { KerberosError } from '../kerberos-error.ts'
 import type { Gssapi, InitiatedContext } from './gssapi.ts'
 import type { Krb5 } from './krb5.ts'
 
-/** A ticket with less life left is not used. */
+/** The minimum remaining lifetime of a usable ticket. */
 const MARGIN_MS = 1000
 /** The shortest time between two replacements of a rejected ticket. It protects the KDC from a peer that rejects every login. */
 const REPLACEMENT_INTERVAL_MS = 2000
 /** Newer libraries wait without limit for a KDC that has accepted the connection. After this time, another request may start. */
 const REQUEST_TIMEOUT_MS = 60_000
-/** Fewer than the threads of the pool, so that logins with a cached ticket always find a thread. */
+/** The limit of concurrent KDC requests. It is below the thread pool's size, so that logins with a cached ticket find a thread. */
 const KDC_REQUESTS_MAX = 24
-/** The remaining threads of the pool. koffi fails a call if too many are pending, so further logins wait here. */
+/** The limit of concurrent logins with a cached ticket: the rest of the thread pool. koffi fails calls if too many are pending. */
 const KEPT_TICKET_LOGINS_MAX = 8
 /** The longest wait for a thread. It bounds the queue while the KDC hangs. */
 const QUEUE_TIMEOUT_MS = 10_000
@@ -23,7 +23,7 @@ const CLOCK_STEP_MS = 10_000
 /** An outside program renews a ticket cache, so the cache is checked at this interval. */
 const CACHE_CHECK_MS = 60_000
 
-/** The times are monotonic, so that a correction of the wall clock cannot postpone a renewal. */
+/** A cached service ticket. Its times are monotonic, so that a wall clock correction cannot postpone a renewal. */
 interface Ticket {
   readonly cache: string
   readonly service: string
@@ -93,7 +93,7 @@ export class TicketCache {
     try {
       if (ticket === null || this.isDue(ticket)) ticket = await this.renew(slot, credentials, service)
     } catch (error) {
-      // The service refuses the ticket and the KDC refuses a new one. Without the ticket, the next login reports the KDC's reason.
+      // Drop a rejected ticket if the KDC refuses a new one, so that the next login reports the KDC's reason.
       if (isRejected && !isTemporary(error) && slot.ticket === ticket) this.replace(slot, null)
       throw error
     }
@@ -125,7 +125,7 @@ export class TicketCache {
     return slot
   }
 
-  /** Concurrent callers share one request. */
+  /** Requests a new ticket from the KDC. Concurrent callers share one request. */
   private renew(slot: Slot, credentials: Credentials, service: string): Promise<Ticket> {
     if (slot.request !== null && this.now() - slot.request.startedAt < REQUEST_TIMEOUT_MS) return slot.request.result
     const result = this.obtain(slot, credentials, service).finally(() => {
@@ -136,7 +136,7 @@ export class TicketCache {
   }
 
   private async obtain(slot: Slot, { principal, keytab }: Credentials, name: string): Promise<Ticket> {
-    // For a missing keytab or principal, the library would only report the empty cache.
+    // Check the keytab first. For a missing keytab or principal, the library would only report an empty cache.
     const names = new Set(this.krb5.keytabEntries(keytab).map((entry) => entry.principal))
     if (![...names].some((found) => found === principal || found.startsWith(`${principal}@`)))
       throw new KerberosError(`the keytab ${keytab} has no key for ${principal}, only for: ${[...names].join(', ') || 'nobody'}`)

@@ -69,7 +69,7 @@ export const sessionsLesson: Lesson = {
     'A dead holder cannot block a lock forever, because the lock ends with its session. The price is that a slow holder can lose the lock before it notices. Fencing tokens make that safe.',
 }
 
-/** Waits until B's last read has renewed its lease. A server without a lease for a session asks the leader before it answers. */
+/** Delays the link to B's server once B's last read has renewed its lease. Without a lease, that server would ask the leader first. */
 function slowDown(run: Sandbox): boolean {
   if (run.nowMs < Number(run.progress.at(-1)?.call?.beganMs) + 300) return false
   run.network.delay(run.member(3).machine.address, run.member(2).machine.address, LAG_MS)
@@ -128,7 +128,7 @@ export const watchesLesson: Lesson = {
     'A watch says that a node has changed, but not how often. Read again with a new watch after each event. Reads are fast because they may be a little old; call sync first when you need the newest value.',
 }
 
-/** Reports on a task that a worker has moved to /done since that time. */
+/** Describes a task that a worker has moved to /done since `sinceMs`. Returns false if none has. */
 function finished(run: Sandbox, task: string, sinceMs?: number): string | false {
   const isDone = childrenOf(run, '/done').includes(task) && proposalZxid(run, `create /done/${task}`, sinceMs) > 0
   return isDone && `Worker ${run.leader?.dataOf(`/done/${task}`)} finished "${task}".`

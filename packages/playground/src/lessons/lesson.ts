@@ -34,7 +34,7 @@ export function messagesSentSince(run: Sandbox, kind: string, sinceMs: number): 
   return run.traffic.history.filter((message) => message.kind === kind && message.sentMs >= sinceMs)
 }
 
-/** The zxid of the first proposal since that time that makes the change, such as `create /a`; 0 if there is none. */
+/** The zxid of the first proposal since `sinceMs` that makes the change, such as `create /a`; 0 if there is none. */
 export function proposalZxid(run: Sandbox, change: string, sinceMs: number = Number.POSITIVE_INFINITY): number {
   return (
     messagesSentSince(run, 'proposal', sinceMs).find(({ fields }) => String(fields['change']).split(', ').includes(change))

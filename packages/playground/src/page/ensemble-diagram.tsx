@@ -11,7 +11,7 @@ import { secondsText } from '../run/format.ts'
 import type { Player } from './player.ts'
 import { Button, EscapedText, Select } from './controls.tsx'
 
-/** More messages on one link would hide each other. The list has them all. */
+/** The maximum number of messages drawn on one link, since more would overlap. The message list shows all. */
 const LINK_MESSAGES_MAX = 2
 const SPEEDS = [[0, 'Slow for messages'], [0.01, '100 × slower'], [0.1, '10 × slower'], [1, 'Real time'], [10, '10 × faster']] as const
 
@@ -45,7 +45,7 @@ function positionsOf({ members, clientMachines }: Run, width: number, height: nu
 
 const ruler = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D
 
-/** A label is placed before the browser draws it, and its width depends on the visitor's font. */
+/** Measures a label in the visitor's font, because labels are positioned before the browser draws them. */
 function widthOf(text: string, fontSize: number): number {
   ruler.font = `600 ${fontSize}px ${getComputedStyle(document.body).fontFamily}`
   return ruler.measureText(text).width
@@ -139,7 +139,7 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
     const place = labels.place(wanted, [widthOf(`${label} →`, 12) + 18, 21])
     if (place === null) return null
     const names = { 'aria-label': `${label}, from ${from.name} to ${to.name}`, 'aria-pressed': id === selectedId }
-    // A moving message would be gone before the click ends.
+    // Select on pointer down, because a moving message would be gone before the click ends.
     return (
       <Button key={id} class={`envelope ${family}`} style={at(place)} {...names} onPointerDown={() => onSelect(id)} run={() => onSelect(id)}>
         <EscapedText text={label} /> <i style={{ rotate: `${Math.atan2(dy, dx)}rad` }}>→</i>

@@ -31,7 +31,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   const again = (): void => void restart(player, {}).then(() => document.getElementById('next')?.focus())
   const latest = run.isInStep ? run.recentEvents(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs)) : []
   const begin = (): void => {
-    // On a phone, the picture is below the lesson.
+    // Scroll the lesson to the top on a phone, where the diagram is below it.
     if (matchMedia('(max-width: 860px)').matches) document.getElementById('guide')?.scrollIntoView()
     void player.act(['step'])
   }

@@ -2,10 +2,10 @@ import { render } from 'preact'
 import { App } from './app.tsx'
 import { Player } from './player.ts'
 
-/** After a break, as in a hidden tab, time continues without a jump. */
+/** The maximum duration counted for one frame, so that time does not jump after the tab was hidden. */
 const FRAME_MS_MAX = 100
 
-// Refused connections make thousands of errors, whose stacks nobody reads.
+// Disable stack traces, because refused connections create thousands of errors whose stacks are never read.
 Error.stackTraceLimit = 0
 
 const player = new Player()

@@ -166,7 +166,7 @@ export class Player {
       await operation(this.run)
       const { run } = this
       if (run === null) return
-      // A link names only a time, so the page must not stay between two events of one moment.
+      // Run all remaining events of this instant, because a permalink stores only a time and cannot point between them.
       await run.advance(run.nowMs)
       if (this.sandbox?.isOver)
         this.problem = `This run has reached its limit of ${TIME_MAX_MS / 1000} s. Go back, or start again.`

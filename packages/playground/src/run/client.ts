@@ -13,7 +13,7 @@ export interface Call {
   readonly line: string
   readonly beganMs: number
   endedMs: number | null
-  /** One of these is set when the call has ended. */
+  /** Either `result` or `error` is set when the call has ended. */
   result: string | null
   error: string | null
 }

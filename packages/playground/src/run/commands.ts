@@ -6,7 +6,7 @@ const FORMS = new Map([...TREE_FORMS, 'lock /path', 'unlock', 'master', 'worker'
 
 export type Command = Readonly<Record<'verb' | 'path' | 'data', string> & { flags: readonly string[] }>
 
-/** Throws an error that names the right form. */
+/** Parses a command line. For an invalid one, throws an error that shows the usage. */
 export function parseCommand(line: string): Command {
   if (line.length > COMMAND_LENGTH_MAX)
     throw new Error(`A command may have ${COMMAND_LENGTH_MAX} characters, not ${line.length}.`)

@@ -19,7 +19,7 @@ export function durationText(ms: number): string {
   return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 }
 
-/** Recipes begin the name of a node with a long random id. */
+/** Abbreviates the long random id with which recipes begin a node's name. */
 export function shortPath(path: string): string {
   return path.replace(/_c_[\da-f-]{36}-?/g, '…')
 }

@@ -42,7 +42,7 @@ export class Member {
     return Math.max(this.log(1)[0]?.zxid ?? 0, isEpochStart(this.committedZxid) ? 0 : this.committedZxid)
   }
 
-  /** The server does not expose its tree. The simulator's probe does, but only after the server has served. */
+  /** Reads the server's private database. The simulator's probe is only a fallback, because it works only after the server has served. */
   private get database(): ObservedReplica['database'] | null {
     const { server } = this.node
     if (server === null) return null
@@ -51,7 +51,7 @@ export class Member {
     return replica.isUnloaded ? null : replica.database
   }
 
-  /** Call this after each event. */
+  /** Refreshes `committedZxid`. Call after each simulator event. */
   update(): void {
     if (this.isServing) this.committedZxid = this.database?.lastZxid ?? this.committedZxid
   }

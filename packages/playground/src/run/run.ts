@@ -26,7 +26,7 @@ export abstract class Run {
     this.transcript = transcript
   }
 
-  /** Equal runs have equal hashes. */
+  /** A fingerprint of the run so far. Equal runs have equal hashes. */
   get hash(): string {
     return `${this.transcript.hash}-${this.world.eventCount}`
   }

@@ -10,10 +10,10 @@ import { Run, TIME_MAX_MS } from './run.ts'
 const LATENCY_MS = 20
 /** A step of a lesson fails if its check does not hold after this time. */
 const STEP_LIMIT_MS = 30_000
-/** A prepared ensemble starts its clients after half of this time. */
+/** The warm-up time of an ensemble that a lesson shows already running. Its clients start halfway through. */
 const READY_MS = 2000
 
-/** Servers are named by their numbers, and clients by their letters. */
+/** An action of the visitor or a script. Servers are named by their numbers, and clients by their letters. */
 export type Action =
   | readonly ['kill' | 'start' | 'pause' | 'resume' | 'isolate' | 'rejoin' | 'lead', who: string]
   | readonly ['cut' | 'mend', one: string, other: string]
@@ -36,7 +36,7 @@ export interface LessonStep {
   /** The explanation before the step. Code stands between backticks, and new terms between asterisks. */
   readonly text: string
   readonly button: string
-  /** Each item needs the success of the command before it. A function holds the script up until it returns true. */
+  /** The step's actions. Each runs only if the previous command succeeded. A function blocks the script until it returns true. */
   readonly script?: readonly (Action | ((run: Sandbox) => boolean))[]
   /** Runs after each event that follows the script. Describes what has happened, as soon as the step has reached its goal. */
   readonly check: (run: Sandbox, progress: LessonProgress) => string | false
@@ -62,7 +62,7 @@ export class Sandbox extends Run {
   readonly clientMachines: readonly Machine[]
   /** The lines of zoo.cfg, which a server reads when it starts. */
   readonly properties: Map<string, string>
-  /** One for each step that has begun. */
+  /** The progress of each lesson step that has begun. */
   readonly progress: LessonProgress[] = []
   /** All actions, including those that are in the future after a rewind. */
   plan: readonly TimedAction[]
@@ -194,7 +194,7 @@ export class Sandbox extends Run {
   }
 
   private afterEvent(): void {
-    // The world also calls this wherever the page stops and continues, which must not matter to a check.
+    // Ignore calls without a new event. They occur whenever playback stops and resumes, which must not affect a lesson's check.
     if (this.seenEventCount === this.world.eventCount) return
     this.seenEventCount = this.world.eventCount
     for (const member of this.members) {

@@ -60,7 +60,7 @@ export class SimulatorRun extends Run {
     })
   }
 
-  /** The simulator undoes its changes to the server's limits only when its run ends. */
+  /** Aborts the run and waits for its end, because only then does the simulator restore the server limits that it changed. */
   async close(): Promise<void> {
     this.world.fail(new Error('the run was abandoned'))
     await this.advance(Number.POSITIVE_INFINITY)

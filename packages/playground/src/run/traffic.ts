@@ -31,12 +31,12 @@ export class Traffic {
   constructor(network: VirtualNetwork, servers: readonly { readonly machine: Machine }[]) {
     this.network = network
     const { tap } = network
-    // I/O threads accept connections with a view of their machine.
+    // Maps a view of a machine, with which I/O threads accept connections, back to the machine itself.
     const own = (view: Machine): Machine => servers.find(({ machine }) => machine.name === view.name)?.machine ?? view
     network.tap = (server, port, near, client) => this.opened(client, own(server), port, tap(server, port, near, client))
   }
 
-  /** `checks` is the simulator's own tap. */
+  /** Returns the tap that records a new connection. It also forwards to `checks`, the simulator's own tap. */
   private opened(client: Machine, server: Machine, port: number, checks: ConnectionTap | null): ConnectionTap {
     const connection = { server }
     const [up, down] = [this.direction(client, server, port, true), this.direction(server, client, port, false)]

@@ -35,7 +35,7 @@ export class Ring<T extends object> {
     this.count += 1
   }
 
-  /** Takes the oldest object, or null when there is none. */
+  /** Removes and returns the oldest object, or null if the queue is empty. */
   shift(): T | null {
     if (this.count === 0) return null
     const item = this.slots[this.head] ?? null
@@ -45,7 +45,7 @@ export class Ring<T extends object> {
     return item
   }
 
-  /** The oldest object, left where it is, or null. */
+  /** Returns the oldest object without removing it, or null. */
   peek(): T | null {
     return this.count === 0 ? null : (this.slots[this.head] ?? null)
   }

@@ -9,7 +9,7 @@
 
 import { compareSequence, parseSequence } from './sequence.ts'
 
-/** The children of a queue. The first two are also those of kazoo's LockingQueue. */
+/** The child nodes of a queue. kazoo's LockingQueue also uses `entries` and `taken`. */
 export const ENTRIES_DIRECTORY = 'entries'
 export const CLAIMS_DIRECTORY = 'taken'
 /** The wait queue in which idle consumers take turns. Its nodes are those of a lock. */
@@ -26,7 +26,7 @@ export interface EntryName {
   readonly sequence: number
   /** The name without the prefix of delays and retries. */
   readonly firstName: string
-  /** Attempts under earlier names. */
+  /** The number of attempts made before the entry was last renamed for a retry. */
   readonly attempts: number
   /** The time of the next attempt, in milliseconds since 1970; 0 without a delay or retry. See also `isDelayed`. */
   readonly retryAtMs: number
@@ -57,12 +57,12 @@ export function nameBeforeFailure({ firstName }: EntryName): string | null {
   return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
 }
 
-/** Three digits match the entries of kazoo's LockingQueue, which uses the same directories for entries and claims. */
+/** Matches the rank in an entry's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */
 const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
 
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
-/** A smaller due time only makes a name unique: the entry was put back without a delay. */
+/** The smallest real due time. Smaller values only make the name unique for an entry that was requeued without a delay. */
 const DELAYED_FROM_MS = 1_000_000
 
 /**
@@ -78,7 +78,7 @@ export function retryName(
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
 }
 
-/** Whether an entry was put back with a delay. Earlier releases mark all retries so. */
+/** Whether an entry was requeued with a delay. Earlier releases mark all retries as delayed. */
 export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean {
   return retryAtMs >= DELAYED_FROM_MS
 }

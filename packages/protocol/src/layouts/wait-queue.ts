@@ -66,7 +66,7 @@ export function countHolders(waitQueue: readonly SequentialName[]): number {
   const [head, next] = waitQueue
   if (head === undefined) return 0
   if (!isReader(head.kind)) {
-    // A writer of Curator that also takes the read lock gives that node its own number.
+    // Count two holders if a Curator writer also holds the read lock. Both its nodes have the same sequence number.
     return next?.kind === READ_LOCK_MARKER && next.sequence === head.sequence && head.sequence !== SEQUENCE_MAX ? 2 : 1
   }
   const firstWriter = waitQueue.findIndex(({ kind }) => !isReader(kind))
@@ -94,7 +94,7 @@ export async function breakTies(
   // The czxid only breaks ties: a downgraded reader keeps its writer's place, but is younger than the nodes that wait for it.
   const byNumber = new Map<number, SequentialName[]>()
   for (const entry of waitQueue) {
-    // An exhausted counter can also overflow for a moment.
+    // Treat negative numbers as `SEQUENCE_MAX`, because an exhausted counter can briefly overflow.
     const number = entry.sequence < 0 ? SEQUENCE_MAX : entry.sequence
     const tied = byNumber.get(number) ?? []
     tied.push(entry)

@@ -29,7 +29,7 @@ export function nonceOf(random: Uint8Array): string {
   return bytesAsHex(random)
 }
 
-/** The RFC requires at least 64 bits of entropy. */
+/** The size of a nonce. RFC 2831 requires at least 64 bits of entropy. */
 export const NONCE_BYTES = 16
 
 /** Always 1, because each exchange has its own nonce. */

@@ -83,7 +83,7 @@ export class Barrier {
         if (!((await isContainer(zk, this.path, signal)) ?? (hasNeverHadData(stat) && stat.cversion !== 0))) return
         return await unlessAborted(signal, changes.track(pinContainer(zk, this.path, this.#acl)))
       } catch (error) {
-        // The gate is shut. Without the permission to read it, its type is unknown.
+        // The barrier node exists, but its type is unknown without read permission, so leave it unpinned.
         if (isZooKeeperError(error, 'NO_AUTH')) return
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }
@@ -103,7 +103,7 @@ export class Barrier {
     try {
       await writeToCurrentNode(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
     } catch (error) {
-      // The gate is open, or has been shut again.
+      // Ignore NO_NODE (the barrier is already open) and BAD_VERSION (it has been shut again).
       if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error
     }
   }

@@ -135,7 +135,7 @@ export class DoubleBarrier {
     await unlessAborted(timeout.signal, this.#deleteMember(path)).catch(() => undefined)
   }
 
-  /** A new node must not overtake the deletion of an earlier call's node, or the participant would count twice. */
+  /** Waits until the nodes of earlier calls are deleted. Otherwise a new node would make the participant count twice. */
   #untilWithdrawn(): Promise<unknown> {
     const deletions = [...(deletionsOfClient.get(rootClientOf(this.#zk)) ?? [])]
     return Promise.all(deletions.filter(([, path]) => path === this.#zk.chroot + this.path).map(([deletion]) => deletion))
@@ -231,7 +231,7 @@ export class DoubleBarrier {
         if (stat === null || stat.czxid !== roundZxid) return
         const marked = await unlessAborted(signal, this.#zk.set(this.#readyPath, '', { version: stat.version })).catch(
           (error: unknown) => {
-            // A full server may refuse even this write, and the round must still end.
+            // Continue without the version bump at a quota or memory limit, because the round must still end.
             if (isQuotaOrMemoryError(error)) return stat
             throw error
           },
@@ -269,7 +269,7 @@ export class DoubleBarrier {
     this.#deleteMember(path).catch(() => undefined)
   }
 
-  /** The node's create may still be under way, in any session. After a refusal, `deleteOwnEphemeral` keeps trying. */
+  /** Deletes a member's node, whose create may still be in flight in any session. `deleteOwnEphemeral` retries a refused delete. */
   #deleteMember(path: string): Promise<void> {
     const zk = this.#zk
     const deleting = deleteGuaranteed(zk, path).catch(() => deleteOwnEphemeral(zk, path, zk.sessionId))

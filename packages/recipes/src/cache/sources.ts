@@ -10,7 +10,7 @@ export interface CacheSource<O> {
   statOf(observation: O, path: string): Stat | undefined
   /** Whether the observation may show a node at `path` as missing although it is only unreadable. */
   mayHideRefusal(observation: O, path: string): boolean
-  /** The paths of that node's children in an observation, or null if the source does not track them. */
+  /** The paths of the children of `path` in an observation, or null if the source does not track them. */
   children(observation: O, path: string): ReadonlySet<string> | null
   /** Called with each observation that readers get. */
   published?(observation: O): void
@@ -26,9 +26,9 @@ export const NODE_SOURCE: CacheSource<Observation<NodeValue>> = {
   resume: (last, { value }) => ({ value, gap: last.value?.stat.mzxid !== value?.stat.mzxid }),
 }
 
-/** Each cache needs its own instance, because the source has state. */
+/** Creates a source that observes a subtree. It is stateful, so each cache needs its own. */
 export function treeSource(): CacheSource<TreeObservation> {
-  // An observer updates its map in place, so the last observation may already show changes that were never published.
+  // The published mzxid of each node. The last observation cannot tell these, because the observer updates its map in place.
   const mzxids = new Map<string, bigint>()
   return {
     observe: (zk, path, signal) => zk.observeTree(path, { signal }),

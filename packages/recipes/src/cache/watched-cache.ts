@@ -39,9 +39,9 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
   readonly #stateOf: (observation: O) => T
   readonly #closeController = new AbortController()
   readonly #loop: Promise<void>
-  /** A failure ends this series, and a recovery begins a new one. */
+  /** The newest state. A failure ends this `LatestValue`, and a recovery replaces it. */
   #latest = new LatestValue<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
-  /** The states that were read with permission. This series continues after the permission was missing. */
+  /** The states for iterators with `waitForPermission`. Unlike `#latest`, it does not end at `NO_AUTH`. */
   readonly #permitted = new LatestValue(this.#latest.value)
   #failure: unknown = null
 
@@ -141,7 +141,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
 
   async #checkPermission(observation: O): Promise<void> {
     try {
-      // On older Apache servers, `exists` needs no permission.
+      // Read the data to test the permission, because `exists` needs none on older Apache servers.
       await readNode(this.zk, this.#path, this.#closeController.signal)
     } catch (error) {
       // `ready` resolves with an empty view if a tree is unreadable from the start.

@@ -75,7 +75,7 @@ export interface ConfigurationSubscription<T> extends AsyncDisposable {
   close(options?: CleanupOptions): Promise<void>
 }
 
-/** Programs that start together often subscribe just before the first `publish`, which deserves no warning. */
+/** How long `ready` waits before it warns of a missing node. Programs often subscribe just before the first `publish`. */
 const MISSING_MS = 1_000
 
 const PUBLISH = waitOptionsRule({ version: checks.version }, { expectedVersion: 'version' })
@@ -122,11 +122,11 @@ export class Configuration<T> {
   /** The czxid of the node at the last write, to detect that the node was replaced. */
   #czxid: bigint | null = null
   #callCount = 0
-  /** The latest call without a version that has succeeded. */
+  /** The call number and resulting version of the latest successful unversioned `publish`. */
   #newest = { call: 0, version: 0 }
-  /** The unanswered writes without a version, and their calls. */
+  /** The unversioned writes in flight, each with its call number. */
   readonly #unanswered = new Map<Promise<unknown>, number>()
-  /** The latest call that has sent such a write. */
+  /** The number of the latest call that has sent an unversioned write. */
   #sentCall = 0
 
   static {
@@ -243,7 +243,7 @@ export class Configuration<T> {
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
     const write = (options?: OperationOptions): Promise<Stat> => changes.track(zk.set(this.path, data, { ...options, version }))
     const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
-    // Versions restart with each node, so a repeated write could match a successor by chance.
+    // Guard a versioned write: versions restart when a node is recreated, so a retry could match the new node by chance.
     const writing =
       version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeToCurrentNode(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {

@@ -103,7 +103,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
     return this.#untilChosen(0, options)
   }
 
-  /** Adds `load` right at the choice, so that calls that start together see each other. */
+  /** Waits for an instance and adds `load` to its call count at once, so that concurrent calls see each other's load. */
   async #untilChosen(load: number, options: WaitOptions | undefined): Promise<ServiceInstance<P>> {
     using cancellation = new Cancellation(this.#zk, `waiting for an instance at ${this.path}`, options)
     const { signal } = cancellation

@@ -22,9 +22,9 @@ import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
 export interface InstanceDescription<P> {
   readonly address: string
   readonly port: number
-  /** Must be serializable as JSON. */
+  /** Additional information for clients. Must be serializable as JSON. */
   readonly payload: P
-  /** A UUID by default. While another session has this id, as after a crash, `register` warns and waits. */
+  /** The instance's id, a UUID by default. While another session has this id, as after a crash, `register` warns and waits. */
   readonly id?: string
 }
 

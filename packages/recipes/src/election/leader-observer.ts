@@ -76,7 +76,7 @@ export class LeaderObserver {
    * closed.
    */
   async *changes(options: FollowOptions = {}): AsyncGenerator<LeaderInfo | null, void, undefined> {
-    // The client drops the watches of an aborted signal, so the end of the loop must abort one.
+    // Aborted when the loop ends, so that the client drops the loop's watches.
     const ended = new AbortController()
     using ending = eitherSignal(options.signal ?? ended.signal, ended.signal)
     const [{ signal }, { waitForPermission = false }] = [ending, options]
@@ -164,7 +164,7 @@ export class LeaderObserver {
   }
 }
 
-/** A path alone may be used again, because sequence numbers restart with the directory. */
+/** Compares leaders by path and fencing token. A path alone can repeat, because sequence numbers restart in a recreated directory. */
 function isSame(one: LeaderInfo | null, other: LeaderInfo | null): boolean {
   return one?.path === other?.path && one?.fencingToken === other?.fencingToken
 }

@@ -118,7 +118,7 @@ export class LeaderSelector {
     await this.run(
       async (term) => {
         const ending = eitherSignal(term.signal, options.signal)
-        // Tasks that `lead` leaves behind must be notified of the release, which comes after this function.
+        // Keep `ending` alive until the term is released, so that tasks that `lead` leaves running are aborted, too.
         void untilAborted(term.signal).then(ending[Symbol.dispose])
         try {
           await lead(ending.signal, term)
@@ -133,7 +133,7 @@ export class LeaderSelector {
 
   async #serve(lead: Lead, signal: AbortSignal): Promise<void> {
     await using term = await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal })
-    // A `lead` that waits for the abort event would never end.
+    // Do not call `lead` after an abort, because it could wait forever for the abort event.
     if (signal.aborted) return
     try {
       await lead(term)

@@ -56,7 +56,7 @@ export let latestUpdateInput: (node: MaintainedNode) => DataInput
 /** Waits for the outcome of an update. */
 export type UpdateOutcome = (options: WaitOptions | undefined) => Promise<void>
 
-/** Like `update`, but nothing waits until the result is called. So skipped updates use no memory during an outage. */
+/** Starts an update, and returns a function that waits for it. Unlike with `update`, skipped updates use no memory in an outage. */
 export let startUpdate: (node: MaintainedNode, data: DataInput) => UpdateOutcome
 
 /** The state of a maintained node. */
@@ -236,7 +236,7 @@ export class MaintainedNode implements AsyncDisposable {
     }
     if (!signal.aborted) logLoopFailure(this.#zk, `maintaining ${this.path}`, cause)
     this.#closeController.abort(cause)
-    // A refused delete is logged and retried. Otherwise it fails only without a session, and the node disappears with that.
+    // Ignore errors: a refused delete is logged and retried, and other errors mean that the node disappears with its session.
     this.#deleted = this.#deleteOwnNode(predecessor).catch(() => undefined)
     await untilDoneOrExpired(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
@@ -398,7 +398,7 @@ function contentOf(input: DataInput, revision: number, previous: Content | null)
 
 function asBytes(data: DataInput): Uint8Array {
   if (data === null) return new Uint8Array(0)
-  // Not `slice`, which does not copy a Buffer.
+  // Copy with the constructor, because `slice` does not copy a Buffer.
   return typeof data === 'string' ? encodeText(data) : new Uint8Array(data)
 }
 

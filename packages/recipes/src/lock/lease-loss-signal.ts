@@ -59,7 +59,7 @@ export class LeaseLossSignal {
     return this.#makeReason !== null
   }
 
-  /** Only the first call has an effect. */
+  /** Aborts the signal. Only the first call has an effect. */
   abort(reason: unknown): void {
     this.#abort(() => reason)
   }

@@ -76,7 +76,7 @@ export async function untilReleased(signal: AbortSignal, work: Promise<unknown>)
 
 /** Wraps a lease for `await using`. Disposal releases it, but stops waiting for that when the signal is aborted. */
 export function scopedLease(lease: Lease, signal: AbortSignal): AsyncDisposable {
-  // A refused release is logged and repeated. To reject here would lose the claim or permit that the block returns.
+  // Ignore a refused release, which is logged and retried. Rejecting would lose the claim or permit that the block returns.
   return { [Symbol.asyncDispose]: () => untilReleased(signal, lease.release()).catch(() => undefined) }
 }
 
@@ -118,7 +118,7 @@ export class NodeLease implements Lease {
     const guard = (): void => {
       if (!lease.isOver) lease.#guard().catch((error: unknown) => lease.#lose(asLoss(error, contender)))
     }
-    // Requests leave at the end of the event loop's turn anyway, and a lease that is released by then needs no watch.
+    // Set the watch at the end of this event loop turn, when requests are sent anyway. A lease released by then needs no watch.
     if (changed === null) contender.zk.runtime.timers.soon(guard)
     else void changed.then(guard)
     return lease
@@ -153,7 +153,7 @@ export class NodeLease implements Lease {
     return awaitCleanup(this.#contender.zk, `the release of ${this.path}`, options, this.#released)
   }
 
-  /** A pending `exchange` needs the node for its retries, and deletes it unless it fails. */
+  /** Deletes the lease's node. Waits for a pending `exchange` first, which needs the node for retries and deletes it on success. */
   #leave(): Promise<void> {
     const contender = this.#contender
     const leaving = this.#exchanging?.then(
@@ -169,7 +169,7 @@ export class NodeLease implements Lease {
     forgetContender(this.#contender)
   }
 
-  /** Announces a transaction that deletes the node, and whose success the holder follows with `release`. */
+  /** Registers the holder's own transaction that deletes the node. The holder calls `release` if it succeeds. */
   deletedBy<T>(transaction: Promise<T>): Promise<T> {
     this.#deleting = transaction.then(
       () => true,
@@ -222,13 +222,13 @@ export class NodeLease implements Lease {
     const read = (): Promise<NodeValue | null> =>
       this.isOver ? Promise.resolve(null) : zk.get(path, { watch }).catch(nullIfMissing)
     while (!this.isOver) {
-      // The event of the holder's own deletion precedes its reply. A read would wait for that reply, too.
+      // Wait for the reply to the holder's own deletion, which follows its watch event. A read would take at least as long.
       if (this.#deleting !== null && (await this.#deleting)) return
       const fired = new Promise<void>((resolve) => (wake = resolve))
       const node = await retryInSession(zk, null, read)
       if (node?.stat.czxid === czxid) await fired
       else {
-        // The read has set a watch on a successor.
+        // If a new node has replaced the lease's node, remove the watch that the read has set on it.
         if (node !== null) checks.hooksOf(zk)?.forgetWatch(path, watch)
         if (this.isOver) return
         this.noteDeleted()

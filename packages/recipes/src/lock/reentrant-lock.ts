@@ -116,7 +116,7 @@ export class ReentrantLock {
   #begin(owner: unknown): Hold {
     const giveUp = new AbortController()
     const waiting = new Cancellation(this.#zk, `waiting for ${this.path}`, { signal: giveUp.signal })
-    // A later call of the owner may have a deadline.
+    // Always record the wait queue for timeout errors, because a later call of the owner may have a deadline.
     waiting.isTimed = true
     const lease = this.#lock.acquire({ signal: waiting.signal })
     const hold: Hold = { lease, isGranted: false, entries: 0, giveUp, waiting }

@@ -23,9 +23,9 @@ import {
 } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
-/** A child that exists only within one transaction. */
+/** The name of a temporary child that is created and deleted in one transaction to obtain a zxid. */
 const SCRATCH = '_tskeeper_number'
-/** The errors of a node that may be written, but cannot get the temporary child. */
+/** The error codes which mean that the temporary child cannot be created, although the node itself may be writable. */
 const NO_SCRATCH: readonly string[] = ['NO_AUTH', 'NO_CHILDREN_FOR_EPHEMERALS', 'QUOTA_EXCEEDED']
 /** The number that servers repeat once a directory's sequence counter is exhausted. */
 const LAST_SEQUENCE = '2147483647'
@@ -169,9 +169,9 @@ export class UniqueIds {
       if (reply ?? (await listDirectory(zk, this.path, null)).some((name) => !name.startsWith('_c_')))
         await pinContainer(zk, this.path, this.#acl)
     } catch (error) {
-      // The servers have deleted the empty container meanwhile.
+      // Start again if the servers have deleted the empty container meanwhile.
       if (isZooKeeperError(error, 'NO_NODE') && error.path?.startsWith(this.path) === true) return await this.#keepDirectory()
-      // Names need only the permission to create children. Without the permission to read, the node's type is unknown.
+      // Skip pinning without read permission, since the node's type is unknown. `nextName` needs only the permission to create children.
       if (isZooKeeperError(error, 'NO_AUTH')) return
       this.#directory = null
       throw error

@@ -23,7 +23,7 @@ export function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/'))
 }
 
-/** The client that owns the session of a client from `at`. */
+/** Returns the client that owns the session: `zk` itself, or the one from which `at()` derived it. */
 export function rootClientOf(zk: ZooKeeper): ZooKeeper {
   return zk.parent?.sessionId === zk.sessionId ? rootClientOf(zk.parent) : zk
 }
@@ -119,7 +119,7 @@ export async function createInWaitQueueDirectory<T>(
 /** Makes one attempt to create a container. Returns whether it may have succeeded. */
 async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<boolean> {
   try {
-    // A retry could create the container after its last child is gone, and servers keep a container that never had a child.
+    // Never retry: that could recreate the container after its last child is gone, and servers keep one that never had a child.
     await zk.create(path, '', { mode: 'container', acl, retry: retries.none })
     newestDirectories.set(zk, path)
     return true

@@ -15,7 +15,7 @@ export interface EphemeralCreate {
  */
 export async function createEphemeral(zk: ZooKeeper, create: EphemeralCreate, signal: AbortSignal | null): Promise<Stat | null> {
   const { path, data, acl } = create
-  // A retry by the client's policy would ignore the signal, and could create the node after the caller has cleaned up.
+  // Disable the client's retries. They would ignore the signal, and could create the node after the caller has cleaned up.
   const options = { mode: 'ephemeral', acl, retry: retries.none } as const
   for (;;) {
     try {

@@ -5,7 +5,7 @@ import { type OperationOptions, retries, type ZooKeeper, ZooKeeperError } from '
 import { checks } from '../arguments.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
-/** Must pass the options to its request, because they carry the guard. */
+/** Sends one write. It must pass `options` to its request, because they carry the guard. */
 type Write<T> = (options: OperationOptions) => Promise<T>
 
 /** Identifies one ephemeral node among all that ever have its path. */
@@ -13,11 +13,11 @@ export interface NodeIdentity {
   readonly path: string
   /** The owner: a session of this client. */
   readonly sessionId: bigint
-  /** Needed if the same session may create the path again. */
+  /** The node's creation zxid. Needed if the same session may create the path again. */
   readonly czxid?: bigint | undefined
 }
 
-/** The attempts at one write to an ephemeral node of this client. */
+/** A retryable write to an ephemeral node of this client. It avoids writing to a newer node at the same path. */
 export class GuardedWrite {
   readonly #zk: ZooKeeper
   readonly #node: NodeIdentity
@@ -32,7 +32,7 @@ export class GuardedWrite {
   async attempt(write: Write<unknown>): Promise<boolean> {
     const zk = this.#zk
     const { path, sessionId } = this.#node
-    // A request is applied in the session that sent it or not at all.
+    // Checking the session here is enough, because a request is applied in the session that sent it or not at all.
     if (sessionId !== zk.sessionId) return false
     const isTrusted = this.#isFirst && zk.state === 'connected'
     this.#isFirst = false

@@ -26,7 +26,7 @@ export interface PersistentCreate {
 export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, signal: AbortSignal | null): Promise<boolean> {
   const { path, data, acl, changes } = create
   const attempt = (): Promise<string> => {
-    // A retry by the client's policy would ignore the signal, and could create the node after the caller has deleted it.
+    // Disable the client's retries. They would ignore the signal, and could create the node after the caller has deleted it.
     const creating = zk.create(path, data, { acl, retry: retries.none })
     return changes?.track(creating) ?? creating
   }
@@ -44,7 +44,7 @@ export class ContainerPinner {
   readonly #zk: ZooKeeper
   readonly #path: string
   readonly #acl: readonly Acl[]
-  /** Shared by concurrent calls, so that their writes keep their order. */
+  /** The pin operation, which concurrent calls share so that their writes keep their order. */
   #pinning: Promise<void> | null = null
   #isTypeKnown = false
 

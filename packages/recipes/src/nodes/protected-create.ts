@@ -43,7 +43,7 @@ export interface ProtectedCreate {
 const REFUSED_MS = 50
 const REFUSED_MS_MAX = 30_000
 
-/** No other client deletes the node. If it is missing, it was never created, so repeating the create is safe. */
+/** The retry policy of a protected create. Repeating is safe: no other client deletes the node, so a missing one was never created. */
 const RETRY = retries.bounded({ repeatsAmbiguousWrites: true })
 
 /**

@@ -39,13 +39,13 @@ export interface PartitionerOptions extends AccessOptions {
  */
 export type ShardWork = (shard: string, signal: AbortSignal, lease: Lease) => Promise<void> | void
 
-/** Work that has run for this long has recovered from its earlier errors. */
+/** A shard's backoff is reset after its work has run this long without an error. */
 const RECOVERED_MS = 60_000
 /** A shard transfer that takes longer gets a warning. */
 const SLOW_TRANSFER_MS = 10_000
-/** Every member reads every list, and servers close the connection at a request above their limit, which is 1 MB by default. */
+/** The size limit of a shard list. Every member reads every list, and servers disconnect at requests above 1 MB by default. */
 const LIST_BYTES_MAX = 256 * 1024
-/** The lists of many members that start together must leave a quota's free bytes to the locks and the program. */
+/** The share of a quota's free bytes that one shard list may use. Many members may start together, and locks and data need space. */
 const QUOTA_SHARE_MAX = 0.005
 const DISPLAYED_SHARDS_MAX = 10
 
@@ -167,7 +167,7 @@ export class Partitioner {
     } finally {
       checking.abort()
       for (const stopController of owned.values()) stopController.abort()
-      // The others ask for these shards only once the member has left. The locks keep them out until each work has settled.
+      // Leave the group at once, so that other members request the shards. The locks block them until the work has settled.
       await Promise.all([member.close(), ...running])
     }
   }
@@ -193,7 +193,7 @@ export class Partitioner {
     return member
   }
 
-  /** Warns about the other members' shards whose locks are free at two checks. At one, a shard may just be changing hands. */
+  /** Warns about other members' shards whose locks are free at two checks in a row. One check could just catch a transfer. */
   async #warnAboutOrphans(share: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const orphans = new Set(this.shards.filter((shard) => !share.has(shard)))
     for (let check = 0; check < 2 && orphans.size > 0; check++) {
@@ -227,10 +227,10 @@ export class Partitioner {
     }
   }
 
-  /** Takes and returns the number of the shard's failures in a row. */
+  /** Runs the work under one lease. `failures` and the result are the shard's consecutive failures before and after. */
   async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal, failures: number): Promise<number> {
     const { clock } = this.#zk.runtime
-    // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
+    // The lease is disposed of first, so its release aborts the signal and stops the tasks that failed work leaves running.
     using stopController = eitherSignal(lease.signal, signal)
     await using _ = lease
     // The member holds the lock during the backoff, so that the others do not report a shard without an owner.

@@ -17,7 +17,7 @@ export interface ShardList {
   readonly members: string[]
 }
 
-/** The data of a member's node. */
+/** Encodes a member's shard list as the data of its node. */
 export function formatShardList(shards: readonly string[]): string {
   return JSON.stringify({ shards: [...shards].sort() })
 }
@@ -44,7 +44,7 @@ function parseList(text: string): ShardList | null {
   }
 }
 
-/** The share of a member that names `shards`, if each shard goes to one of the members that name it. */
+/** Returns the shards assigned to `member`. Each of `shards` goes to one of the members whose list contains it. */
 export function assignShardsByLists(member: string, lists: readonly ShardList[], shards: readonly string[]): ReadonlySet<string> {
   const classes = new Map<string, { readonly members: string[]; readonly shards: string[] }>()
   for (const shard of shards) {

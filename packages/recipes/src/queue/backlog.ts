@@ -3,17 +3,17 @@ import { SortedList } from './sorted-list.ts'
 
 /** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
 export class Backlog {
-  /** The characters in all names. */
+  /** The total length of all entry names. */
   nameLength = 0
   readonly #byName = new Map<string, EntryName>()
-  /** The names that differ from their `firstName`, by that name. */
+  /** The current name of each renamed entry, by its `firstName`. */
   readonly #renamed = new Map<string, string>()
-  /** `requeue` ignores keys, so several entries can have the same one. */
+  /** Entry names by deduplication key. Several entries can share a key, because `requeue` ignores keys. */
   readonly #byKey = new Map<string, readonly string[]>()
   readonly #ready = new SortedList(compareEntries)
   /** Retries that were not due when a consumer last checked. They are stored separately, so that consumers need not step over them. */
   readonly #retries = new SortedList(compareRetries)
-  /** The repeaters (jobs that keep failing) that have been due, in both orders: all kinds of queue at a path share one backlog. */
+  /** The due jobs that keep failing, sorted by time and by rank, because all queue types at a path share one backlog. */
   readonly #repeatersByTime = new SortedList(compareRetries)
   readonly #repeatersByRank = new SortedList<EntryName>((left, right) => left.rank - right.rank || compareRetries(left, right))
 
@@ -57,14 +57,14 @@ export class Backlog {
     return this.#byKey.get(key) ?? []
   }
 
-  /** Makes the backlog equal to a list of the directory. */
+  /** Replaces the entries with those in a listing of the directory. */
   replace(names: readonly string[]): void {
     const listed = new Set(names)
     for (const name of this.#byName.keys()) if (!listed.has(name)) this.delete(name)
     for (const name of names) this.add(name)
   }
 
-  /** Ignores a name that is not an entry's. */
+  /** Adds an entry by its node name. Ignores names that are not entry names. */
   add(name: string): void {
     const entry = this.#byName.has(name) ? null : parseEntryName(name)
     if (entry === null) return

@@ -13,7 +13,7 @@ import { EntryWriter } from './entry-writer.ts'
 import { readBacklog } from './queue-view.ts'
 import { withQuotaAdvice } from './quota-reserve.ts'
 
-/** The result of a `put`, or all jobs with a key. */
+/** Selects jobs to cancel: one by the path that `put` returned, or all with a deduplication key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
 
 interface Queue {
@@ -37,9 +37,9 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
   }
   const key = typeof jobs === 'string' ? '' : keyMark(jobs.deduplicationKey)
   if (named === null) await unlessAborted(signal, EntryWriter.of(zk, queue.path).settled(key))
-  // Most jobs still have their first name, which saves reading the queue.
+  // Try the given name without reading the queue, because most jobs have not been renamed.
   const wanted = named === null ? (await read()).withKey(key) : [named.name]
-  // A job that is put later with the same key must stay.
+  // Track the jobs by their original names, so that a later job with the same key is not cancelled.
   const firstNames = wanted.flatMap((name) => parseEntryName(name)?.firstName ?? [])
   const findAgain = (): Promise<string[]> =>
     read().then((backlog) => firstNames.flatMap((name) => backlog.currentName(name) ?? []))
@@ -47,7 +47,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
     for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []
       for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
-      // A missing entry may have been renamed. If it is gone after a lost reply, it does not start again either.
+      // Search again for a missing entry, which may have been renamed. One that is gone after a lost reply counts as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
   })

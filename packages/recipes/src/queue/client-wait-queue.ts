@@ -16,12 +16,12 @@ import type { SequentialName } from '../wait-queue/sequence.ts'
 const POLL_MS = 1_000
 /** The time that the first waiter gets for work that a poll has found, because that work may be brand new. */
 const GRACE_MS = 200
-/** After a lost race, each waiter ahead gets this multiple of the time that it took to join: a turn has about as many round trips. */
+/** Estimates one waiter's turn after a lost race, as a multiple of the time that joining took. The round trips are about equal. */
 const TURN_FACTOR = 3
-/** Shorter times say more about the clients' event loops than about their links, so no estimate goes below this. */
+/** The lower bound of time estimates. Shorter measurements reflect event loop delays rather than network latency. */
 const ESTIMATE_MS_MIN = 8
 
-/** What a waiter wants to do in its turn. */
+/** The work that a waiter does in its turn. */
 export interface WaiterTask {
   readonly acl: readonly Acl[]
   /**
@@ -142,7 +142,7 @@ export class Waiter implements Disposable {
     for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
       const present = new Set(await listDirectory(this.#contender.zk, this.#contender.options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
-      // Skipping the waiters of a wait queue that is merely long or slow would make all of them race.
+      // Keep waiting while the wait queue advances. Skipping a merely long or slow one would make all its waiters race.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       const isMoving =
         this.#contendedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR

@@ -57,7 +57,7 @@ export interface ProcessOptions {
   readonly signal?: AbortSignal
 }
 
-/** What a consumer can take at this moment. */
+/** A consumer's current capacity for new jobs. */
 export interface ConsumerSlots {
   readonly free: number
   readonly isolation: CrashIsolation | null
@@ -71,7 +71,7 @@ interface Source<T> extends QueueSettings {
   take(slots: ConsumerSlots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
-  /** Releases an entry, and takes only others for a while. */
+  /** Releases an entry, and skips it for `delayMs`. */
   passOver(entry: TakenEntry, delayMs: number): Promise<void>
   decode(data: Uint8Array): T
 }
@@ -121,7 +121,7 @@ type Tasks = Set<Promise<void>>
 
 /** One call of `process`. */
 export class Consumer<T> implements ConsumerSlots {
-  /** Null if a crash costs the other jobs nothing, or if no job runs twice. */
+  /** Limits the harm of crashing jobs. Null if attempts are unlimited, or if no job runs twice. */
   readonly isolation: CrashIsolation | null
   readonly #zk: ZooKeeper
   readonly #source: Source<T>
@@ -132,11 +132,11 @@ export class Consumer<T> implements ConsumerSlots {
   /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
   readonly #running: Tasks = new Set()
   readonly #held: Tasks = new Set()
-  /** The running jobs that only wait for the reply to their acknowledgement. */
+  /** The number of running jobs that only wait for the reply to their acknowledgement. */
   #acknowledgingCount = 0
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
-  /** The most jobs to start at once. It doubles while they do not block. */
+  /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
   #startsMax = 1
 
   constructor(zk: ZooKeeper, source: Source<T>, handler: JobHandler<T>, options: ProcessOptions) {
@@ -149,7 +149,7 @@ export class Consumer<T> implements ConsumerSlots {
   }
 
   get free(): number {
-    // A program may lower `concurrency` while this call waits for an entry.
+    // Report at least one slot, because a program may lower `concurrency` while the consumer waits for an entry.
     return Math.max(1, Math.min(this.#startsMax, this.#freeSlots))
   }
 
@@ -197,7 +197,7 @@ export class Consumer<T> implements ConsumerSlots {
       const task = isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))
       this.#track(this.#running, task, this.isolation?.start(entry.path))
     }
-    // A timer also measures the handlers that block only after an `await`.
+    // Measure the blocking time in a timer, to include handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
         this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
@@ -223,7 +223,7 @@ export class Consumer<T> implements ConsumerSlots {
     tasks.add(tracked)
   }
 
-  /** Without servers, the work continues in the background, so that a shutdown does not wait for them forever. */
+  /** Waits for `work` until the session may have expired. It then continues in the background, so that a shutdown cannot hang. */
   #withinSession(work: Promise<void>): Promise<void> {
     return untilDoneOrExpired(this.#zk, this.#zk.sessionId, work)
   }
@@ -265,7 +265,7 @@ export class Consumer<T> implements ConsumerSlots {
     return this.#withinSession(this.#putBack(entry, error, delayMs))
   }
 
-  /** A refusal ends the consumer, which would otherwise do the same jobs again and again. */
+  /** Acknowledges a job. If the servers refuse, the consumer stops, because it would otherwise repeat the same jobs forever. */
   async #acknowledge(entry: TakenEntry): Promise<void> {
     this.#acknowledgingCount += 1
     if (this.#freeSlots <= 0) this.#onFreeSlot()
@@ -304,7 +304,7 @@ export class Consumer<T> implements ConsumerSlots {
         { path: entry.path, error },
       )
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
-      // Near a count quota, other jobs need the quota that this claim's node uses.
+      // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
       const isNearQuota = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
       if (isNearQuota) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))

@@ -49,7 +49,7 @@ export class CrashIsolation {
   readonly #interrupted: Set<Job>
   readonly #admitted = new Map<string, Job>()
   readonly #running = new Set<Job>()
-  /** The interrupted jobs that had to wait. Their names alone do not tell that. */
+  /** The interrupted jobs that were deferred. They are remembered because an entry's name does not show interruptions. */
   readonly #deferred = new Map<string, Risk>()
 
   constructor(zk: ZooKeeper, { attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
@@ -60,11 +60,11 @@ export class CrashIsolation {
     interruptedOfClient.set(rootClientOf(zk), this.#interrupted)
   }
 
-  /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */
+  /** Whether an entry is known to conflict with another job of this client, and must wait. Later entries may overtake it. */
   defers(entry: EntryName): boolean {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
     if (risk.isInterrupted) return this.#hasConflict(risk)
-    // Overlapping last attempts could otherwise defer an interrupted job forever.
+    // While a job is deferred, do not overlap last attempts, because they could starve it.
     return risk.isLast && (this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#some(this.#running, (job) => job.isLast)))
   }
 
@@ -108,7 +108,7 @@ export class CrashIsolation {
 
   #riskOf({ name, attempts }: EntryName, interruptions: number): Risk {
     const attempt = attempts + interruptions + 1
-    // An entry without an attempt left only moves to `failed`.
+    // An entry without attempts left is no risk, because it moves to `failed` without running.
     const isInterrupted = interruptions > 0 && attempt <= this.#attemptsMax
     const isLast = attempt === this.#attemptsMax
     return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }

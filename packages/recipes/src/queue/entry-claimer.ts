@@ -38,7 +38,7 @@ export class EntryClaimer {
   readonly #entries: string
   readonly #claims: string
   #hasWarned = false
-  /** The claims that have succeeded since one has failed. */
+  /** The number of consecutive successful claims. */
   #winCount = 0
 
   constructor(zk: ZooKeeper, queue: SourceQueue) {
@@ -93,19 +93,19 @@ export class EntryClaimer {
 
   /** How many attempts at the entry had no result, as when the job crashes its process. */
   async interruptionsOf({ name }: EntryName, signal: AbortSignal): Promise<number> {
-    // A claim reports a missing permission.
+    // Ignore NO_AUTH here, because the claim that follows will report it.
     const statOf = (directory: string) =>
       retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
         isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
       )
     const stat = await statOf(this.#entries)
     if (stat === null || claimCountOf(stat) <= 0) return 0
-    // Another consumer may have made that attempt just now.
+    // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
     const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
     return claim === null && entry !== null ? claimCountOf(entry) : 0
   }
 
-  /** Releases an entry, and takes only others for a while. */
+  /** Releases an entry, and skips it for `delayMs`. */
   skip(entry: TakenEntry, delayMs: number): Promise<void> {
     this.#queue.picker.skip(nameOf(entry.path), delayMs)
     return entry.release()

@@ -9,15 +9,15 @@ import type { Backlog } from './backlog.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import { compareEntries, type EntryName } from './entry-name.ts'
 
-/** The most priorities whose turns are remembered. A program may give each job another one. */
+/** The maximum number of priorities in `#turns`, because a program may give each job a different priority. */
 const TURNS_MAX = 1_000
 
-/** The entries of a queue, and the names of the claimed ones. Those are null if their directory is missing. */
+/** A queue's entries, and the names of its claims. `claims` is null if the claims' directory is missing. */
 export type QueueListing = readonly [backlog: Backlog, claims: readonly string[] | null]
 
 export interface PickedEntries {
   readonly names: readonly EntryName[]
-  /** Without names: when the next entry is due, or infinity. */
+  /** If `names` is empty: the time when the next entry is due, or Infinity. */
   readonly nextMs: number
   /** Whether crash isolation has deferred a due entry. */
   readonly hasDeferred: boolean
@@ -87,7 +87,7 @@ export class EntryPicker {
     this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))
   }
 
-  /** Picks only other entries for a while. */
+  /** Excludes an entry from `pick` for `delayMs`. */
   skip(name: string, delayMs: number): void {
     const nowMs = this.#zk.runtime.clock.nowMs()
     for (const [other, untilMs] of this.#passedOver) if (untilMs <= nowMs) this.#passedOver.delete(other)
@@ -97,7 +97,7 @@ export class EntryPicker {
   #precedes(repeater: EntryName | undefined, other: EntryName | undefined): boolean {
     if (repeater === undefined || other === undefined) return other === undefined
     const priority = this.#priorityOf(repeater)
-    // A program may use a new object or process for each job, so chance decides at first.
+    // Decide at random before the first claim, because a program may use a new queue object or process for each job.
     const yields = this.#hasClaimed ? this.#turns.has(priority) : this.#zk.runtime.random.next() < 0.5
     return !(yields && priority === this.#priorityOf(other)) && compareEntries(repeater, other) < 0
   }

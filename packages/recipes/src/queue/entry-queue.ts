@@ -74,7 +74,7 @@ export type Job<T, Plain> = [T] extends [never] ? Plain : T
 export class EntryQueue<T = never> {
   readonly path: string
   readonly zk: ZooKeeper
-  /** The same for all objects that read the same entries in the same order. */
+  /** The key for sharing reads. It is equal for all queue objects that read the same entries in the same order. */
   readonly key: string
   readonly #picker: EntryPicker
   readonly #attemptsMax: number
@@ -199,7 +199,7 @@ export class EntryQueue<T = never> {
         if (typeof outcome !== 'number') return outcome
         hasPolled = true
         await untilConnected(this.zk, signal)
-        // A node in the wait queue would use quota that other consumers need for their claims.
+        // Do not join the wait queue near a quota, because the node would use quota that other consumers need for their claims.
         if (!(await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
           const batch = await this.#tryInWaitQueue(slots, signal).catch(unlessSessionOver)
           if (batch !== null) return batch
@@ -207,7 +207,7 @@ export class EntryQueue<T = never> {
         }
       } catch (error) {
         if (signal.aborted) this.#giveUpDirectories()
-        // The loser of a race can do without the permission to join the wait queue.
+        // Tolerate NO_AUTH after a lost race, because the consumer can retry without joining the wait queue.
         if (!isQuotaOrMemoryError(error) && !(isContended && isZooKeeperError(error, 'NO_AUTH'))) throw error
         // If a limit refuses a node in the wait queue, poll. If it refuses a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
@@ -228,7 +228,7 @@ export class EntryQueue<T = never> {
     return ensureDirectory(this.zk, path, this.#acl, signal)
   }
 
-  /** Lets the servers remove a queue that has only been waited for. */
+  /** Marks the containers that were created only for waiting as used, so that the servers can delete them. */
   #giveUpDirectories(): void {
     for (const path of this.#unused) void markContainerUsed(this.zk, path, this.#acl)
     this.#unused.clear()
@@ -291,15 +291,15 @@ export class EntryQueue<T = never> {
       const [backlog, claims] = await this.readListing(signal)
       const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
       knownBalances = balances
-      // The counts of entries and claims may predate a claim.
+      // Cache the due time only if the listing matches the Stat counts, which may predate a claim.
       dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
       return names.length > 0
     }
-    // Only the first waiter fails if a permission is withdrawn for a while.
+    // Treat errors as no work, so that a temporarily revoked permission fails only the first waiter.
     return () => probe().catch(() => false)
   }
 
-  /** The turn of the first waiter. If no entry is due, it resolves when that may have changed. */
+  /** Claims due entries as the first waiter. If none is due, waits until one may be. */
   async #claimOrWatch(slots: ConsumerSlots, waiter: Waiter, signal: AbortSignal): Promise<Outcome> {
     const [claims, entries] = await Promise.all([
       watchChildren(this.zk, this.#claims, signal),
@@ -337,7 +337,7 @@ export class EntryQueue<T = never> {
     signal: AbortSignal,
   ): Promise<PickedEntries> {
     const choice = this.#picker.pick(listing, count, isolation)
-    // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
+    // Create the missing claims directory first, which saves each entry a failed transaction. The claim handles a refusal.
     if (choice.names.length > 0 && listing[1] === null)
       await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     return choice

@@ -48,7 +48,7 @@ export interface NewEntry {
 interface PendingEntry extends NewEntry {
   /** Aborted when the caller cancels. */
   readonly signal: AbortSignal
-  /** The name without the delay and the number, which no retry changes. */
+  /** The entry's name without its delay prefix and sequence number. Retries never change this part. */
   readonly prefix: string
   /** Gets the entry's path, or null if the reply was lost and the entry was already consumed. */
   readonly resolve: (path: string | null) => void
@@ -75,9 +75,9 @@ const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
 /** A batch uses only a share of the remaining quota, so that the batches of this many producers fit at once. */
 const PRODUCERS_MAX = 16
-/** With fewer free nodes than this, the quota is read before each transaction. With more, it is read during the previous one. */
+/** Below this many free nodes, each transaction waits for a fresh quota read. Otherwise it uses the previous transaction's read. */
 const NEAR_QUOTA = 64
-/** The longest pause after another producer was faster. It is short, because a producer that waits longer keeps losing. */
+/** The longest backoff after losing a race to another producer. It is short, because a producer that waits longer keeps losing. */
 const OVERTAKEN_MS_MAX = 20
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
 const WRITERS_MAX = 64
@@ -92,7 +92,7 @@ export class EntryWriter {
   readonly #receipts: string
   readonly #waitQueue: ClientWaitQueue
   readonly #pending = new Set<PendingEntry>()
-  /** By key: resolves when all its additions have settled, also those whose callers have given up. */
+  /** For each deduplication key, a promise that resolves when all its puts have settled, including cancelled ones. */
   readonly #keyed = new Map<string, Promise<void>>()
   /** The free nodes under a hard count quota when it was last read. Null if unknown. */
   #capacity: number | null = null
@@ -165,7 +165,7 @@ export class EntryWriter {
     return this.#keyed.get(key) ?? Promise.resolve()
   }
 
-  /** Never rejects. Each entry's outcome goes to its own promise. */
+  /** Writes the pending entries in batches. Never rejects: each entry's outcome goes to its own promise. */
   async #writePending(): Promise<void> {
     this.#isWriting = true
     while (this.#pending.size > 0) {
@@ -189,7 +189,7 @@ export class EntryWriter {
       // Check the backlog's length after one entry in 10,000, however many producers there are.
       if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
     } catch (error) {
-      // An invalid ACL, or a permission that only keys need, must not fail the other entries.
+      // Retry a failed batch in parts, so that an invalid ACL or a permission that only keyed entries need does not fail the rest.
       const runs = error !== refusal && isZooKeeperError(error) && !error.mayHaveBeenApplied ? uniformRuns(batch) : []
       if (runs.length > 1) for (const run of runs) await this.#settle(run, refusal)
       else for (const entry of batch) entry.reject(error)
@@ -255,7 +255,7 @@ export class EntryWriter {
       }
     } catch (error) {
       if (!isLost) throw error
-      // The receipt's version is unknown now. A later batch would mistake its BAD_VERSION for proof that it was added.
+      // Discard the receipt, whose version is now unknown. A later batch would mistake BAD_VERSION for proof that it was added.
       this.#retire()
       throw unknownOutcome(this.#entries, error)
     }
@@ -265,7 +265,7 @@ export class EntryWriter {
   async #untilTurn(batch: readonly PendingEntry[]): Promise<Waiter | null> {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null
-    // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
+    // `#plan` takes two round trips. A shorter stay would overlap the turns so much that producers of earlier releases would starve.
     const waiterTask = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
     const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#waitQueue.hasLeftovers
     const waiter = mayJoin ? await this.#waitQueue.join(waiterTask, null).catch(() => null) : null

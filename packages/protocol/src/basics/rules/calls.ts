@@ -8,7 +8,7 @@ export type Signature = Readonly<Record<string, Rule>>
 
 /** How a package reports mistakes. `Owner` is the object whose method is called. */
 export interface ValidationReporter<Owner> {
-  /** `path` is the argument of that name, or null. */
+  /** Creates the error to throw. `path` is the call's `path` argument, or null. */
   readonly error: (message: string, path: string | null) => Error
   readonly warn: (message: string, owner: Owner) => void
 }

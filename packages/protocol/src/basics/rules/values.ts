@@ -9,7 +9,7 @@ import { shownText } from '../escape-text.ts'
 import { silentLogger } from '../logger.ts'
 import { editDistance } from '../nearest-name.ts'
 
-/** Bounds the memory used if a program generates arbitrary keys. */
+/** The maximum number of remembered warnings. It bounds memory use if a program generates arbitrary keys. */
 export const WARNINGS_MAX = 100
 
 /** Receives the warning for a harmless mistake. */
@@ -59,7 +59,7 @@ export function kindOf(value: unknown): string {
 
 // ---- single values
 
-/** The values that pass `test`; `form` describes them. */
+/** Creates a rule that accepts the values that pass `test`. `form` describes them in error messages. */
 export function rule(form: string, test: (value: unknown) => boolean): Rule {
   return {
     check(value) {
@@ -119,7 +119,7 @@ export function isNumeric(value: unknown): boolean {
     : /^(?:number|bigint)$/.test(typeof value)
 }
 
-/** A number, which may be infinite if the bounds are. */
+/** A rule for a number from `min` to `max`. Infinite bounds also admit infinite values. */
 export function number(form: string, min: number = Number.NEGATIVE_INFINITY, max: number = Number.POSITIVE_INFINITY): Rule {
   return rule(form, (value) => typeof value === 'number' && value >= min && value <= max)
 }
@@ -150,7 +150,7 @@ export function oneOf(...values: readonly string[]): Rule {
   return rule(`one of ${values.map((value) => `'${value}'`).join(', ')}`, (value) => values.includes(value as string))
 }
 
-/** An object with these methods. */
+/** A rule for an object that has these methods. */
 export function implementing(form: string, ...methods: readonly string[]): Rule {
   return rule(form, (value) => methods.every((name) => typeof (value as Fields | null)?.[name] === 'function'))
 }
@@ -206,7 +206,7 @@ export function lenient(name: string, inner: Rule): Rule {
   }
 }
 
-/** Keeps the value out of messages. */
+/** Wraps a rule so that its error messages do not reveal the value. */
 export function secret(inner: Rule): Rule {
   return {
     ...inner,
