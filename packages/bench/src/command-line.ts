@@ -28,7 +28,7 @@ export function parseCommandLine<T extends ParseArgsConfig>(config: T): CommandL
     return parseArgs(config)
   } catch (error) {
     const message = messageOf(error)
-    // For commands with plain arguments, `util.parseArgs` adds a long hint about arguments that start with a dash.
+    // Drop the long hint about leading dashes that `util.parseArgs` adds for commands with positional arguments.
     throw new UsageError(message.replace(/\. To specify a positional argument .*/, '').replaceAll('\n', ' '))
   }
 }
@@ -76,7 +76,7 @@ export function numberAtLeast(min: number): NumberRange {
   return { min, max: Number.MAX_VALUE, isInteger: false }
 }
 
-/** The option as a number, or the fallback without it. */
+/** Parses a numeric option. Returns `fallback` if the option is absent. */
 export function numberOption<T extends number | null>(
   values: OptionValues,
   name: string,
@@ -96,13 +96,13 @@ export function numberOption<T extends number | null>(
   return value
 }
 
-/** The option as text, or the fallback without it. */
+/** Reads a string option. Returns `fallback` if the option is absent. */
 export function textOption<T extends string | null>(values: OptionValues, name: string, fallback: T): string | T {
   const value = values[name]
   return typeof value === 'string' ? value : fallback
 }
 
-/** The option as one of the choices, or the fallback without it. */
+/** Reads an option whose value must be one of `choices`. Returns `fallback` if the option is absent. */
 export function choiceOption<T extends string, F extends T | null>(
   values: OptionValues,
   name: string,

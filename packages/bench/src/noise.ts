@@ -46,7 +46,7 @@ const PAUSE_MS = 5
 const QUIET_PATH = '/quiet'
 const QUIET_DATA = Buffer.alloc(100)
 const LOAD_TIMEOUT_MS = 600_000
-/** The watch workload runs for a number of rounds. About this many take a second. */
+/** The approximate rate of the watch workload, used to convert a duration into a number of rounds. */
 const WATCH_ROUNDS_PER_S = 20
 
 const text = { type: 'string' } as const
@@ -105,7 +105,7 @@ function withSession(address: string, task: (session: ControlSession) => Promise
   return ControlSession.use(new SocketTransport([parseAddress(address)]), { sessionTimeoutMs: 30_000 }, task)
 }
 
-/** The figures of `COLUMNS`. Only requests that overlap the noise's measured interval count. */
+/** Measures one value for each of `COLUMNS`. Only requests that overlap the background load's measured interval count. */
 async function measure(quietAddress: string, noiseAddress: string, load: string): Promise<(number | null)[]> {
   await flushPageCache()
   const ended = new AbortController()
@@ -124,7 +124,7 @@ async function measure(quietAddress: string, noiseAddress: string, load: string)
   }
   const reads = sample((session) => session.exists(QUIET_PATH))
   const writes = sample((session) => session.set(QUIET_PATH, QUIET_DATA))
-  // Even after a failure, the noise must be over before the next measurement begins.
+  // Wait for the background load even after a failure, so that it cannot disturb the next measurement.
   await Promise.allSettled([noise, reads, writes])
   const [report, ...samples] = await Promise.all([noise, reads, writes])
   if ('failed' in report) throw new Error(`the noise failed: ${report.failed}`)
@@ -134,7 +134,7 @@ async function measure(quietAddress: string, noiseAddress: string, load: string)
     for (const [sentMs, doneMs] of spans) if (doneMs >= beginMs && sentMs < endMs) histogram.record((doneMs - sentMs) * 1000)
     return [0.5, 0.99].map((fraction) => (histogram.count === 0 ? null : histogram.percentile(fraction) / 1000))
   })
-  // The watch workload's own throughput leaves out the time between its rounds.
+  // Recompute the watch workload's throughput, because its report omits the time between rounds.
   const perS = report.allToldMs === null ? report.throughputPerS : (1000 * report.outcome.operations) / (endMs - beginMs)
   return [...latenciesMs, perS]
 }

@@ -1,10 +1,10 @@
-/** The values with the same index were measured one directly after the other. */
+/** The results of sides A and B. `a[i]` and `b[i]` were measured back to back. */
 export interface PairedResults<Value> {
   readonly a: readonly Value[]
   readonly b: readonly Value[]
 }
 
-/** Measures both `repeats` times in alternating order: A B, B A, A B, ... */
+/** Measures each of the two subjects `repeats` times, in alternating order: A B, B A, A B, ... */
 export async function measureAlternately<Subject, Value>(
   pair: readonly [Subject, Subject],
   repeats: number,

@@ -10,7 +10,7 @@ import {
   textOption,
 } from '../command-line.ts'
 
-/** The targets and the extent of the comparison. */
+/** The options of `bench:compare`: the two servers to compare, and the number and length of the runs. */
 export interface CompareOptions {
   readonly a: string
   readonly b: string
@@ -18,7 +18,7 @@ export interface CompareOptions {
   readonly only: RegExp | null
   /** The number of A/B measurements of each row after each server start. */
   readonly repeats: number
-  /** How often the loaded servers start anew, without data. */
+  /** The number of times that the load tests run, each time on freshly started, empty servers. */
   readonly starts: number
   /** By how many percent B may be worse than A; null to report the goals instead of a verdict. */
   readonly maxLossPercent: number | null

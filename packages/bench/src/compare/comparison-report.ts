@@ -165,7 +165,7 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
   )
 }
 
-/** The throughput divided by that of the disk, when each sync stores all writes that are in flight. */
+/** The table row that compares write throughput with the disk's limit, assuming one fsync for all writes in flight. */
 function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
   const limits = pairs.map((pair) => (pair.batchDisk === undefined ? null : (row.batchWrites * 1e6) / pair.batchDisk.p50))
   const share = ratioOf(pairs.map((pair, index) => [loadMetric(pair.b, throughput), limits[index] ?? null]))
@@ -201,7 +201,7 @@ function floorLines(row: LoadRow, pairs: readonly LoadPair[]): string[][] {
   })
 }
 
-/** The part of a single write's latency that no ensemble can avoid. */
+/** The table that shows the disk's share of a single write's latency, which no ensemble can avoid. */
 function quorumDiskTable(comparison: Comparison, rows: readonly LoadRow[]): string {
   const lines = rows.flatMap((row) => {
     const pairs = pairsOf(comparison, row)
@@ -234,7 +234,7 @@ function lifeTable(comparison: Comparison): string {
       spreadText(spreadOf(numbers(row.a))),
       spreadText(ratio),
       row.goal === null ? '' : row.goal.kind === 'absolute' ? `< ${row.goal.most} ${row.unit}` : atMost(row.goal.most),
-      // For pauses the worst value decides, even if it occurred only once.
+      // An absolute goal, such as the longest pause, is compared with the worst run instead of the median.
       row.goal?.kind === 'absolute'
         ? verdict(own === null ? null : own.max < row.goal.most)
         : reaches(judged, row.goal?.most ?? null, 'most'),

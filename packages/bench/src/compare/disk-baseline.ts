@@ -10,8 +10,8 @@ export const PREALLOCATED_BYTES: number = 32 * 1024 * 1024
 const FILL_BYTES = 1024 * 1024
 
 /**
- * The time of one durable write on this disk: it writes and syncs `bytes`, again and again. No server that syncs before it
- * acknowledges can store that much sooner.
+ * Measures the latency of a durable write by repeatedly writing and fsyncing `bytes` bytes. This is the lower bound for any server
+ * that fsyncs before it acknowledges.
  */
 export function measureDiskBaseline(
   directory: string,

@@ -19,7 +19,7 @@ export class EchoServers implements LoadedServer {
     this.groups = members.map((member) => member.group)
   }
 
-  /** Starts `count` servers that answer reads with `payloadBytes` bytes, made from the seed of raw loads. */
+  /** Starts `count` echo servers with payloads of `payloadBytes` bytes. `seed` must match the load generator's seed. */
   static async start(directory: string, count: number, payloadBytes: number, seed: number): Promise<EchoServers> {
     const members: EchoServer[] = []
     for (let number = 1; number <= count; number++)

@@ -112,7 +112,7 @@ async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifeCycl
 
 /**
  * Kills a member. Returns the milliseconds until a survivor acknowledges a write of a new session, and until the process is gone.
- * The system closes its sockets only after it has freed its memory.
+ * The kernel closes a killed process's sockets only after freeing its memory.
  */
 export async function firstWriteAfterKill(
   ensemble: MeasuredEnsemble,

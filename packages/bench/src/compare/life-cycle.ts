@@ -17,7 +17,7 @@ export interface LifeCycleGoal {
 export interface LifeCycleRow {
   readonly name: string
   readonly unit: 's' | 'MB' | 'ms' | '/s'
-  /** The values with the same index were measured one directly after the other. Null is a measurement that failed. */
+  /** `a[i]` and `b[i]` were measured back to back. Null marks a failed measurement. */
   readonly a: readonly (number | null)[]
   readonly b: readonly (number | null)[]
   readonly goal: LifeCycleGoal | null
@@ -42,7 +42,7 @@ const LOADED_NODE = `${LOADED_ROOT}/d000000/n0000000000`
 const LOAD_CONNECTIONS = 8
 /** The default `snapCount`. A server takes a snapshot after a random number of transactions between half of it and all of it. */
 const SNAP_COUNT = 100000
-/** A number so large that no snapshot falls into a measurement. */
+/** A `snapCount` so large that no snapshot is taken during a measurement. */
 const SNAP_COUNT_NEVER = 1000000000
 /** A snapshot counts as complete if it has at least this share of the largest snapshot's size. */
 const COMPLETE_SHARE = 0.9

@@ -26,7 +26,7 @@ export interface ComparisonPlan {
   readonly durationS: number
   readonly warmupS: number
   readonly primeS: number
-  /** Only checks the setup, so a busy machine neither delays nor repeats a load. */
+  /** Set by `--quick`, a smoke test that neither waits for an idle machine nor repeats noisy runs. */
   readonly isQuick: boolean
   readonly directory: string
   readonly ensembleSize: number | null
@@ -35,7 +35,7 @@ export interface ComparisonPlan {
   readonly save: (pairs: readonly LoadPair[]) => void
 }
 
-/** Raw loads check the payloads of the echo server, so both need the same seed. */
+/** The payload seed shared by the echo server and the load generator, which verifies the payloads. */
 const ECHO_SEED = 1
 /**
  * A load is repeated if other programs used more cores than this. The kernel alone uses about 0.15 cores when the disk is busy.
@@ -44,7 +44,7 @@ const FOREIGN_CORES_MAX = 0.3
 const ATTEMPTS_MAX = 3
 
 const WARMUP_ROUNDS_MAX = 10
-/** A rate counts as steady once a round is less than this much faster than the best before it. */
+/** Warm-up ends when a round's throughput is below this multiple of the best earlier round's. */
 const STEADY_GAIN = 1.05
 
 /**
@@ -142,7 +142,7 @@ function measureDisk(plan: ComparisonPlan): Record<DiskBaselineMode, LatencySumm
   }
 }
 
-/** Lets the servers compile their paths for reads and writes before the first measurement. */
+/** Runs unmeasured load, so that the server's read and write paths are JIT-compiled before the first measurement. */
 export async function warmUp(server: LoadedServer, plan: Pick<ComparisonPlan, 'primeS' | 'log'>): Promise<void> {
   if (plan.primeS === 0) return
   plan.log(`priming ${server.name}`)

@@ -7,7 +7,7 @@ export interface FailedLoad {
   readonly failed: string
 }
 
-/** Child programs are TypeScript if this program is, and otherwise JavaScript. */
+/** The path of another benchmark program: its .ts file when running from source, otherwise its .js file. */
 export function programPath(name: string): string {
   const extension = import.meta.url.endsWith('.ts') ? '.ts' : '.js'
   return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url))

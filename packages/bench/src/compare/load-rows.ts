@@ -19,11 +19,11 @@ export interface LoadRow {
   /** The load ends after a number of operations instead of an interval. */
   readonly isCounted: boolean
   readonly payloadBytes: number
-  /** Echo servers get the same load, which shows the limit of Node's sockets. */
+  /** Also run this workload against echo servers, to measure the limit of Node's sockets. */
   readonly hasEcho: boolean
-  /** The disk is measured alone, too, with one log for each member of the ensemble. */
+  /** Also measure the raw disk latency of a quorum write, with one log file per member. */
   readonly hasQuorumFloor: boolean
-  /** The writes in flight, if the disk is measured with a batch of that many; otherwise 0. */
+  /** The batch size for the raw disk measurement, equal to the number of writes in flight; 0 skips that measurement. */
   readonly batchWrites: number
   readonly goals: RowGoals
 }
@@ -60,7 +60,7 @@ function row(
   }
 }
 
-/** A row of sets whose throughput is also compared with an echo server's, and with the disk's when it syncs all of them at once. */
+/** A setData workload that is also compared with an echo server, and with a disk that fsyncs all writes in flight as one batch. */
 function batchedSets(connections: number, window: number, throughput: number): LoadRow {
   const sets = row(`set ${connections}x${window}`, 'set', { connections, window }, { throughput })
   return { ...sets, hasEcho: true, batchWrites: connections * window }
@@ -71,7 +71,7 @@ export function withoutGoals(row: LoadRow): LoadRow {
   return { ...row, hasEcho: false, hasQuorumFloor: false, batchWrites: 0, goals: NO_GOALS }
 }
 
-/** The loads for ensembles. Their sessions use all servers. */
+/** The workloads for ensembles. Sessions are spread over all members. */
 export function ensembleRows(): LoadRow[] {
   const rows = [
     batchedSets(64, 32, 3.5),

@@ -54,7 +54,7 @@ export function fourLetterReply(port: number, word: string): Promise<string> {
     socket.setEncoding('latin1').on('data', (chunk: string) => {
       text += chunk
     })
-    // No server listens while it starts: the answer is empty.
+    // A starting server refuses connections, so a socket error only closes the socket and the reply stays empty.
     socket.on('error', () => socket.destroy())
     socket.once('close', () => resolve(text))
   })

@@ -36,7 +36,7 @@ export function machineText({ cores, processor, memoryGb, kernel, fileSystem, no
   return `Commit: ${commit}. Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
 }
 
-/** The name of the directory's file system: on tmpfs a sync costs nothing, and every set would be too fast. */
+/** The directory's file system type. Callers use it to detect tmpfs, where fsync is free and writes look too fast. */
 export function fileSystemOf(directory: string): string {
   return fileSystemInMounts(realpathSync(directory), readFileSync('/proc/self/mounts', 'utf8'))
 }

@@ -5,14 +5,14 @@ export interface MarkdownBlock {
   readonly heading: string
 }
 
-/** The figures of single servers. */
+/** The Markdown block that holds the results for standalone servers. */
 export const SERVER_BLOCK: MarkdownBlock = {
   begin: '<!-- bench:compare begin -->',
   end: '<!-- bench:compare end -->',
   heading: '## Figures',
 }
 
-/** The figures of ensembles. */
+/** The Markdown block that holds the results for ensembles. */
 export const ENSEMBLE_BLOCK: MarkdownBlock = {
   begin: '<!-- bench:compare ensemble begin -->',
   end: '<!-- bench:compare ensemble end -->',

@@ -45,7 +45,7 @@ export class MeasuredEnsemble implements LoadedServer {
     return this.start(extras)
   }
 
-  /** Like `startEmpty`, with the data that the members have. */
+  /** Starts all members on their existing data, and waits until each serves. */
   async start(extras: readonly ExtraConfig[]): Promise<void> {
     this.extras = extras
     for (const member of this.members) this.launch(member)

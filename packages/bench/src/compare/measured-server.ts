@@ -53,7 +53,7 @@ export class MeasuredServer implements LoadedServer {
     rmSync(this.directory, { recursive: true, force: true })
   }
 
-  /** Replaces its data by these logs and snapshots. Hard links suffice, because a server never changes an earlier file. */
+  /** Replaces the server's data with hard links to these logs and snapshots. That is safe: a server never changes an earlier file. */
   seed(files: readonly string[]): void {
     this.clear()
     mkdirSync(this.folder, { recursive: true })
@@ -95,7 +95,7 @@ export class MeasuredServer implements LoadedServer {
       if (performance.now() - startedMs > START_TIMEOUT_MS) {
         throw new Error(`${this.name} does not serve after ${START_TIMEOUT_MS} ms; its log ends with:\n${group.logTail()}`)
       }
-      // Frequent attempts would take processor time from a long start.
+      // Poll less often as the startup goes on, so that polling takes little CPU time from the server.
       await sleep(Math.max(POLL_INTERVAL_MS, (performance.now() - startedMs) / 100))
     }
   }
@@ -128,7 +128,7 @@ export class MeasuredServer implements LoadedServer {
     return new Map(names.map((name) => [name, statSync(join(folder, name)).size]))
   }
 
-  /** The folder of its logs and snapshots. */
+  /** The directory of the server's logs and snapshots. */
   get folder(): string {
     return join(this.dataDirectory, 'version-2')
   }

@@ -135,7 +135,7 @@ function readProcessFields(name: string): string[] | null {
   }
 }
 
-/** Seconds of user, nice, system, irq, softirq and steal of all cores since the start: all but idle and waiting. */
+/** The busy CPU seconds of all cores since boot: user, nice, system, irq, softirq and steal, but not idle or iowait. */
 export function machineCpuS(): number {
   if (!hasProc) return 0
   const line = readFileSync('/proc/stat', 'latin1').split('\n', 1)[0] ?? ''

@@ -5,7 +5,7 @@ import type { LifeCycleRow } from './life-cycle.ts'
 import { type LoadResult, loadMetric } from './measured-load.ts'
 import { ratioOf, spreadOf, spreadText } from './statistics.ts'
 
-/** On a noisy machine the median alone can pass the limit by chance, so this share of the pairs must agree with it. */
+/** A regression needs B to be worse in at least this share of the pairs, because noise alone can push the median over the limit. */
 const WORSE_SHARE_MIN = 0.75
 
 type Series = Omit<LifeCycleRow, 'goal'>

@@ -23,14 +23,14 @@ export interface ReadLoadResult {
   readonly generatorCores: number
 }
 
-/** The same data as in the loads for tskeeper. */
+/** The number of keys, the same as in the workloads for tskeeper. */
 const KEY_COUNT = 1000
 export const VALUE_BYTES = 1024
 const START_ATTEMPTS = 100
 const START_INTERVAL_MS = 200
 export const PUT = '/etcdserverpb.KV/Put'
 
-/** Null if the program is not etcd's server. */
+/** The version that `program --version` reports; null if the program is not etcd's server. */
 export function etcdVersion(program: string): string | null {
   return /^etcd Version: (\S+)/.exec(spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1] ?? null
 }
@@ -114,7 +114,7 @@ export class EtcdCluster {
     return { perS, latencyUs: histogram.summary(), generatorCores: usage.utilisation }
   }
 
-  /** Returns false if the cluster is not ready yet. */
+  /** Writes all keys. Returns false if the cluster is not ready yet. */
   private async putAll(): Promise<boolean> {
     const link = await GrpcConnection.open(this.ports[0] as number, PUT).catch(() => null)
     if (link === null) return false

@@ -39,7 +39,7 @@ export class GrpcConnection {
     socket.on('data', (chunk: Buffer) => this.receive(chunk))
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
-      // A copy, because a callback may make another call.
+      // Iterate over a copy of the stream ids, because a callback may start another call.
       for (const stream of [...this.calls.keys()]) this.finish(stream)
     })
     socket.write(Buffer.concat([PREFACE, frame(Frame.settings, 0, 0, Buffer.alloc(0)), windowUpdate(WINDOW_BYTES)]))
@@ -74,7 +74,7 @@ export class GrpcConnection {
   private receive(chunk: Buffer): void {
     const bytes = this.unread.length === 0 ? chunk : Buffer.concat([this.unread, chunk])
     let at = 0
-    // The calls that these replies cause leave in one packet.
+    // Cork the socket, so that the requests sent by the reply callbacks share one packet.
     this.socket.cork()
     while (at + FRAME_HEADER_BYTES <= bytes.length) {
       const end = at + FRAME_HEADER_BYTES + bytes.readUIntBE(at, 3)

@@ -1,10 +1,10 @@
 import type { MeasuredServer } from '../compare/measured-server.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
 
-/** A system whose leader changes, as the benchmark sees it. Members are numbered from 0. */
+/** The failover benchmark's interface to a ZooKeeper or etcd cluster. Members are numbered from 0. */
 export interface Cluster {
   readonly name: string
-  /** Null if the system cannot move its leader without a stop. */
+  /** Transfers leadership. Null if the system does not support leader transfer. */
   readonly moveLeader: ((from: number, to: number) => Promise<void>) | null
   start(): Promise<void>
   leader(): Promise<number>
@@ -18,7 +18,7 @@ export interface Cluster {
 /** A client with a key of its own, and one connection and one write at a time. */
 export interface WriteClient {
   readonly isConnected: boolean
-  /** Resolves after one attempt, even if it failed. */
+  /** Makes one connection attempt. Resolves even if the attempt failed. */
   connect(member: number): Promise<void>
   /** Resolves with false if the write ended without a result. */
   write(): Promise<boolean>

@@ -4,7 +4,7 @@ import { CLIENTS, type Cluster, MEMBERS, type WriteClient } from './cluster.ts'
 export const LEADER_EVENTS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
 export type LeaderEvent = (typeof LEADER_EVENTS)[number]
 
-/** What the clients of the members that keep running have noticed. */
+/** The impact of a failover on the clients of the surviving members. */
 export interface FailoverMetrics {
   lostConnections: number
   writesWithoutResult: number
@@ -13,11 +13,11 @@ export interface FailoverMetrics {
 }
 
 const PAUSE_MS = 2000
-/** The load before an event. */
+/** How long the load runs before the leader event. */
 const LEAD_IN_MS = 400
-/** The load after an event: a member may close its connections only when it has noticed the change. */
+/** How long the load continues after the leader event, because a member may close its connections only once it notices the failover. */
 const LEAD_OUT_MS = 200
-/** Real clients wait longer. Without a wait, the attempts would take the processors from the election. */
+/** The retry delay, which keeps retries from taking CPU time from the election. Real clients wait longer. */
 const RETRY_MS = 20
 const TIMEOUT_MS = 60000
 
@@ -71,7 +71,7 @@ export async function measureFailover(
   return figures
 }
 
-/** The member may still be joining after the previous event. */
+/** Retries until the client is connected, because the member may still be rejoining after the previous failover. */
 async function connectTo(client: WriteClient, member: number): Promise<void> {
   const deadlineMs = performance.now() + TIMEOUT_MS
   for (await client.connect(member); !client.isConnected; await client.connect(member)) {

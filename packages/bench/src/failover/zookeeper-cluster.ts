@@ -65,7 +65,7 @@ export class ZooKeeperCluster implements Cluster {
   }
 }
 
-/** Keeps its session from one connection to the next. A wrong reply or an expired session ends the run. */
+/** A write client that resumes its session after a reconnect. A wrong reply or an expired session fails the run. */
 class SessionClient implements WriteClient {
   isConnected = false
   private readonly transport: Transport
@@ -126,7 +126,7 @@ class SessionClient implements WriteClient {
     await this.answer()
   }
 
-  /** A write that is lost or applied twice must not count as a short delay. */
+  /** Checks that the node's version rose by exactly one, so that a lost or duplicated write fails the run. */
   private checkVersion(reply: ReplyFrame): void {
     const version = reply.statVersion(reply.body)
     if (this.version !== null && version !== this.version + 1)

@@ -97,7 +97,7 @@ export class ProcessGroup extends LoggedProcess {
     super(options, true)
   }
 
-  /** The grace period is longer, because a measured server may hold millions of nodes. */
+  /** Stops the group, with a longer grace period than `LoggedProcess`, because a measured server may hold millions of nodes. */
   override stop(graceMs = 60_000): Promise<ExitStatus> {
     return super.stop(graceMs)
   }

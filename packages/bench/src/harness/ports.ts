@@ -2,7 +2,7 @@
 
 import { createServer, type Server } from 'node:net'
 
-/** Below the system's range for outgoing connections. Otherwise a connection could take a port before its server does. */
+/** The default port range. It lies below the ephemeral ports, so that an outgoing connection cannot take a server's port. */
 const DEFAULT_RANGE = '12000-32000'
 /** The number of parts into which Vitest's workers divide the range. */
 const PARTS = 20
@@ -39,7 +39,7 @@ export class PortPool {
 
   async take(): Promise<number> {
     const { first, count, reserved } = this
-    // A long run needs more ports than there are, so it uses the oldest ones again.
+    // Release the oldest reservations once half of the range is reserved, because a long run would exhaust it.
     for (const port of reserved) {
       if (reserved.size * 2 <= count) break
       reserved.delete(port)
@@ -92,7 +92,7 @@ export function freePortPair(): Promise<number> {
   return pool.takePair()
 }
 
-/** The caller of `freePort` no longer needs this port. */
+/** Returns a port from `freePort` to the pool. */
 export function returnPort(port: number): void {
   pool.release(port)
 }

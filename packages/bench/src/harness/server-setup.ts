@@ -38,7 +38,7 @@ export function writeServerConfig(path: string, port: number, config: ServerConf
   writeFileSync(path, lines.join(''))
 }
 
-/** The backslashes of a Windows path would be escapes. */
+/** Converts a Windows path to forward slashes, because zoo.cfg treats backslashes as escapes. */
 function withSlashes(value: string | number): string {
   return /^[A-Z]:\\/i.test(`${value}`) ? `${value}`.replaceAll('\\', '/') : `${value}`
 }

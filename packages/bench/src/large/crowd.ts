@@ -7,7 +7,7 @@ import { Session, type SessionHandler } from '../load/session.ts'
 import { type ServerAddress, SocketTransport } from '../load/socket-transport.ts'
 
 export interface ClientProcessPlan {
-  /** The clients begin at the first server, and move to the others. */
+  /** The clients connect to the first server, and fail over to the others. */
   readonly servers: readonly ServerAddress[]
   readonly count: number
   readonly path: string
@@ -15,13 +15,13 @@ export interface ClientProcessPlan {
   readonly localAddress: string
 }
 
-/** `open` and `watch` send requests. `event` and `reconnect` only wait, and are answered twice: when they begin, and when they end. */
+/** A step that the parent requests. `open` and `watch` send requests; `event` and `reconnect` wait, and report both start and end. */
 export type ClientProcessStep = 'open' | 'watch' | 'event' | 'reconnect'
 
 const SESSION_TIMEOUT_MS = 30_000
 const PING_ROUND_MS = SESSION_TIMEOUT_MS / 3
 const PING_TICK_MS = 50
-/** Apache's Java client waits a random time of up to this before each attempt. */
+/** The longest random delay before a reconnect attempt, as in Apache's Java client. */
 const RECONNECT_MS_MAX = 1000
 const OPENING_MAX = 16
 /** The clients choose their own ports. With so many in use, the system's search for a free one would dominate the measurement. */
@@ -79,7 +79,7 @@ class Crowd implements SessionHandler {
   onBatchEnd(): void {}
 
   onClosed(session: Session, error: Error | null): void {
-    // A server refuses an expired session in the handshake, which is a violation.
+    // Only a connection loss during `reconnect` is expected. An expired session fails the handshake with a `Violation`.
     if (this.step !== 'reconnect' || error?.name === 'Violation') throw error ?? new Error('a session was closed')
     const { index } = session
     const ticket = this.tickets.get(index) ?? session.ticket

@@ -32,7 +32,7 @@ const MEMBERS = 3
 /** Apache's server needs about 450 bytes of heap for each node. */
 const HEAP_MB_PER_NODE = 512 / 1_000_000
 const HEAP_MB_MIN = 1024
-/** Under load it gets more, so that it rarely has to collect garbage. */
+/** Apache's heap is multiplied by this factor for runs under load, so that it rarely collects garbage. */
 const LOADED_HEAP_FACTOR = 2
 /** Apache's ensemble cannot load or transfer a large tree within the default limits. Ours keeps the defaults. */
 const APACHE_LIMITS = { initLimit: 150, syncLimit: 30 }

@@ -8,7 +8,7 @@ import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
 import { runWorkload } from './seed-data.ts'
 
-/** Each value with the name of its row. */
+/** Measured values, keyed by the name of their table row. */
 export type NamedMetrics = Record<string, number>
 
 /** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
@@ -54,7 +54,7 @@ async function percentiles(server: LoadedServer, interval: string, title: string
   return figures
 }
 
-/** Measures memory, and the return of a member with and without its data. The ensemble ends without its leader. */
+/** Measures memory, and a follower's recovery time with and without its data. Finally kills the leader, and leaves it down. */
 export async function measureSize(ensemble: MeasuredEnsemble, title: string): Promise<NamedMetrics> {
   const follower = await followerOf(ensemble)
   const returnS = async (isEmpty: boolean): Promise<number> => {

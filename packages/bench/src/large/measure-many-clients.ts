@@ -43,7 +43,7 @@ export async function measureManyClients(ensemble: MeasuredEnsemble, clients: nu
     while (eventsMs.length < WARMUP_EVENTS + EVENTS) eventsMs.push(await eventMs())
     const moving = crowds.filter((_, index) => members[index] === follower)
     const reconnectMs = await timed(moving, 'reconnect', () => follower.stop())
-    // This proves that every session and every watch has survived.
+    // Fire one more watch event, to verify that every session and watch survived the reconnect.
     await eventMs()
     return {
       [`${clients} clients: one event reaches all, ms`]: spreadOf(eventsMs.slice(WARMUP_EVENTS))?.median ?? Number.NaN,

@@ -25,7 +25,7 @@ async function makeSeed(folder: string, nodes: number): Promise<void> {
   await server.start({ snapCount: SNAP_COUNT_NEVER, snapSizeLimitInKb: 0, forceSync: 'no' })
   await runWorkload(server, `load --operations ${nodes} --root /loaded --keep --connections 8 --window 256`)
   await server.stop()
-  // A server that has replayed so many transactions takes a snapshot.
+  // Restart the server, so that it takes a snapshot after replaying the long log.
   await server.start()
   await runWorkload(server, 'set --operations 1000')
   const complete = (): string | undefined => [...server.snapshots()].find(([, bytes]) => bytes > nodes * NODE_BYTES)?.[0]

@@ -30,7 +30,7 @@ export interface FailoverOutcome {
 
 export const SESSION_TIMEOUT_MS = 30000
 const RESUME_DELAY_MS = 5
-/** A server that changes its role may accept a connection and never answer it. */
+/** Handshakes time out after this long, because a server that changes its role may accept a connection and never reply. */
 export const HANDSHAKE_TIMEOUT_MS = 1000
 const FINISH_TIMEOUT_MS = 60000
 const PAYLOAD_SEED = 1

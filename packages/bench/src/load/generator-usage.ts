@@ -28,7 +28,7 @@ export class UsageMeter {
   private readonly beginMs: number
   private readonly timer: NodeJS.Timeout
   private turnMs: number
-  /** Up to this moment the server had sent nothing, unless the generator received something later. */
+  /** The time of the last socket poll. If the last reply is older, the server was silent until this time. */
   private silentUntilMs: number
   private longestStallMs = 0
   private longestGapMs = 0

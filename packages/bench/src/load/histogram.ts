@@ -77,7 +77,7 @@ function bucketOf(units: number): number {
   return shift * SUB_BUCKETS + (units >>> shift)
 }
 
-/** The middle of a bucket, in units. So the largest error is the same in both directions. */
+/** The midpoint of a bucket, in tenths of a microsecond. Using it makes the rounding error symmetric. */
 function middleOf(index: number): number {
   if (index < 2 * SUB_BUCKETS) return index
   const shift = Math.floor(index / SUB_BUCKETS) - 1

@@ -111,7 +111,7 @@ export class KeyTable {
     this.verifyReadStat(reply, reply.body, key)
   }
 
-  /** A read after a sync must show at least this version. */
+  /** Checks that a read after a sync returned at least `versionMin`. */
   verifyFresh(reply: ReplyFrame, key: number, versionMin: number): void {
     const version = reply.statVersion(reply.end - STAT_BYTES)
     if (version < versionMin) {

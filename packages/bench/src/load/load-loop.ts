@@ -13,7 +13,7 @@ export interface LoopPlan {
   readonly durationMs: number
   /** If set, the run ends after this number of operations instead, and all of them count. */
   readonly operations: number | null
-  /** If set, operations become due at this rate, whether earlier ones have an answer or not. */
+  /** If set, the load is open-loop: operations are scheduled at this rate, regardless of outstanding replies. */
   readonly ratePerS: number | null
   /** Without any reply for this time, the server counts as stalled and the run fails. */
   readonly stallMs: number
@@ -28,7 +28,7 @@ export interface LoopOutcome {
   readonly mixedUs?: Readonly<Record<'reads' | 'writes', LatencySummary>>
   /** The number of all replies, including those of the warm-up. Each of them is verified. */
   readonly verifiedReplies: number
-  /** Due operations of an open loop that found no free session. */
+  /** The number of scheduled open-loop operations that were never sent, because every session's window was full. */
   readonly notIssued: number
   /** The longest time within the interval in which no session received anything although the generator read its sockets. */
   readonly longestGapMs: number
@@ -41,7 +41,7 @@ const TICK_MS = 50
 const OPEN_LOOP_GRACE_MS = 5000
 /** An open loop sleeps only if the next operation is due later than this, because timers are imprecise. */
 const TIMER_SLACK_MS = 2
-/** For shorter waits it blocks, so that the servers get the core. A reply that arrives meanwhile is noticed up to this much later. */
+/** The longest time that an open loop blocks its thread to yield the core to the servers. Replies may be noticed this much later. */
 const BLOCK_MS_MAX = 0.1
 const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4))
 
@@ -240,7 +240,7 @@ export class LoadLoop implements SessionHandler {
   /** Schedules the next due operation: with a timer if there is enough time, otherwise for the next turn. */
   private pump(): void {
     if (this.isFinished) return
-    // Blocking comes first, because the event loop has just delivered all replies.
+    // Block before issuing requests: the event loop has just delivered all replies, so none is waiting.
     const blockMs = Math.min(this.nextDueMs() - performance.now(), BLOCK_MS_MAX)
     if (blockMs > 0) Atomics.wait(NEVER_NOTIFIED, 0, 0, blockMs)
     const nowMs = performance.now()

@@ -23,7 +23,7 @@ export interface LoadReport {
   readonly root: string | null
   readonly throughputPerS: number
   readonly outcome: LoopOutcome
-  /** For the watch workload only. */
+  /** For each round of the watch workload, the time until all sessions were notified; null for other workloads. */
   readonly allToldMs: readonly number[] | null
 }
 
@@ -100,7 +100,7 @@ async function letOthersCatchUp(options: LoadOptions, setting: WorkloadSetting, 
     await ControlSession.use(transport, { sessionTimeoutMs, server }, (control) => control.sync(setting.root))
 }
 
-/** An echo server has no nodes to prepare or check. */
+/** Runs a `--raw` load, which skips setup and final checks because an echo server has no nodes. */
 async function runRaw(options: LoadOptions, transport: Transport): Promise<LoopOutcome> {
   const group = new SessionGroup(transport, options.sessionTimeoutMs)
   try {

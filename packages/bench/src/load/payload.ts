@@ -36,7 +36,7 @@ export class PayloadMaker {
     }
     this.sizeBytes = sizeBytes
     this.seed = seed
-    // The same in every process: the echo server and the tests must make the same bytes.
+    // The pool has a fixed seed, because the echo server and the tests must generate the same bytes in other processes.
     this.pool = Buffer.from(new SeededRandom(POOL_SEED).bytes(POOL_BYTES + sizeBytes).buffer)
   }
 

@@ -27,7 +27,7 @@ export class ReplyFrame {
     this.sessionIndex = sessionIndex
   }
 
-  /** Selects `bytes[start, end)`, which must hold at least a header. */
+  /** Points this frame at `bytes[start, end)` and decodes the reply header, which must be complete. */
   set(bytes: Buffer, view: DataView, start: number, end: number): void {
     this.bytes = bytes
     this.view = view
@@ -74,7 +74,7 @@ export class ReplyFrame {
     return this.view.getInt32(at + 56)
   }
 
-  /** Checks a Stat as it must be for any persistent node without children that this run created. */
+  /** Checks that the Stat at `at` describes a persistent, childless node with this run's payload size. */
   expectLeafStat(at: number, payload: PayloadMaker): void {
     const view = this.view
     if (view.getInt32(at + 52) !== payload.sizeBytes) {

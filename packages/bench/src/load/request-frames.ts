@@ -94,7 +94,7 @@ export function setWatchFrame(path: string, lastZxid: number): Buffer {
   return requestFrame(RequestType.setWatches, [zxid, intField(1), stringField(path), intField(0), intField(0)], 0)
 }
 
-/** A delete of any version. */
+/** A delete request that matches any node version. */
 export function deleteFrame(path: string): Buffer {
   return requestFrame(RequestType.delete, [stringField(path), intField(NO_VERSION)], 0)
 }
@@ -126,7 +126,7 @@ export function multiHeader(type: number, isDone: boolean): Buffer {
   return header
 }
 
-/** A multi whose record has `recordBytes` bytes; the sender appends them. */
+/** The start of a multi request. The sender appends the `recordBytes` bytes of its operations. */
 export function multiPrefix(recordBytes: number): Buffer {
   return requestFrame(RequestType.multi, [], recordBytes)
 }

@@ -29,12 +29,12 @@ export interface Workload {
   prepare(control: ControlSession): Promise<void>
   /** Encodes the requests of one operation into the session's output. */
   issue(session: Session, slot: number): void
-  /** Whether the operation in this slot is a write. Only a workload that mixes reads and writes says so. */
+  /** Whether the operation in this slot is a write. Only workloads that mix reads and writes implement this. */
   isWrite?(slot: number): boolean
   /** Checks one reply completely; `part` counts the requests of the operation from 0. Throws a `Violation`. */
   verify(session: Session, slot: number, part: number, reply: ReplyFrame): void
   /** Checks that the server's final state matches all acknowledged operations. The sessions are still open. */
   inspect(control: ControlSession): Promise<void>
-  /** Checks the same after the sessions have closed. */
+  /** Checks the server's final state again after the sessions have closed. */
   inspectAfterClose(control: ControlSession): Promise<void>
 }

@@ -18,7 +18,7 @@ export class CpuQuota {
   private readonly directory: string
   private readonly version: 1 | 2
 
-  /** The group is unlimited until `limit` is called. */
+  /** Creates the cgroup, which has no CPU limit until `limit` is called. */
   constructor(name: string) {
     const hierarchy = findCgroupHierarchy(readFileSync('/proc/self/mounts', 'utf8'), readControllers)
     if (hierarchy === null) throw new Error('no cgroup with a CPU controller is mounted: see "mount | grep cgroup"')
@@ -37,7 +37,7 @@ export class CpuQuota {
     writeFileSync(join(this.directory, 'cgroup.procs'), String(processId))
   }
 
-  /** `cores` may be less than one. */
+  /** Limits the cgroup to this many cores, which may be a fraction. */
   limit(cores: number): void {
     const quotaUs = Math.round(cores * PERIOD_US)
     if (this.version === 2) writeFileSync(join(this.directory, 'cpu.max'), `${quotaUs} ${PERIOD_US}`)

@@ -22,7 +22,7 @@ export interface ScaleRow {
   readonly medianMs: number
   /** The number of processors that all servers together kept busy. */
   readonly serverCores: number
-  /** The share of one processor that the load generator used. Near 1 it would be the limit. */
+  /** The share of one core that the load generator used. Near 1, the generator is the bottleneck. */
   readonly generatorCores: number
 }
 

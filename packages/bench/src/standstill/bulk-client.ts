@@ -6,7 +6,7 @@ import { HOST, sleep } from '../compare/loopback.ts'
 export const SESSION_TIMEOUT_MS = 3_600_000
 /** The number of requests sent in one write. */
 const BATCH_COUNT = 500
-/** Length, xid, zxid, error code and the first number of the body. */
+/** The bytes kept of each reply: length, xid, zxid, error code and the first int of the body. */
 const HEAD_BYTES = 24
 const WAIT_MS_MAX = 120_000
 

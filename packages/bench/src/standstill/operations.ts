@@ -30,12 +30,12 @@ export interface BenchmarkContext {
 }
 
 const WORDS = 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst srvr stat wchc wchp wchs'.split(' ')
-/** These commands need authentication or arguments. */
+/** The admin commands that the benchmark skips, because they need authentication or arguments. */
 const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask|move_leader|top)/
 /** This many paths make a request of nearly a megabyte, the largest allowed. */
 const PATHS_PER_REQUEST = 25_000
 const CREATES_PER_REQUEST = 18_000
-/** The size of a group: just small enough for the server to handle it in one step. */
+/** The number of children of `/group`: just few enough for the server to process them without yielding. */
 const GROUP_COUNT = 8000
 const OPENED_AT_ONCE = 100
 /** The timeout of the sessions that are left to expire. It is longer than it takes to open all of them. */

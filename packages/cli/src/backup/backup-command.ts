@@ -37,7 +37,7 @@ import {
 import { pluralize } from './restore-text.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
-/** The member writes the whole snapshot before it answers. */
+/** The timeout for the start of the response. It is long, because the member first writes the whole snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 600_000
 const SILENCE_TIMEOUT_MS = 60_000
 
@@ -114,7 +114,7 @@ async function takeBackup(
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { info, isUp } = source
-    // An unverified port may belong to another ensemble, whose backups would then rotate out the right ones.
+    // Use only verified admin ports. Backups taken from another ensemble would rotate out this ensemble's backups.
     const admin = info.isAdminVerified ? info.endpoint.admin : null
     if (!isUp && (info.diagnosis !== null || info.client.kind === 'not serving'))
       failures.push(`${capitalize(info.name)} is not serving. ${notServingReason(info)}`)
@@ -142,7 +142,7 @@ async function takeBackup(
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
-/** After a loss of all data, the new backups would otherwise rotate out all good ones. Returns the backup that it keeps. */
+/** Exempts the previous backup from rotation if the new one does not continue its history, as after data loss. Returns its path. */
 async function keepIfReplaced(
   backup: Backup,
   path: string,
@@ -164,7 +164,7 @@ async function keepIfReplaced(
 function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
   if (origin === undefined || last.origin === undefined) return null
   if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
-  // The root counts its children, also the deleted ones. A new cluster starts that count again.
+  // The root's create counter includes deleted children, so a count that is too low reveals a new cluster.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
   if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'
@@ -172,7 +172,7 @@ function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | nul
   return isAnyLeft ? null : 'all persistent children of the root are gone'
 }
 
-/** The backup must hold all that the leader had committed when the command began. */
+/** Throws if the backup lacks transactions that the leader had committed when the command began. */
 function refuseIfBehind(source: EnsembleMemberStatus, zxid: number, leaderZxid: number | null, { host }: URL): void {
   if (leaderZxid === null || source.isCompleteAt(zxid)) return
   const lag = Math.min(leaderZxid - zxid, counterOf(leaderZxid))
@@ -181,7 +181,7 @@ function refuseIfBehind(source: EnsembleMemberStatus, zxid: number, leaderZxid: 
     throw new CommandError(`The backup from ${host} may lack writes. ${source.whyDetached ?? 'It is behind the leader.'}`)
 }
 
-/** Why the backup is not proven to hold all that was committed when the command began. */
+/** The reason why the backup may lack writes that were committed before the command began; null if it provably has them all. */
 function doubtOf({ leader, hasQuorum }: EnsembleStatus, source: EnsembleMemberStatus, zxid: number): string | null {
   if (source.role === 'standalone') return null
   if (leader === null) return 'No leader was reachable'
@@ -189,7 +189,7 @@ function doubtOf({ leader, hasQuorum }: EnsembleStatus, source: EnsembleMemberSt
   return source.isCompleteAt(zxid) ? null : 'This release does not report its epoch'
 }
 
-/** Members that are proven to be in sync with the leader come first, to spare the leader. */
+/** Ranks a member as a backup source, lowest first. Members proven to be in sync precede the leader, to keep load off it. */
 function rankOf(member: EnsembleMemberStatus): number {
   if (!countsTowardQuorum(member)) return 3
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2

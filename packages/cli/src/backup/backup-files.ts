@@ -22,7 +22,7 @@ import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import { beforeStopSignal } from './work-directory.ts'
 
-/** The names sort by time. Rotation touches no other file. */
+/** Matches the timestamped backup names, which sort chronologically. Rotation touches no other file. */
 const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
 /** A file with this ending beside a backup keeps it out of the rotation. */
 const RETAINED_SUFFIX = '.keep'
@@ -57,7 +57,7 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
   return join(path, `backup-${new Date().toISOString().replaceAll(/[-:]/g, '')}.snap`)
 }
 
-/** The temporary file. Disposal and the usual stop signals remove it. */
+/** The temporary file of a backup download. It is removed on disposal, SIGINT, SIGTERM and SIGHUP. */
 export class PartialBackup implements Disposable {
   readonly path: string
   private readonly target: string
@@ -67,7 +67,7 @@ export class PartialBackup implements Disposable {
   constructor(target: string) {
     this.target = target
     this.path = join(dirname(target), `.${basename(target)}.${process.pid}.part`)
-    // In containers the same process id recurs. The backup holds all data and password digests, so only its owner may read it.
+    // Remove any leftover file, since pids recur in containers. Mode 0600 protects the backup's data and password digests.
     this.descriptor = this.onDisk(() => {
       rmSync(this.path, { force: true })
       return openSync(this.path, 'wx', 0o600)
@@ -83,7 +83,7 @@ export class PartialBackup implements Disposable {
     this.onDisk(() => fsyncSync(this.descriptor))
   }
 
-  /** Keeps an earlier backup out of the rotation. Returns the path of the file that does so, which `publish` makes durable. */
+  /** Writes a `.keep` marker that exempts an earlier backup from rotation, and returns its path. `publish` makes it durable. */
   keep(earlier: string, reason: string): string {
     this.onDisk(() => {
       const time = new Date(statSync(earlier).mtimeMs - RETAINED_EARLIER_MS)
@@ -93,7 +93,7 @@ export class PartialBackup implements Disposable {
     return earlier + RETAINED_SUFFIX
   }
 
-  /** Gives the file its name, durably. */
+  /** Renames the temporary file to the backup's final name, and fsyncs the directory. */
   publish(): void {
     this.onDisk(() => {
       renameSync(this.path, this.target)
@@ -102,7 +102,7 @@ export class PartialBackup implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // Without the guard, a repeated signal would end the process at once.
+    // Keep the signal handler until the file is removed, so that a second signal cannot interrupt the cleanup.
     using _ = this.guard
     closeSync(this.descriptor)
     rmSync(this.path, { force: true })
@@ -135,7 +135,7 @@ export function backupsBefore(newBackup: string): string[] {
     .map((name) => join(dirname(newBackup), name))
 }
 
-/** Keeps `newBackup` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
+/** Removes all but the last `count` backups up to `newBackup`, ignoring those with a `.keep` marker. Returns the removed paths. */
 export function rotateBackups(newBackup: string, count: number): string[] {
   const removed = backupsBefore(newBackup)
     .filter((path) => !existsSync(path + RETAINED_SUFFIX))

@@ -25,7 +25,7 @@ export function isPipe(path: string): boolean {
   return path === '-' || (stat !== undefined && (stat.isFIFO() || stat.isSocket()))
 }
 
-/** Stores the whole stream, because it is read several times. Returns the file's path. */
+/** Copies a pipe to a file, because the backup must be read several times. Returns the file's path. */
 export async function spoolToFile(pipe: string, directory: string): Promise<string> {
   const isStdin = pipe === '-' || pipe === '/dev/stdin'
   if (isStdin && process.stdin.isTTY)
@@ -39,7 +39,7 @@ export async function spoolToFile(pipe: string, directory: string): Promise<stri
   return path
 }
 
-/** Throws a `CommandError` for a file of another known format, which must not be called corrupt. */
+/** Throws a `CommandError` that names the format of an archive, an encrypted file or the like, instead of reporting corruption. */
 export async function refuseOtherFormat(path: string, name: string): Promise<void> {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
   const head = decompressHead(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
@@ -52,8 +52,8 @@ export function truncatedLogText(path: string): string {
 }
 
 /**
- * The warning about a valid snapshot file that goes on after its end; otherwise null. Of two backups in one file, as
- * `backup - >> file` leaves them, servers take the older one.
+ * Returns a warning if a valid snapshot file has trailing bytes; otherwise null. If `backup - >> file` has appended a second
+ * backup, servers restore only the older one.
  */
 export async function trailingBytesWarning(path: string): Promise<string | null> {
   const file = createReadStream(path)

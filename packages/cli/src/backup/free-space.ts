@@ -10,14 +10,14 @@ export function checkSpaceForRestore(
   snapshotBytes: number,
   fileBytes: number = snapshotBytes,
 ): string[] {
-  // Only a backup that is itself compressed shows how small the data gets.
+  // The compressed size is known only if the backup file is compressed. Otherwise use 0 as its lower bound.
   const compressedBytes = fileBytes === snapshotBytes ? 0 : fileBytes
   const warnings: string[] = []
   const refusals: string[] = []
   for (const { name, diagnosis } of members) {
     // The first disk is that of `dataDir`.
     const disk = diagnosis?.disks[0]
-    // Only a file system that reports no size has no reserve.
+    // A reserve of 0 means that the file system reports no size, so its free space is unknown.
     if (disk?.free_bytes == null || disk.reserve_bytes === 0) {
       warnings.push(`Warning: ${name} does not report its free space. Without space for the backup it cannot rejoin\n`)
       continue

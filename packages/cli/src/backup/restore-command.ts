@@ -40,7 +40,7 @@ const OPENS_ROOT =
   'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
 const NO_SKIP =
   'Warning: this server or its leader runs a release before 0.6.0, which skips no epochs. Restart the programs that have seen later zxids than the backup has\n'
-/** A larger upload takes long enough to need a progress message. */
+/** Uploads above this size are announced with a message, because they take a while. */
 const LARGE_BYTES = 16 * MIB
 
 export async function runRestore(args: readonly string[], environment: Environment): Promise<number> {
@@ -117,7 +117,7 @@ async function restore(
   environment.progress?.('Comparing the members')
   const { text, isEqual } = await memberComparisonOf(given, server, forecast, environment).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
-    // The ACL of the restored root may deny the caller access.
+    // A failed comparison is only a warning, because the restored root's ACL may deny the caller access.
     environment.error(`Warning: after the restore, ${error.message}\n`)
     return { text: 'Restored. The data was replaced, but the members could not be compared.\n', isEqual: true }
   })

@@ -23,7 +23,7 @@ export interface RestoreStatus {
   readonly last_zxid: number
   /** The zxid of the last restore, or 0 if there was none. */
   readonly restored_at: number
-  /** Missing in earlier releases. */
+  /** Set if the server can skip epochs during a restore. Earlier releases omit this field. */
   readonly skips_epochs?: true
   /** False if `admin.restore.enabled` forbids the restore. Missing in earlier releases. */
   readonly is_enabled?: boolean
@@ -33,7 +33,7 @@ export interface RestoreStatus {
   /** Everybody has all permissions on `/`. Missing in earlier releases. */
   readonly is_root_open?: boolean
   readonly session_ids: readonly string[]
-  /** For each of these sessions, the checksum of its ephemeral nodes. Only if asked for, and missing in earlier releases. */
+  /** For each of `session_ids`, the checksum of its ephemeral nodes. Sent only on request, and never by earlier releases. */
   readonly session_marks?: readonly string[]
   readonly members: readonly MemberRestoreStatus[]
 }
@@ -55,7 +55,7 @@ export async function queryRestoreStatus(server: URL, caller: AdminConnector, ha
   )
 }
 
-/** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
+/** Fills in member statuses by querying each of `servers` directly, because a server cannot query other members' TLS ports. */
 export async function withSelfReports(
   forecast: RestoreStatus,
   servers: readonly URL[],

@@ -10,7 +10,7 @@ const EARLIER_RELEASE = /^tskeeper 0\.[0-4]\./
 const RISK = 'a released lock can return and never become free, and a holder can lose its lock unawares'
 
 export interface SessionImpact {
-  /** The present sessions that will end, and those of them that end only because their ephemeral nodes differ in the backup. */
+  /** `endingCount` sessions will be closed; `changedCount` of them only because their ephemeral nodes differ in the backup. */
   readonly endingCount: number
   readonly changedCount: number
   readonly warnings: readonly string[]

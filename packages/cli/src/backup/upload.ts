@@ -1,4 +1,4 @@
-// Sends a backup to a server, and finds out what has happened if no clear answer comes.
+// Uploads a backup to a server. If the response is lost or ambiguous, polls the server to learn whether it was restored.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
@@ -11,7 +11,7 @@ import { beforeStopSignal } from './work-directory.ts'
 
 const POLL_COUNT = 20
 const POLL_INTERVAL_MS = 500
-/** From this status on, a proxy may have given up, or the server may have lost its leader in the middle of the restore. */
+/** HTTP statuses from this one up leave the outcome unknown: a proxy may have timed out, or the server lost its leader mid-restore. */
 const STATUS_UNCLEAR_MIN = 502
 const CLEAR_REFUSAL = /nothing was changed|kept their previous data|enabled=false|not currently serving/
 
@@ -22,7 +22,7 @@ export async function uploadBackup(
   { server, forecast: before }: { readonly server: URL; readonly forecast: RestoreStatus },
   environment: Environment,
 ): Promise<void> {
-  // The server would hang up during a large upload, before its refusal is read.
+  // Fail early if restores are disabled. The server would drop a large upload before its error response could be read.
   if (before.is_enabled === false) throw new CommandError('The backup was not restored: admin.restore.enabled=false')
   let sentBytes = 0
   async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -43,7 +43,7 @@ export async function uploadBackup(
     return { status: STATUS_UNCLEAR_MIN, error: `the connection to ${server.host} broke ${when}`, fields: {} }
   })
   if (reply.error === null && 'command' in reply.fields) return
-  // A proxy may have answered in the server's place.
+  // Treat a success without a result as an unknown outcome, because a proxy may have sent it.
   const [status, error] =
     reply.error === null ? [STATUS_UNCLEAR_MIN, `${server.host} sent no result`] : [reply.status, reply.error]
   if (!isSent() || status < STATUS_UNCLEAR_MIN || CLEAR_REFUSAL.test(error))
@@ -53,7 +53,7 @@ export async function uploadBackup(
   if (!(await isRestoredSince(before, server, given, environment))) throw new CommandError(unknownText(before))
 }
 
-/** False proves nothing, because the server may still be loading the backup. */
+/** Polls for a restore newer than `before`. False is inconclusive, because the server may still be loading the backup. */
 async function isRestoredSince(
   before: RestoreStatus,
   server: URL,

@@ -17,7 +17,7 @@ import { makeWorkDirectory } from './work-directory.ts'
 const EXIT_FINDING = 1
 const EXIT_NOT_CHECKED = 2
 const LABEL_WIDTH = 10
-/** The most lines with one label. */
+/** The maximum number of report lines printed for each label. */
 const LINES_MAX = 10
 
 const SYNTAX = {
@@ -75,7 +75,7 @@ export async function runVerify(args: readonly string[], environment: Environmen
     )
     return verdict === 'finding' ? EXIT_FINDING : 0
   } catch (error) {
-    // The usual exit code of a failure would suggest that the verification found a problem.
+    // Report the error here and exit with 2, because the usual exit code 1 would mean that the verification found a problem.
     environment.error(`${[withoutSecrets(messageOf(error)), ...notes].join('\n')}\n`)
     return EXIT_NOT_CHECKED
   }

@@ -6,10 +6,10 @@ import type { Environment } from './environment.ts'
 
 /** bin/tskeeper saves the environment in base64, in variables with this prefix and a number, before it reads zkEnv.sh. */
 const SAVED_PREFIX = 'TSKEEPER_CALLER_'
-/** Beyond this descriptor, Node marks inherited ones as close-on-exec only up to the first gap. */
+/** Node marks all inherited descriptors up to this number as close-on-exec, and higher ones only up to the first unused number. */
 const ALWAYS_MARKED_MAX = 15
 
-/** The variables without the changes of bin/tskeeper, except the directory of `--config`. Other launchers change nothing. */
+/** Restores the environment as it was before bin/tskeeper changed it, but keeps `--config`. Other launchers change nothing. */
 export function callersVariables(variables: Environment['variables']): Environment['variables'] {
   const parts: string[] = []
   for (let part = variables[`${SAVED_PREFIX}1`]; part !== undefined; part = variables[SAVED_PREFIX + (parts.length + 1)])
@@ -57,7 +57,7 @@ interface Descriptor {
 }
 
 function descriptorsOf(pid: string): Descriptor[] {
-  // The process may be hidden from us, and the descriptor that lists the directory is closed by now.
+  // Ignore read errors: /proc may hide the process, and the descriptor used to list the directory is already closed.
   const orNone = <T>(read: () => T[]): T[] => {
     try {
       return read()

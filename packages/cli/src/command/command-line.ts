@@ -43,7 +43,7 @@ export interface CommandLine<S extends CommandSyntax> {
   readonly positionals: readonly string[]
 }
 
-/** The manual's generator asks for `--help` with such an environment, and so gets the declaration behind the text. */
+/** An environment that captures a command's syntax during `--help`. The manual's generator uses it. */
 export interface SyntaxCollector extends Environment {
   takeSyntax?(syntax: CommandSyntax): void
 }
@@ -69,7 +69,7 @@ function parse(syntax: CommandSyntax, args: readonly string[]): { values: Record
   const options: ParseArgsConfig['options'] = { help: { type: 'boolean', ...(syntax.hasLongOptionsOnly ? {} : { short: 'h' }) } }
   for (const [name, { value, short, multiple = false }] of Object.entries(syntax.options))
     options[name] = { type: value === undefined ? 'boolean' : 'string', multiple, ...(short === undefined ? {} : { short }) }
-  // Without quotes the password would be an operand, which messages show.
+  // Detect an unquoted `--auth digest user:password`, whose password would become an operand and appear in error messages.
   const isSplitLogin = (word: string, at: number): boolean =>
     /(^| )--auth[ =](digest|sasl)$/.test(`${args[at - 2]} ${args[at - 1]}`) && /^[^-/].*:/s.test(word)
   if ('auth' in options && args.slice(0, endOfOptions(args)).some(isSplitLogin))

@@ -13,7 +13,7 @@ export interface Environment {
   out(text: string): void
   /** Whether `out` has failed. A command that only prints can then stop. */
   isOutClosed?(): boolean
-  /** Why stdout lacks a part of the result. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
+  /** The error that truncated stdout, or null. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
   outFailure?(): Error | null
   /** Like `out`, for stderr. */
   error(text: string): void
@@ -25,7 +25,7 @@ export interface Environment {
 /** An environment whose output never throws. */
 export type GuardedEnvironment = Environment & Required<Pick<Environment, 'outFailure'>>
 
-/** Every command runs with this, because a lost terminal or a full disk must not stop it between two changes. */
+/** Makes output never throw, so that a lost terminal or a full disk cannot abort a command between two changes. All commands use it. */
 export function withGuardedOutput(environment: Environment): GuardedEnvironment {
   let failure: NodeJS.ErrnoException | null = null
   return {
@@ -49,9 +49,9 @@ function failureOf(action: () => void): Error | null {
   }
 }
 
-/** Call this just before the exit. Node then restores the modes of its terminals, and aborts if one is gone and still open. */
+/** Closes the descriptors of disconnected terminals. Call it just before exit, when Node would abort trying to restore their modes. */
 export function closeLostTerminals(): void {
-  // A thread's exit leaves the process running.
+  // Only the main thread closes descriptors, because the process keeps running after a worker thread exits.
   const isLost = (descriptor: number): boolean =>
     !process.getBuiltinModule('node:tty').isatty(descriptor) && process.getBuiltinModule('node:worker_threads').isMainThread
   for (const descriptor of [0, 1, 2]) if (isTerminal(descriptor) && isLost(descriptor)) failureOf(() => closeSync(descriptor))
@@ -98,7 +98,7 @@ function writerTo(descriptor: number, progress: (text: string) => void): (text: 
   }
 }
 
-/** A line that wraps could not be erased. */
+/** The progress line is truncated to this length, because a wrapped line could not be erased. */
 const PROGRESS_LENGTH_MAX = 79
 const ERASE_LINE = '\r\x1b[K'
 
@@ -113,7 +113,7 @@ function progressLine(): (text: string) => void {
   }
 }
 
-/** Avoids `node:tty`, which every command would have to load. */
+/** Treats any character device as a terminal, so that commands need not load `node:tty`. */
 function isTerminal(descriptor: number): boolean {
   try {
     return fstatSync(descriptor).isCharacterDevice()

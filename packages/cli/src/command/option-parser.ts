@@ -48,7 +48,7 @@ export function findPositional(
       return parser.words.length > position && matches(index, position)
     })
   } catch (error) {
-    // `parseOptions` reports the wrong option.
+    // Ignore an invalid option here, because `parseOptions` reports it.
     if (error instanceof ShellError) return -1
     throw error
   }
@@ -158,7 +158,7 @@ class OptionParser {
   }
 }
 
-/** The message includes the Java exception's name, because scripts match it. */
+/** Creates an option error whose message includes the Java exception's name, because scripts match that name. */
 export function parserError(name: string, message: string): ShellError {
   return new ShellError(`${FOREIGN}${name}: ${message}`)
 }

@@ -12,7 +12,7 @@ export interface ProcessStatus {
   readonly waitStatus: number
 }
 
-/** Null if the process is gone, and without Linux's /proc. */
+/** Reads /proc/PID/stat. Returns null if the process is gone or the system has no /proc. */
 export function readProcessStatus(pid: string): ProcessStatus | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
@@ -26,7 +26,7 @@ export function readProcessStatus(pid: string): ProcessStatus | null {
   }
 }
 
-/** Empty without Linux's /proc, and if that shows another PID namespace. */
+/** Lists all process ids. Empty if Linux's /proc is missing or belongs to another PID namespace. */
 export function processIds(): string[] {
   try {
     return readlinkSync('/proc/self') === `${process.pid}` ? readdirSync('/proc').filter((name) => /^\d+$/.test(name)) : []

@@ -8,7 +8,7 @@ const ENCODED_PEM = /LS0tLS1CRUdJTi[\w+/=]*(?:\r?\n[\w+/=]+$)*/gm
 const LOGIN = /(?<![\w/-])((?:digest|sasl) (?!\d+:)[^\s:]+:)(?!(?:password|PASSWORD)(?:['`]|, |$))\S.*/g
 const URL_LOGIN = /(:\/\/[^\s/:]+:)[^\s/]+(?=@)/g
 
-/** Replaces private keys and the passwords of logins. A password may have spaces, so it takes the rest of its line with it. */
+/** Redacts private keys and passwords. A password may contain spaces, so the rest of its line is redacted too. */
 export function withoutSecrets(text: string): string {
   return text
     .replace(PRIVATE_KEY, '[a private key]')

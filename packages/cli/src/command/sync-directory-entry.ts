@@ -7,7 +7,7 @@ export function syncDirectoryEntry(path: string): void {
   try {
     new NodeDisk().syncDirectory(dirname(path))
   } catch (error) {
-    // A user may be allowed to write to a directory, but not to open it.
+    // Ignore permission errors: a user may be allowed to write to a directory, but not to open it.
     if (!['EACCES', 'EPERM'].includes(errorCodeOf(error))) throw error instanceof DiskError ? error.cause : error
   }
 }

@@ -1,10 +1,10 @@
 import { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import type { Environment } from './environment.ts'
 
-// For dynamic imports. Importing `@tskeeper/server/internal/tools` dynamically would load all its exports.
+// Re-exported for dynamic imports, because importing `@tskeeper/server/internal/tools` dynamically would load all its exports.
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION }
 
-/** The bundlers replace this name (`scripts/install/commit.mjs`). It does not exist in code that is not bundled. */
+/** The git commit, inlined by the bundlers (`scripts/install/commit.mjs`). Undefined in unbundled code. */
 declare const BUILD_COMMIT: string | null
 
 /**

@@ -18,17 +18,17 @@ type Body = AsyncIterable<Uint8Array> | readonly Uint8Array[] | null
 /** A TLS connection whose certificate was accepted. */
 export interface SecureConnection {
   readonly socket: Socket
-  /** With TLS 1.3, a server that refuses the client's certificate fails the request, not the handshake. */
+  /** Advice for a failed request. With TLS 1.3, a rejected client certificate fails the request instead of the handshake. */
   refusalAdvice(): string
 }
 
-/** Decides on the encryption and the login of each request. See `Connector`. */
+/** Supplies the TLS connection and the credentials for each admin request. See `Connector`. */
 export interface AdminConnector {
-  /** Null for plain HTTP. */
+  /** Opens a TLS connection. Resolves with null if the request should use plain HTTP. */
   secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null>
   /** The value of the header `Authorization`. */
   authorization(url: URL, isSecure: boolean): string
-  /** The server has refused the login. */
+  /** Called when the server responds with 401 or 403. */
   onRefusal?(): void
 }
 
@@ -79,7 +79,7 @@ export async function streamAdminCommand(
   })
 }
 
-/** Every request to an admin port begins here. The caller ends it. Throws a `CommandError` if TLS fails. */
+/** Opens an HTTP request, which the caller must `end()`. All admin requests use this. Throws a `CommandError` if TLS fails. */
 export async function openRequest(
   url: URL,
   caller: AdminConnector,
@@ -166,7 +166,7 @@ function fieldsIn(text: string): Readonly<Record<string, unknown>> {
 function reasonOf(error: Error): string {
   if (error.name === 'AbortError') return 'it did not answer in time'
   if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map(String).join('; ')
-  // OpenSSL's message also has its source file and line.
+  // Prefer an OpenSSL error's `reason`, because its `message` includes a source file and line.
   if ('reason' in error && typeof error.reason === 'string') return error.reason
   return error.message === '' ? error.name : error.message
 }

@@ -22,7 +22,7 @@ const USUAL_SECTION = 'Client'
 const CERTIFICATE = '-----BEGIN CERTIFICATE-----'
 const PRIVATE_KEY = 'PRIVATE KEY-----'
 
-/** The keys about TLS and logins that have an effect. */
+/** The supported TLS and authentication properties. */
 const KNOWN_KEYS = [
   ...['keyStore', 'client.keyStore', 'trustStore'].flatMap((store) =>
     ['location', 'password', 'passwordPath', 'type'].map((part) => `${SSL}${store}.${part}`),
@@ -36,7 +36,7 @@ export class ClientConfiguration {
   private readonly environment: Environment
   private readonly warn: (text: string) => void
   private readonly properties: Map<string, string>
-  /** The keys that are certainly meant for a client. The other variables are shared with the server and with other programs. */
+  /** The keys from CLIENT_JVMFLAGS and the client's file. Keys from other variables may be meant for the server or other programs. */
   private readonly ownKeys: string[]
   /** The source of a setting that looks like a failed attempt to enable TLS. */
   private unclear: string | null
@@ -60,7 +60,7 @@ export class ClientConfiguration {
     this.warnOfUnknownKeys()
   }
 
-  /** `jute.maxbuffer` applies only if it is at least `packetBytesMin`. */
+  /** Reads the packet size limit and the request timeout. A `jute.maxbuffer` below `packetBytesMin` is ignored. */
   limits(packetBytesMin: number): ClientOptions {
     const [maxPacketBytes, requestTimeoutMs] = ['jute.maxbuffer', 'zookeeper.request.timeout'].map((key) => {
       if (/^(0x[0-9a-fA-F]{1,7}|\d{0,9})$/.test(this.text(key))) return this.text(key) === '' ? null : Number(this.text(key))
@@ -73,7 +73,7 @@ export class ClientConfiguration {
     }
   }
 
-  /** Java treats any value but `true` as false. This is stricter, so that a typo cannot send passwords in plain text. */
+  /** Reads `zookeeper.client.secure`. Unlike Java, it rejects invalid values, so that a typo cannot send passwords in plain text. */
   isSecure(hasTlsAnyway: boolean): boolean {
     const word = this.properties.get(SECURE)?.toLowerCase()
     if (word === 'true') return true
@@ -103,7 +103,7 @@ export class ClientConfiguration {
   }
 
   async identity({ cert, key }: PemSources): Promise<TlsOptions> {
-    // As in Apache's 3.10, the store for outgoing connections wins. The other one may hold a certificate that only a server can use.
+    // Prefer `client.keyStore`, as Apache's 3.10 does, because `keyStore` may hold a server-only certificate.
     const keys = this.text(`${SSL}client.keyStore.location`) ? `${SSL}client.keyStore` : `${SSL}keyStore`
     const passphrase = this.password(`${keys}.password`)
     if (cert === null) {
@@ -112,7 +112,7 @@ export class ClientConfiguration {
       return { ...(store !== null && { certificate: store, key: store }), ...(passphrase && { passphrase }) }
     }
     const certificate = this.readPem(cert, CERTIFICATE, 'certificate in PEM')
-    // A pipe can be read only once.
+    // Reuse the certificate's text if it includes the key, because the file may be a pipe, which can be read only once.
     const own =
       key === null && certificate.includes(PRIVATE_KEY)
         ? certificate
@@ -155,7 +155,7 @@ export class ClientConfiguration {
     }
   }
 
-  /** The messages omit the values, which may be passwords. */
+  /** Warns of unsupported TLS and SASL properties. The warnings omit the values, which may be passwords. */
   private warnOfUnknownKeys(): void {
     for (const key of [KAFKAS_SECURE, ...this.ownKeys]) {
       const isKnown = KNOWN_KEYS.includes(key) || nearestName(key, [SECURE]) !== null
@@ -189,7 +189,7 @@ export class ClientConfiguration {
       throw configurationError(`${SSL}crl=true needs ${lists}, because the shell does not download them`)
     if (store === null) return {}
     const isTrusted = await (await import('@tskeeper/server/internal/tools')).loadServerTrust(store, hasCrl)
-    // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the revocation lists.
+    // With revocation lists, leave `ca` empty: only `verifyCertificate` checks them, and it runs only for chains that `ca` rejects.
     return { ca: hasCrl ? [] : store, verifyCertificate: (peerChain) => isTrusted(peerChain, Date.now()) }
   }
 
@@ -210,7 +210,7 @@ export class ClientConfiguration {
       environment.error(`${versionKey}=${versions.join()} has no effect: write TLSv1.2, TLSv1.3 or both\n`)
     const isOnly13 = has13 && !has12
     if (isOnly13 && excludesTls13(ciphers)) environment.error(`${SSL}ciphersuites has no suite of TLS 1.3, so it has no effect\n`)
-    // The client has no option for the maximum TLS version. The default applies to the whole process, which is the shell's own.
+    // The client has no option for the maximum TLS version, so set the process-wide default. The shell owns this process.
     else if (excludesTls13(ciphers) || (has12 && !has13)) tls.DEFAULT_MAX_VERSION = 'TLSv1.2'
     return { ...(isOnly13 ? { versionMin: 'TLSv1.3' } : {}), ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':') }) }
   }

@@ -16,36 +16,36 @@ import { type ConnectTarget, loginsOf } from './options.ts'
 import { ConnectSettings } from './settings.ts'
 import { connectTls, sendFourLetterWordOverTls, TlsError, tlsRefusalAdvice } from './tls-connection.ts'
 
-/** Without a login, the server judges the caller by its IP address. */
+/** The `Authorization` header without credentials: the server then authenticates the caller by IP address. */
 const NO_LOGIN = 'ip'
 const BUSY_TLS_TIMEOUT_MS = 20_000
 
 export interface FourLetterReply {
   /** Empty if there is no answer. */
   readonly text: string
-  /** See `FourLetterResult`. */
+  /** The server accepted the connection and closed it without a reply. See `FourLetterResult`. */
   readonly isDropped?: boolean
   readonly tlsError?: TlsError
 }
 
 export class Connector extends ConnectSettings implements AdminConnector {
   readonly target: ConnectTarget
-  /** For the commands that need no login. */
+  /** A connector that sends no credentials, for admin commands that need no authentication. */
   readonly anonymous: AdminConnector = { secure: (url, signal) => this.secure(url, signal), authorization: () => NO_LOGIN }
   private readonly login: string
   private readonly loginSource: string
-  /** The admin ports that have proved to be members', as `host:port`. */
+  /** The admin ports that were verified to belong to ensemble members, as `host:port`. */
   private readonly trusted = new Set<string>()
-  /** The admin ports that the user named. They need no proof. */
+  /** The admin ports that the user named. They receive credentials without verification. */
   private readonly named = new Set<string>()
-  /** Whether a client port has answered with TLS or without. */
+  /** For each client address that has replied, whether it used TLS. */
   private readonly protocols = new Map<string, boolean>()
 
   private constructor(target: ConnectTarget, environment: Environment) {
     super({ ...target, server: undefined }, environment)
     this.target = target
     const { logins, source } = loginsOf(target.auth ?? [], environment.variables)
-    // A session also accepts a colon after the scheme.
+    // Convert `digest:user:password`, which sessions also accept, to `digest user:password`. The same applies to `sasl`.
     this.login = logins.at(-1)?.replace(/^(digest|sasl):/, '$1 ') ?? NO_LOGIN
     this.loginSource = source
   }
@@ -70,7 +70,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
   async secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null> {
     const { 'require-tls': isRequired = url.protocol === 'https:' } = this.target
     if (!isRequired && !this.asksForTls) return null
-    // A trust store is meant for the client port, so Node's authorities count, too. Versions and suites are not restricted.
+    // Only `--ca` replaces Node's default CAs, because a trust store is meant for the client port. Versions and suites are unrestricted.
     const { ca: authorities, ciphers: _ciphers, versionMin: _versionMin, ...tls } = await this.usableTls()
     const trust = this.pem.ca === null || authorities === undefined ? {} : { ca: authorities }
     return connectTls(hostPortOf(url), { ...tls, ...trust, maxVersion: 'TLSv1.3' }, signal).then(
@@ -91,7 +91,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
       )
       return NO_LOGIN
     }
-    // The messages omit the text, which contains a password.
+    // These errors do not quote the credentials, which contain a password.
     if (login.includes('\uFFFD')) throw new CommandError(`${loginSource} is not UTF-8. Convert it, for example with iconv`)
     if (/(?![\t\x80-\x9f])\p{Cc}/u.test(login))
       throw new CommandError(`${loginSource} has a line break or another control character, which HTTP cannot carry`)
@@ -99,7 +99,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
       this.warn(
         `your login goes to ${host} in plain text. For HTTPS, add --require-tls, and set admin.portUnification on the servers`,
       )
-    // Node sends a header in Latin-1, which is all that earlier releases read. Today's server tries UTF-8 first.
+    // Send Latin-1, which earlier releases need, unless the text does not fit or the server would misread it as UTF-8. Then send UTF-8.
     return isBeyondLatin1(login) || isUtf8(Buffer.from(login, 'latin1')) ? Buffer.from(login).toString('latin1') : login
   }
 
@@ -117,11 +117,11 @@ export class Connector extends ConnectSettings implements AdminConnector {
     if (!this.hasTls) return sendFourLetterWord({ ...address, isSecure: false }, word)
     const name = addressText(address)
     const known = address.isSecure ?? this.protocols.get(name)
-    // The wrong protocol leaves a warning in the server's log, so the likelier one comes first.
+    // Try the likelier of TLS and plain text first, because the wrong protocol leaves a warning in the server's log.
     const isTlsFirst = this.pem.cert !== null || this.target['client-configuration'] !== undefined
     let reply: FourLetterReply = { text: '' }
     for (const isSecure of known === undefined ? [isTlsFirst, !isTlsFirst] : [known]) {
-      // A TLS port waits for a fifth byte before it closes the connection.
+      // Append a newline if the port's protocol is unknown, because a TLS port waits for a fifth byte before it closes.
       const next = isSecure
         ? await sendFourLetterWordOverTls(address, word, await this.usableTls())
         : await sendFourLetterWord({ ...address, isSecure }, known === undefined ? `${word}\n` : word)
@@ -134,7 +134,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
       if (reply.tlsError?.kind === 'refused') this.warn(`${name} is asked in plain text, because ${reply.tlsError.message}`)
       break
     }
-    // A port that closes a plain connection is alive. After a failover, its TLS handshakes wait behind those of returning clients.
+    // Retry TLS with a longer timeout if the port dropped plain text, and so is alive. Handshakes queue up after a failover.
     if (reply.isDropped !== true || reply.tlsError?.kind !== 'unreachable') return reply
     const late = await sendFourLetterWordOverTls(address, word, await this.usableTls(), BUSY_TLS_TIMEOUT_MS)
     if (late instanceof TlsError) return { ...reply, tlsError: late }
@@ -147,7 +147,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
     return this.protocols.get(address) === true
   }
 
-  /** Java's variables may be meant for another program or user, so a fault in them alone does not stop the command. */
+  /** Loads the TLS settings. If only Java's variables set them, an error is just a warning: they may be for another program or user. */
   private async usableTls(): Promise<TlsOptions> {
     if (!this.hasTls) return {}
     return this.tls().catch((error: unknown) => {

@@ -1,4 +1,4 @@
-// Asks a client port without a session: whether it is open, and for the answer to a four-letter word.
+// Probes a client port without a session: tests whether it is open, and sends four-letter words.
 
 import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
@@ -37,7 +37,7 @@ export async function sendFourLetterWord(
     socket.setEncoding('utf8')
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error('timeout')))
     socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-      // A reset can even overtake the `connect` event.
+      // A reset means that the peer accepted the connection, even if it arrives before the `connect` event.
       if (code === 'ECONNRESET' || code === 'EPIPE') isAccepted = true
       else hasFailed = true
       socket.destroy()

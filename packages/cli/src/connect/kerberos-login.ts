@@ -20,7 +20,7 @@ export async function kerberosMechanism(
   const property = (key: string): string | undefined => properties.get(key) || undefined
   const configPath = property('java.security.krb5.conf')
   const configFile = configPath === undefined ? undefined : resolve(workingDirectory, configPath)
-  // The library would ignore a missing file, and report only that the realm is unknown.
+  // Report a missing krb5.conf here, because the Kerberos library would ignore it and report only an unknown realm.
   if (configFile !== undefined && !existsSync(configFile))
     throw problem(`asks for Kerberos, but ${configFile} (java.security.krb5.conf) does not exist`)
 
@@ -38,7 +38,7 @@ export async function kerberosMechanism(
     const principal = login.principal || undefined
     if (login.usesKeytab && principal !== undefined) {
       const keytab = resolve(workingDirectory, login.keytab || (await systemKeytab()))
-      // With both sources, either gives the same principal, and only the keytab can replace an expired ticket.
+      // Prefer a readable keytab to the ticket cache: both give the same principal, but only a keytab can replace an expired ticket.
       if (!login.usesTicketCache || isReadable(keytab)) return { principal, keytab }
     }
     if (login.usesTicketCache) return { principal, ticketCache: login.ticketCache || undefined }

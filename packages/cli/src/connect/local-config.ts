@@ -20,7 +20,7 @@ import { adminAddress } from './admin-client.ts'
 import type { Endpoint, HostPort } from './member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS } from './options.ts'
 
-/** The file that the launcher scripts would use; null if it does not exist. */
+/** The zoo.cfg that the launcher scripts would use; null if it does not exist. */
 export function defaultConfigPath(environment: Environment): string | null {
   const { configPath } = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
   return existsSync(configPath) ? configPath : null
@@ -108,7 +108,7 @@ function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfi
   try {
     return parseLoginFile(readText(readFileSync(loginFile), loginFile), loginFile, loginProperties).warnings ?? []
   } catch {
-    // The check of the keytabs reports a syntax error, and other users than the server's may not read the file.
+    // Ignore errors: `examineKeytabs` reports syntax errors, and the file may be readable only by the server's user.
     return []
   }
 }

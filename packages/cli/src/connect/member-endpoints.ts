@@ -19,13 +19,13 @@ export interface HostPort {
 }
 
 export interface Endpoint {
-  /** Null while only an address is known. */
+  /** The server id; null while only an address is known. */
   readonly id: number | null
   /** The plain client port; null if there is none or it is unknown. */
   readonly client: HostPort | null
   /** The TLS client port, if it is known. */
   readonly secure?: HostPort
-  /** Null if unknown. */
+  /** The admin server's URL; null if unknown. */
   readonly admin: URL | null
   /** The admin port is from the local configuration file, and not guessed. */
   readonly isAdminConfigured?: true
@@ -38,7 +38,7 @@ export interface PortPair {
   readonly adminPort: number | null
   /** The server has no plain port, so `clientPort` is its TLS port. */
   readonly isTlsOnly?: boolean
-  /** The admin URL of such a server. Guesses take its scheme and path. */
+  /** The admin URL of a TLS-only server. Guessed URLs of other members copy its scheme and path. */
   readonly admin?: URL | null
 }
 
@@ -108,7 +108,7 @@ export function guessMemberEndpoint(member: Member, known: readonly KnownEndpoin
   const client = reachable(member.client ?? (example.isTlsOnly ? null : listed), memberHost)
   const secure = reachable(member.secureClient ?? (example.isTlsOnly ? listed : null), memberHost)
   const port = (example.isTlsOnly ? secure?.port : null) ?? client?.port ?? member.client?.port ?? null
-  // A member with a plain port announces its admin port there.
+  // If the user named admin ports, guess one only for TLS-only members. Other members announce theirs on the plain client port.
   const isGuessed = !areAdminsNamed || example.isTlsOnly === true || (client === null && secure !== null)
   const admin = isGuessed ? adminAt(client?.host ?? memberHost, port, neighbour, example) : null
   return { id, client, admin, ...(secure !== null && { secure: { ...secure, isSecure: true } }) }
@@ -130,7 +130,7 @@ function isLoopback(host: string): boolean {
   return /^(localhost|::1|(::ffff:)?127(\.\d+){3})$/.test(host)
 }
 
-/** Empty if the name cannot be resolved. */
+/** Resolves a host name to its IP addresses; empty if the lookup fails. */
 export async function addressesOf(host: string): Promise<string[]> {
   const { lookup } = await import('node:dns/promises')
   return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
@@ -145,7 +145,7 @@ export async function isOnLoopback(host: string): Promise<boolean> {
 function reachable(address: HostPort | null, memberHost: string): HostPort | null {
   if (address === null || address.port <= 0) return null
   const host = isAnyAddress(address.host) ? memberHost : address.host
-  // A remote member may bind a port to loopback. From this machine, that address would reach a different server.
+  // Ignore a remote member's loopback address, which from this machine would reach a different server.
   return isLoopback(host) && !isLoopback(memberHost) ? null : { host, port: address.port }
 }
 

@@ -3,13 +3,13 @@
 import type { ParsedOptionValues } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 
-/** Holds a connect string. */
+/** The environment variable that holds the default connect string. */
 export const SERVER_VARIABLE = 'TSKEEPER_SERVER'
 export const DEFAULT_CLIENT_ADDRESS = 'localhost:2181'
 /** Matches a chroot after any host of a connect string, but not the slashes of `zk://`. */
 const CHROOT = /(?<![:/])\/[^,;]*/g
 
-/** The variables that Apache's shell passes to Java. They win over those that Java itself reads. */
+/** The environment variables that Apache's shell passes to the JVM. They override JAVA_TOOL_OPTIONS and the like. */
 export const JVM_FLAG_VARIABLES: readonly string[] = ['CLIENT_JVMFLAGS', 'JVMFLAGS']
 
 /** The options of every command that reaches a server. */
@@ -52,10 +52,10 @@ export const SERVER_OPTIONS: typeof NAMING_OPTIONS & typeof ACCESS_OPTIONS = { .
 
 export type AccessOptionValues = Partial<ParsedOptionValues<typeof ACCESS_OPTIONS>>
 export type ConnectOptionValues = Partial<ParsedOptionValues<typeof SESSION_OPTIONS>>
-/** A bare address counts as `server`. */
+/** The parsed options that select servers, credentials and TLS. Positional addresses are added to `server`. */
 export type ConnectTarget = Partial<ParsedOptionValues<typeof SERVER_OPTIONS>>
 
-/** The end of the message for a caller whom the admin server has refused. */
+/** The advice appended to an error message when the admin server denies access. */
 export const PERMISSION_ADVICE = "requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'"
 
 /** The connect string of `--server`, or else of its variable. An empty variable counts as unset. */
@@ -88,8 +88,8 @@ export function withoutChroot(connectString: string): string {
 }
 
 /**
- * The logins of `--auth`, or else that of TSKEEPER_AUTH; `ip` means none. A shell that reads a file with Windows line ends
- * leaves a CR at the end of each value.
+ * The credentials from `--auth`, or else from TSKEEPER_AUTH; `ip` means none. Strips the trailing CR that a shell leaves when it
+ * reads a file with Windows line endings.
  */
 export function loginsOf(
   options: readonly string[],

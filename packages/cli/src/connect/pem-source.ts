@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 
-/** `source` is the option or variable that has the value. */
+/** A PEM file's name or PEM text. `source` names the option or environment variable that supplied it. */
 export type PemSource = { readonly value: string; readonly source: string }
 export type PemSources = Readonly<Record<'ca' | 'cert' | 'key', PemSource | null>>
 
@@ -32,10 +32,10 @@ export function pemTextOf(value: string): string | null {
   return blocks.join('')
 }
 
-/** Whether a message may show the value. Any other may be a key in an unknown encoding, or its password. */
+/** Whether the value looks like a file name, and so is safe to print. Other values may be an encoded key or its password. */
 export function isDisplayableFileName({ value, source }: PemSource, workingDirectory: string): boolean {
   if (FILE_NAME.test(value) || existsSync(resolve(workingDirectory, value))) return true
-  // A secret that is not mounted has neither a file nor a directory.
+  // Accept a plausible path even if its directory is missing, as happens when a secret volume is not mounted.
   if (/^\.{0,2}(\/[\w.-]{1,30}){2,8}$/.test(value) && value.length <= 100) return true
   if (!/key$/i.test(source) && /^[\w./-]{1,60}$/.test(value)) return true
   return dirname(value).length > 3 && existsSync(resolve(workingDirectory, dirname(value)))

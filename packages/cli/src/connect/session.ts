@@ -32,7 +32,7 @@ export function connectFailure(servers: string, error: unknown): unknown {
   return new CommandError(message, { cause: error.code })
 }
 
-/** The second half of `openSession`, for commands that explain the client's errors themselves. */
+/** Like `openSession`, but without the TLS preflight or error conversion, for commands that explain client errors themselves. */
 export async function connectTo(
   settings: ConnectSettings,
   target: SessionTarget,
@@ -72,14 +72,14 @@ export function attemptLogger(onFailure: (failure: string) => void): Logger {
   }
 }
 
-/** The cause, if the servers that run accept only TLS. Otherwise null. */
+/** Returns an error message if all reachable servers accept only TLS; otherwise null. */
 export async function tlsOnlyReason(servers: string): Promise<string | null> {
   const [{ sendFourLetterWord }, { clientAddresses }] = await Promise.all([
     import('./four-letter-client.ts'),
     import('./member-endpoints.ts'),
   ])
   const probes = (await clientAddresses(servers, 'A server').catch(() => [])).map(async (address) => {
-    // A TLS port waits for a fifth byte before it closes the connection.
+    // Append a newline, because a TLS port waits for a fifth byte before it closes the connection.
     const { isConnected, isDropped, text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr\n')
     if (!isConnected && !isDropped) return []
     const reply = /\w/.test(text)
@@ -108,20 +108,20 @@ export async function preflightTls(settings: ConnectSettings, target: SessionTar
       import('@tskeeper/server/internal/tools'),
     ])
   type Failure = { readonly name: string; readonly problem: string | null } | null
-  /** Rejects unless TLS works: with null for a server that is down, and without a problem for a port that may be used plainly. */
+  /** Resolves if TLS works. Rejects with null if the server is down, or with `problem: null` if plain text is allowed instead. */
   const probe = async (address: HostPort): Promise<void> => {
     const reply = await sendFourLetterWordOverTls(address, 'srvr', tls)
     if (typeof reply === 'string') return
     const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
     if (reply.kind !== 'no TLS') return reply.kind === 'refused' ? fail(reply.message) : Promise.reject<void>(null)
     const { text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr')
-    // A proxy in front of a restarting server is silent, too, and the client waits for that.
+    // Unless `mayBePlain`, a port that ignores `srvr` counts as down, so the client retries: it may be a proxy to a restarting server.
     if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))
       return settings.mayBePlain ? fail('it answers neither TLS nor srvr') : Promise.reject<void>(null)
     const isAllowed = settings.mayBePlain && (await isOnLoopback(address.host))
     return fail(isAllowed ? null : `it has no TLS, but your settings ask for it. ${TLS_PORT_ADVICE}`)
   }
-  // The client reports an invalid connect string, and waits for servers that are down.
+  // Ignore an invalid connect string and servers that are down: the client reports the former and waits for the latter.
   const addresses = await clientAddresses(target.servers, 'A server').catch(() => [])
   const failures = await Promise.any(addresses.map(probe)).then(
     () => [],

@@ -18,9 +18,9 @@ const KEY_STORE_FLAG = /-Dzookeeper\.ssl\.(client\.)?keyStore\.location=/
 
 export interface SessionSettings {
   readonly options: ClientOptions
-  /** Why the TLS settings cannot be read. It is thrown unless the session goes on in plain text. */
+  /** The error from loading the TLS settings. `preflightTls` throws it unless the session falls back to plain text. */
   readonly tlsFault?: unknown
-  /** The session goes on without its SASL login if that fails. */
+  /** If SASL authentication fails, connect again without SASL. */
   readonly isSaslOptional?: boolean
 }
 
@@ -30,20 +30,20 @@ export class ConnectSettings {
   readonly pem: PemSources
   /** An option or its variable turns TLS on, whatever `zookeeper.client.secure` says. */
   readonly asksForTls: boolean
-  /** `asksForTls`, or a file of --client-configuration. */
+  /** True if `asksForTls` is set or --client-configuration is given. */
   readonly hasTlsOption: boolean
   /** The user has given TLS settings of any kind. */
   readonly hasTls: boolean
   /** A session may use a plain port on loopback although Java's flags ask for TLS, because release 0.3.0 ignored those flags. */
   readonly mayBePlain: boolean
-  /** Release 0.5.0 ignored the flags in this case, so they must not make the command fail. */
+  /** If true, errors in the JVM flags are only warnings. Set for the invocations in which release 0.5.0 ignored those flags. */
   private readonly areFlagsOptional: boolean
   private readonly warnings = new Set<string>()
   private configuration: Promise<ClientConfiguration> | null = null
   private configured: Promise<SessionSettings> | null = null
   private tlsOptions: Promise<TlsOptions> | null = null
 
-  /** `command` names the two commands whose earlier releases read Java's flags in their own way. */
+  /** Only `shell` and `revert` pass `command`, to keep the handling of JVM flags that they had in earlier releases. */
   constructor(values: ConnectOptionValues, environment: Environment, command?: 'shell' | 'revert') {
     this.values = values
     this.environment = environment
@@ -89,12 +89,12 @@ export class ConnectSettings {
     return this.tlsOptions
   }
 
-  /** Only the key and the certificate of `tls`. */
+  /** Loads only the client's private key and certificate. */
   async identity(): Promise<TlsOptions> {
     return (await this.load()).identity(this.pem)
   }
 
-  /** Prints each text once, although a command may connect many times. */
+  /** Prints each distinct warning only once, even if the command connects many times. */
   warn(text: string): void {
     if (!this.warnings.has(text)) this.environment.error(`Warning: ${text}\n`)
     this.warnings.add(text)
@@ -124,7 +124,7 @@ export class ConnectSettings {
         return {}
       })
     const { tlsFault, ...tls } = secure
-    // A second login would get its own entry in the ACLs that a script writes as `auth::cdrwa`.
+    // Skip optional SASL if the client has another identity, because a second one would be added to ACLs written as `auth::cdrwa`.
     const hasKeyStore = this.asksForTls && this.pem.cert === null && this.hasFlag(KEY_STORE_FLAG)
     const sasl = isOptional && (hasLogin || hasKeyStore || !hasOwnFlags) ? null : await read((each) => each.sasl())
     return { options: { ...limits, ...tls, ...(sasl && { sasl }) }, tlsFault, isSaslOptional: isOptional && sasl !== null }

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 5000
 const TRUST_ADVICE = 'Name its authority with --ca FILE'
 const KEY_ADVICE =
   'It may need a client certificate: name one with --cert FILE --key FILE, or zookeeper.ssl.keyStore.location in --client-configuration FILE'
-/** A plain port closes the connection at the first message, or answers in its own protocol. */
+/** The error codes of a TLS handshake with a plain-text port, which closes the connection or replies in its own protocol. */
 const NO_TLS = /^(ECONNRESET|EPIPE|ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG))$/
 
 export class TlsError extends Error {
@@ -44,7 +44,7 @@ export async function connectTls(
   })
   let socket: TLSSocket | undefined
   try {
-    // Node knows only OpenSSL's rules, so `whyRefused` decides.
+    // `whyRefused` verifies the certificate instead of `rejectUnauthorized`, which knows only OpenSSL's rules and not Java's.
     socket = connect({ ...Object.fromEntries(given.filter(([, value]) => value != null)), host, port, rejectUnauthorized: false })
     await once(
       socket.on('error', () => undefined),
@@ -102,7 +102,7 @@ function whyOutdated(chain: readonly (string | Uint8Array)[]): string | null {
   return null
 }
 
-/** Node puts each attribute of a certificate's name on its own line, and gives `undefined` for an empty name. */
+/** Formats a certificate's subject or issuer on one line. Node gives one attribute per line, or `undefined` for an empty name. */
 function nameText(name = ''): string {
   return `"${name.replaceAll('\n', ', ')}"`
 }
@@ -132,6 +132,6 @@ export async function sendFourLetterWordOverTls(
   } catch (error) {
     if (error instanceof TlsError) return error
   }
-  // With TLS 1.3, a server verifies the client's certificate after the client has finished its handshake.
+  // An empty reply suggests a rejected client certificate, which a TLS 1.3 server checks after the client's handshake is done.
   return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${tlsRefusalAdvice(tls)}`)
 }

@@ -79,7 +79,7 @@ export const bitnamiStyle: ImageStyle = {
     addQuorumLogins(variables, setup)
     if (setup.logins.length > 0 && variables.isYes('ZOO_FIPS_MODE'))
       throw new CommandError('ZOO_FIPS_MODE=yes forbids the logins of ZOO_ENABLE_AUTH and ZOO_ENABLE_QUORUM_AUTH, which use MD5.')
-    // `security.auth_to_local` has underscores of its own.
+    // Underscores in the variable's name become dots in the key, except in `security.auth_to_local`.
     const keyOf = (name: string): string =>
       name.slice('ZOO_CFG_'.length).replaceAll('_', '.').replace('auth.to.local', 'auth_to_local')
     variables.apply(
@@ -129,7 +129,7 @@ function addServers(variables: ContainerVariables, { settings, lines }: Containe
       )
     servers.set(key, `${address};${settings.get('clientPort')}`)
   }
-  // Bitnami's Helm chart also sets the list for a single server, which must run standalone.
+  // Ignore a list of one server, which must run standalone. Bitnami's Helm chart sets ZOO_SERVERS even then.
   if (servers.size > 1) for (const [key, value] of servers) settings.set(key, value)
 }
 

@@ -55,10 +55,10 @@ export function listsMembers(variables: ContainerVariables): boolean {
   return /:\d+:\d+\D.*:\d+:\d/s.test(list) || (variables.peek('ZOOKEEPER_SERVER_ID') !== null && /;.*:/s.test(list))
 }
 
-/** Whether KAFKA_OPTS is the only sign of this style, and names a login file of another container, which shares the environment. */
+/** Whether KAFKA_OPTS is the only Confluent variable and names a missing JAAS file, and so is meant for another container. */
 export function hasOnlyKafkasFlags(variables: ContainerVariables): boolean {
   const flags = variables.peek('KAFKA_OPTS') ?? ''
-  // Only a ZooKeeper server demands logins with these flags.
+  // Flags that make ZooKeeper require authentication show that KAFKA_OPTS is meant for this server.
   if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false
   const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(flags)?.[1]
   return path !== undefined && variables.names(confluentStyle.signs).length === 1 && variables.isMissingFile(path)

@@ -38,7 +38,7 @@ export async function runContainer([mode]: readonly string[], environment: Envir
   }
 }
 
-/** A failure can come before zoo.cfg is written, so the variables of all styles count, too. */
+/** Creates the launcher's log. The variables of any image style can select JSON, because zoo.cfg may not be written yet. */
 function containerLog(directory: string, { variables }: Environment): LauncherLog {
   const isAskedFor = Object.entries(variables).some(
     ([name, value]) =>
@@ -52,7 +52,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
   const placement = chooseContainerLayout(variables, { mountPoints: mountPoints(), hasData, wasUsed })
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
   if (mode === '--leave-root') {
-    // An earlier command may have written these files as root.
+    // Remove the generated files, which an earlier command may have written as root.
     for (const name of ['zoo.cfg', 'zoo_jaas.conf', 'java.env']) writeMarked(`${directory}/${name}`, '', null)
     assign('data_dir', placement.dataDir)
     assign('log_dir', placement.dataLogDir)
@@ -107,7 +107,7 @@ function writeConfiguration(
   const flags = serverFlags(directory, setup, environment)
   checkIgnoredVariables(path, text, setup, flags)
   if (style.name === 'official') {
-    // Added lines may hold passwords.
+    // Use mode 0600 if the user added lines to zoo.cfg, because they may hold passwords.
     if (isOurs(path)) write(path, text, setup.addedLines.length > 0 ? 0o600 : null)
     return dataDir
   }
@@ -120,7 +120,7 @@ function writeConfiguration(
   if (keys === null) throw new CommandError(`${path} cannot be read by user ${process.getuid?.()}.`)
   checkSettings(path, keys, setup, flags)
   checkDirectories(path, keys, placement)
-  // For zkCli.sh under `docker exec`, which bypasses the entry point.
+  // Put the JAAS flag into java.env, because zkCli.sh under `docker exec` bypasses the entry point.
   const clientFlags = `CLIENT_JVMFLAGS="-D${LOGIN_KEY}=$ZOOCFGDIR/zoo_jaas.conf \${CLIENT_JVMFLAGS:-}"\n`
   writeMarked(`${directory}/java.env`, '#', hasLogins ? clientFlags : null)
   return nonEmptyOrNull(keys.get('dataDir')) ?? dataDir
@@ -136,7 +136,7 @@ function serverFlags(directory: string, setup: ContainerSetup, { variables }: En
   ].join(' ')
 }
 
-/** `text` is the generated zoo.cfg, which applies unless the user has a file at `path`. */
+/** Throws if security variables would be ignored. `text` is the generated zoo.cfg, used unless the user has a file at `path`. */
 function checkIgnoredVariables(path: string, text: string, setup: ContainerSetup, flags: string): void {
   if (setup.ignored.size === 0) return
   const keys = isOurs(path) ? parseProperties(Buffer.from(text), path) : readPropertiesFile(path)
@@ -210,7 +210,7 @@ function isOurs(path: string): boolean {
 function writeMarked(path: string, comment: string, text: string | null): boolean {
   if (!isOurs(path)) return false
   if (text === null && existsSync(path)) rmSync(path)
-  // The group may read it: health checks run as the image's user, even if the server runs as Bitnami's.
+  // Make the file group-readable: health checks run as the image's user, even if the server runs as Bitnami's user.
   if (text !== null) write(path, `${comment} ${MARK}\n${text}`, 0o640)
   return true
 }

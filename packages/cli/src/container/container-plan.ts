@@ -26,7 +26,7 @@ export interface ContainerLayout extends Directories {
 
 const STYLE_VARIABLE = 'TSKEEPER_IMAGE_STYLE'
 const STYLES: readonly ImageStyle[] = [officialStyle, bitnamiStyle, confluentStyle]
-/** Our image sets these values itself, so they do not indicate a choice by the user. */
+/** The default directories. Our image sets these values itself, so they do not indicate a choice by the user. */
 const USUAL: Directories = { dataDir: '/data', dataLogDir: '/datalog' }
 
 /** Chooses the style and the directories. It reads no secrets, because the result decides which user will read them. */
@@ -54,7 +54,7 @@ export function chooseContainerLayout(variables: ContainerVariables, volumes: Vo
   return { style, dataDir, dataLogDir, notes, lacksLogs }
 }
 
-/** Logs outside a volume would be lost with the container, so a new tree keeps them in the volume of its snapshots. */
+/** Chooses the log directory. Without a log volume, a new server keeps its logs in the data volume, so they outlive the container. */
 function logDirectory({ dataDir, dataLogDir }: Directories, volumes: Volumes): string {
   const inner = `${dataDir}/log`
   if (dataLogDir === dataDir || volumes.hasData(dataLogDir)) return dataLogDir
@@ -144,7 +144,7 @@ function isNo(name: string, variables: ContainerVariables): boolean {
   return /^(no|false|0)$/i.test(variables.peek(name) ?? '')
 }
 
-/** For a variable that matches a style's `protections`. Applications that share the environment set key stores and passwords, too. */
+/** Whether a variable from `protections` restricts access. Key stores and passwords do not: other applications set them too. */
 function asksForProtection(name: string, variables: ContainerVariables): boolean {
   return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isNonRestrictive(name))
 }

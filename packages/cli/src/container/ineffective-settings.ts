@@ -31,7 +31,7 @@ export function ineffectiveSettings(
   const isDynamic = file.has('dynamicConfigFile')
   const isLost = (key: string, value: string): boolean => {
     if (/^server\.\d+$/.test(key)) return countServers(requested) > 1 && !isDynamic && countServers(file) < 2
-    // A reconfiguration moves the address to the list of members.
+    // With a dynamic configuration, `clientPortAddress` is not lost: a reconfiguration moves it into the `server.N` line.
     if (key === 'clientPortAddress' && isDynamic) return false
     if (key === 'admin.serverAddress' && valueOf('admin.enableServer') === 'false') return false
     return PRESENT.test(key) ? valueOf(key) === '' : EXACT.test(`${key}=${value}`) && valueOf(key) !== value.toLowerCase()

@@ -23,7 +23,7 @@ export const SHARED_VARIABLE_MAPPINGS: readonly VariableMapping[] = [
 export const officialStyle: ImageStyle = {
   name: 'official',
   signs: /^(ZOO_MY_ID|ZOO_CFG_EXTRA|ZOO_STANDALONE_ENABLED|SERVER_ID|ADDITIONAL_ZOOKEEPER_\d+)$/,
-  // The official image sets security options through added lines, which every style supports.
+  // Matches no variable: the official image sets security options through extra zoo.cfg lines, which every style supports.
   protections: /^$/,
   configure(variables, setup) {
     variables.apply(ROWS, setup.settings)

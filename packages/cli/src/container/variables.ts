@@ -66,7 +66,7 @@ export class ContainerVariables {
     throw new CommandError(`${name} is ${JSON.stringify(value)}: write the number of this server, such as 1.`)
   }
 
-  /** Sets the keys of these rows. A default does not replace an existing value. */
+  /** Copies each mapped variable to its zoo.cfg key in `settings`. A default does not replace an existing value. */
   apply(rows: readonly VariableMapping[], settings: Map<string, string>): void {
     for (const [name, key, usual] of rows) {
       const value = this.line(name) ?? settings.get(key) ?? usual

@@ -11,7 +11,7 @@ const TICKS_PER_SECOND = 100
 const LISTENING = '0A'
 
 export interface ApacheProcess {
-  /** Such as `3.8.4`. Null if the names of the open jars show none, or several. */
+  /** The ZooKeeper version, such as `3.8.4`. Null if the names of the open jars show no version, or several. */
   readonly release: string | null
   readonly listeningPorts: readonly number[]
   readonly workingDirectory: string
@@ -21,7 +21,7 @@ export interface ApacheProcess {
   readonly isFileNewer: boolean
 }
 
-/** Throws if a source cannot be read. */
+/** Reads a running Apache server's settings. Throws if its /proc entries or its configuration file cannot be read. */
 export function readApacheProcess(pid: string): ApacheProcess {
   if (process.platform !== 'linux') throw new Error('--pid needs Linux')
   const proc = `/proc/${pid}`
@@ -47,10 +47,10 @@ export function readApacheProcess(pid: string): ApacheProcess {
   const startTicks = Number(read('stat').replace(/.*\) /s, '').split(' ')[19])
   const isFileNewer = statSync(path).mtimeMs > Date.now() - (uptime() - startTicks / TICKS_PER_SECOND) * 1000
   const descriptors = linksIn(`${proc}/fd`)
-  // The class path may have wildcards and manifests, but the JVM keeps the jars open that it uses.
+  // Find the jars through the JVM's open descriptors, because the class path may use wildcards and manifests.
   const jars = descriptors.flatMap(([, target]) => {
     if (basename(target) !== 'zookeeper.jar') return basename(target)
-    // Debian has the release only in the name of a link.
+    // On Debian, the version appears only in the name of a symlink to zookeeper.jar.
     return linksIn(`${proc}/root${dirname(target)}`).flatMap(([name, to]) => (to === 'zookeeper.jar' ? name : []))
   })
   const [release = null, other] = new Set(jars.flatMap((name) => /zookeeper-(\d+\.\d+\.\d+).*\.jar/.exec(name)?.[1] ?? []))

@@ -87,7 +87,7 @@ export const CHECKS: readonly Check[] = [
     covers: reports('disk_repairs'),
     run: withArchives(checkRepairs),
   },
-  // An archive restores from such folders, so nobody should be told to remove them.
+  // This check skips archives: they restore from their quarantined folders, so it must not advise removing those.
   { name: 'history set aside', needsDiagnosis: true, covers: isQuarantineRead, run: checkQuarantine },
   { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: withArchives(checkAdminPorts) },
 ]

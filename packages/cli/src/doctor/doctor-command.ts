@@ -70,7 +70,7 @@ interface Examination {
   readonly info: EnsembleInfo
   /** The problems of the local server's keytabs. Null if that server does not use Kerberos. */
   readonly keytabs: readonly Finding[] | null
-  /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
+  /** Findings about the host name in the local server's quorum TLS certificate. Null if it was not checked. */
   readonly ownName: readonly Finding[] | null
   /** What the local server would log at its next start. Null without a usable file in `--config`. */
   readonly nextStart: readonly Finding[] | null
@@ -113,7 +113,7 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
 
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
-  // A file on the command line names its own server, so it wins over the environment.
+  // With `--config`, ignore TSKEEPER_SERVER, because the file identifies the server to check.
   const named = await explicitSeeds(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
   const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
   const flags = configPath === null ? null : readStartFlags(configPath, environment)
@@ -140,7 +140,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const keytabs = localConfig?.config ? await examineKeytabs(localConfig.config, environment) : null
   const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
   const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
-  // Warnings about the scripts' flags are only notes, so that a healthy server keeps the exit code of earlier releases.
+  // Warnings caused only by the env scripts' flags become notes, so that a healthy server keeps the exit code of earlier releases.
   const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.info.path, environment) : localConfig
   const added = localConfig?.info.warnings.filter((text) => plain?.config && !plain.info.warnings.includes(text)) ?? []
   sources.push(...added.map(finding('note', 'The server logs this at its next start.', 'Check the flags.')))
@@ -233,7 +233,7 @@ function reportText(info: EnsembleInfo, findings: readonly Finding[], passed: re
   ].join('\n')
 }
 
-/** Null unless the members that answer agree on one. */
+/** The leader that all responding members agree on; otherwise null. */
 function leaderOf({ members }: EnsembleInfo): { readonly id: number | null; readonly name: string } | null {
   const leaders = members.flatMap(({ id, name, diagnosis, client }) => {
     const named = diagnosis?.serving_state === 'serving' ? diagnosis.leader_id : null

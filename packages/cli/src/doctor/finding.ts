@@ -11,7 +11,7 @@ export interface Finding {
   readonly meaning: string
   /** The recommended action. */
   readonly remedy: string
-  /** A source could not be read, so there may be further problems. */
+  /** The check could not read one of its inputs, so there may be further problems. */
   readonly isUnchecked?: true
 }
 
@@ -24,7 +24,7 @@ export interface Check {
   readonly needsDiagnosis: boolean
   /** If this returns false, a check without findings has proven nothing, and is not reported as passed. */
   readonly isConclusive?: (info: EnsembleInfo) => boolean
-  /** Whether the member has reported all that the check reads, if a diagnosis does not imply that. */
+  /** Whether the member reported all data that this check needs. Omitted if every diagnosis has that data. */
   readonly covers?: (member: MemberInfo, info: EnsembleInfo) => boolean
   readonly run: (info: EnsembleInfo) => readonly Finding[]
 }

@@ -32,7 +32,7 @@ interface Key {
   readonly principal: string
   /** Null for the system's keytab. */
   readonly keytab: string | null
-  /** False with `isInitiator=false`: Active Directory, for example, gives no tickets to a service's name. */
+  /** Whether the principal can get tickets. False with `isInitiator=false`, as for service principals in Active Directory. */
   readonly canLogIn: boolean
 }
 
@@ -42,7 +42,7 @@ interface KerberosUse {
   readonly isForClients: boolean
 }
 
-/** Returns null if the server with this configuration does not use Kerberos, and its login file can be parsed. */
+/** Checks the server's Kerberos keytabs. Returns null if the server does not use Kerberos and its JAAS file has no syntax error. */
 export async function examineKeytabs(config: ServerConfig, environment: Environment): Promise<readonly Finding[] | null> {
   const use = kerberosUse(config)
   if (use === null) return null
@@ -143,7 +143,7 @@ async function examineKeytab(kerberos: Kerberos, keytab: string, principals: Rea
   return findings
 }
 
-/** Logs the principal in to itself. The KDC checks the key, and the acceptor must find the key of the new ticket. */
+/** Tests a keytab by authenticating its principal to itself: the KDC must accept the key, and the keytab must decrypt the ticket. */
 async function compareWithKdc(
   kerberos: Kerberos,
   key: { readonly principal: string; readonly keytab: string },

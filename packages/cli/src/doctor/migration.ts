@@ -34,7 +34,7 @@ const blocking = finding('error', 'tskeeper cannot replace this server yet.', 'C
 const remark = finding('note', 'This does not prevent the switch.', 'Check that you intend it.')
 const added = finding('error', 'That may open access, or change the ensemble.', 'Remove it, or add it after the switch.')
 
-/** Only a note, because the remedies edit the file, too. */
+/** Reports that zoo.cfg was edited after Apache's server started. It is only a note, because doctor's own remedies edit that file. */
 export const EDITED_CONFIG_FINDING: Finding = {
   severity: 'note',
   problem: "The lines of Apache's configuration file were not compared: it has changed since that server's start.",
@@ -42,7 +42,7 @@ export const EDITED_CONFIG_FINDING: Finding = {
   remedy: "Review the edits, or restart Apache's server first.",
 }
 
-/** Like `ACCESS_CONTROL_KEY_PATTERN`, for the membership, listeners and durability. */
+/** The membership, listener and durability keys. Like access control keys, they are risky to add during a migration. */
 const CRITICAL =
   /^(server|group|weight)\.|^(dynamicConfigFile|peerType|oraclePath|reconfigEnabled|quorumListenOnAllIPs|forceSync)$|(client|Master)Port$|^kerberos\.|^console\.hosts|Provider\.className/i
 /** The settings that disable access which tskeeper allows by default, whatever Apache's value is. */
@@ -89,7 +89,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     ...((await checkLocalCertificateName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
     ...(await examineStartup(config, flags, keytabs)),
     ...examineAdminCommands(config),
-    // The comparison covers overridden flags, without their values.
+    // Omit warnings about overridden flags: `compareSettings` covers those flags without printing their values.
     ...info.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),
   ]
 }
@@ -100,7 +100,7 @@ function isEffective(entry: ReturnType<typeof entryOfFileKey>): boolean {
 
 function settingsOf({ properties, file }: ApacheProcess): Settings {
   const own = [...properties].filter(([name]) => isServerFlag(name))
-  // Apache's file overrides only flags with the prefix.
+  // In Apache's server, zoo.cfg overrides only `zookeeper.*` flags. All other flags take precedence over the file.
   const winning = own.filter(([name]) => !name.startsWith('zookeeper.'))
   return new Map([...mergeSettings(file, own), ...mergeSettings([], winning)])
 }
@@ -139,7 +139,7 @@ function normalValue(key: string, settings: Settings, directory: string): string
     : text
 }
 
-/** These flags override krb5.conf in a JVM, but not in the system's library. */
+/** Reports `java.security.krb5.realm` and `.kdc`, which override krb5.conf in a JVM but not in the system's Kerberos library. */
 function compareKerberos(
   { properties }: ApacheProcess,
   ours: Settings,
@@ -181,7 +181,7 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
   })
 }
 
-/** The defaults that are more permissive than those of Apache's release. A setting in `given` is the operator's decision. */
+/** Reports defaults that are more permissive in tskeeper than in the running Apache release, unless `given` sets them explicitly. */
 function compareDefaults(
   { release, listeningPorts }: ApacheProcess,
   { admin, peerTls, sasl }: ServerConfig,
@@ -194,7 +194,7 @@ function compareDefaults(
     return [uncheckedFinding(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
   }
   if (minor < 8) return [blocking(`Apache's server is ${release}: upgrade it to 3.8 or later.`)]
-  // Apache's server goes on without its admin port if it cannot start Jetty, so the release alone does not tell.
+  // Check the listening ports as well as the release, because Apache's server runs without an admin port if Jetty fails to start.
   const hadAdminPort = minor < 10 && (admin.port === 0 || listeningPorts.includes(admin.port))
   const defaults: [key: string, applies: boolean, meaning: string][] = [
     ['admin.enableServer', admin.isEnabled && !hadAdminPort, 'The admin port opens.'],

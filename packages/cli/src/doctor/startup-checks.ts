@@ -23,7 +23,7 @@ import { type Finding, finding, uncheckedFinding } from './finding.ts'
 /** The warnings about settings that are ignored, or that do what the operator has asked for. */
 const HARMLESS = /has no effect|logs in no client|is no log level|of TLS 1\.3 are accepted|^skipACL=/
 
-/** Adds the flag that `zkServer.sh` passes as an argument. */
+/** Reads the server's -D flags, including the `datadir.autocreate` flag that `zkServer.sh` passes as an argument. */
 export function readStartFlags(path: string, environment: Environment): SystemPropertyFlags {
   const flags = readFlags(path, environment.variables)
   if (!isAutocreateDisabled(flags)) return flags
@@ -60,7 +60,7 @@ export async function passedStartupChecks(
     running: [started = settings],
     fileKeys,
   } = await queryRunningSettings([localMember], connector)
-  // A missing flag is no change: the service may still pass it.
+  // Ignore flags that only the running server has, because its service unit may still pass them.
   const isUnchanged = (keys: RegExp): boolean =>
     [...settings.keys(), ...fileKeys].every((key) => !keys.test(key) || started.get(key) === settings.get(key))
   const passed: LocalCheck[] = []
@@ -88,13 +88,13 @@ export async function examineStartup(
     'The next start fails, rejects all clients, or leaves out the admin server.',
     'Correct this before you restart the server.',
   )
-  // The server also warns of this at startup, but a standalone server is usually intended.
+  // Standalone mode is usually intended, so it is only a note here, although the server warns of it at startup.
   const alone = finding(
     'note',
     'No other server can take over.',
     'If it should be a member of an ensemble, add the server.N lines.',
   )
-  // The check of the keytabs explains the same failure better.
+  // Omit SASL startup errors if the keytab check has already reported the failure, which it explains better.
   const isSaslReported = keytabs?.some(({ severity, isUnchecked }) => severity === 'error' || isUnchecked)
   const judge = (error: string, check?: LocalCheck): Finding => {
     if (/EACCES|permission denied/i.test(error)) return uncheckedFinding(error)
@@ -118,7 +118,7 @@ export async function examineStartup(
   ]
 }
 
-/** Returns null without TLS between members, and if this user cannot read the stores. */
+/** Checks that the local quorum certificate names this host. Returns null without quorum TLS, or if the stores are unreadable. */
 export async function checkLocalCertificateName(config: ServerConfig): Promise<readonly Finding[] | null> {
   const reason = config.peerTls === null ? undefined : await whyOwnNameIsRefused(config, new NodeDisk()).catch(() => undefined)
   if (reason === undefined) return null

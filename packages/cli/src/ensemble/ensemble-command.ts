@@ -66,7 +66,7 @@ class LocalEnsemble {
     this.stopRequested = new Promise((resolve) => {
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
         process.on(signal, () => {
-          // A second Ctrl-C kills the members without waiting. A closing terminal repeats its signal by itself.
+          // Only a repeated Ctrl-C kills the members at once. Other signals do not, because a closing terminal repeats its signal.
           if (this.isStopping && signal === 'SIGINT') for (const member of this.processes) member.kill()
           this.isStopping = true
           resolve()

@@ -42,7 +42,7 @@ export class MemberProcess {
   static start(member: PlannedMember, plan: EnsemblePlan, environment: Environment): MemberProcess {
     mkdirSync(member.directory, { recursive: true })
     writeFileSync(join(member.directory, 'myid'), `${member.id}\n`)
-    // The configuration and the log contain the console's token.
+    // Create zoo.cfg and the log with restricted permissions, because both contain the console's token.
     writeFileAtomically(new NodeDisk(), member.configPath, Buffer.from(memberConfig(member, plan)), { isSecret: true })
     const log = createFile(member.logPath, { isSecret: true })
     try {

@@ -53,7 +53,7 @@ export async function runCleanup(typed: readonly string[], environment: Environm
 interface Target {
   readonly dataDir: string
   readonly dataLogDir: string
-  /** Null if the configuration is missing, or is that of another server. */
+  /** The server's launch settings; null if zoo.cfg is missing or belongs to another server. */
   readonly settings: LaunchSettings | null
 }
 
@@ -115,7 +115,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   )
   const results = [
     whileFilesMove(() => purge({ ...common, ...spare, snapshotDirectory, logDirectory, retainCount: count })),
-    // Only the configuration says how long quarantined folders must stay.
+    // Without a zoo.cfg, keep all quarantined folders, because their retention period is unknown.
     ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, historyRetainHours, directories, clock })]),
   ]
   for (const path of attempted) if (isJson && !existsSync(path)) environment.out(`${JSON.stringify({ removed: path })}\n`)
@@ -123,7 +123,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   return 0
 }
 
-/** Returns how long quarantined folders and the history stay, or the reason for a refusal. */
+/** Returns the retention periods of quarantined folders and of the history, or an error message. */
 function readRetention(
   settings: LaunchSettings,
   warn: (warning: string) => void,

@@ -21,7 +21,7 @@ const INODE_BASE = 1000
 const HEX_DIGITS = 14
 
 export async function runSnapshotPrint(args: readonly string[], environment: Environment): Promise<number> {
-  // Like the other commands, and unlike Apache's tool, it takes `--json` at any position.
+  // Accept `--json` at any position, like the other commands and unlike Apache's tool.
   const words = [...(args.includes('--json') ? ['-json'] : []), ...args.filter((word) => word !== '--json')]
   const flags = words.slice(0, -1)
   const file = words.at(-1)

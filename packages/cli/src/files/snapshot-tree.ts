@@ -20,7 +20,7 @@ export const NO_NODE = -1
 /** The totals of each node's subtree, indexed by node. */
 export interface SubtreeTotals {
   readonly dataBytes: Float64Array
-  /** Excludes the node itself. */
+  /** The number of descendants of each node, excluding the node itself. */
   readonly descendants: Int32Array
 }
 

@@ -15,7 +15,7 @@ export function transactionText({ header, body }: Transaction, field: Field = (t
   return `${timeText(time)} session 0x${session} cxid 0x${(cxid >>> 0).toString(16)} zxid 0x${zxid.toString(16)} ${name} ${bodyText(body, field)}`
 }
 
-/** One line. Data and ACLs have the formats of the shell's `--json`. */
+/** Formats a transaction as one line of JSON. Data and ACLs use the formats of the shell's `--json`. */
 export function transactionJson({ header: { time, clientId, cxid, zxid }, body }: Transaction): string {
   const fields = { timeMs: time, session: hexText(clientId), cxid, zxid: hexText(zxid), ...bodyJson(body) }
   return JSON.stringify(fields, (_key, value: unknown) => (typeof value === 'bigint' ? Number(value) : value))

@@ -13,7 +13,7 @@ const USAGE = `usage: TxnLogToolkit [-dh] <txn_log_file_name>
 There is no repair mode: the server recovers a torn or corrupt log at startup, and logs what it does.
 `
 
-/** Apache's tool also takes joined letters, and long names with one dash. Its `-v` and `-y` change nothing in a dump. */
+/** The flags accepted for a dump, also combined (`-dv`) or long with one dash, as in Apache's tool. `-v` and `-y` have no effect. */
 const DUMP_FLAG = /^(?:-[dvy]+|--?(?:dump|verbose|yes))$/
 const HELP_FLAG = /^(?:-[dvy]*h[dvy]*|--?help)$/
 

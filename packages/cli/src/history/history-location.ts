@@ -50,7 +50,7 @@ export interface HistoryLocation extends AccessOptionValues {
   readonly journal?: readonly string[] | undefined
   readonly server?: string | undefined
   readonly admin?: string | undefined
-  /** Knows which of the ports in `admin` may get the login. Without it, the user has named them all. */
+  /** Tracks which ports in `admin` may receive credentials. If unset, all may, because the user named them. */
   readonly connector?: Connector
 }
 
@@ -63,7 +63,7 @@ export function singlePathArgument([path, ...more]: readonly string[], syntax: C
   return path
 }
 
-/** The connect string of the servers to ask; null if the options or this machine's data directory are the source. */
+/** The connect string of the servers to query; null if the history comes from `--admin` or from a data directory. */
 export async function serversToQuery(location: HistoryLocation, environment: Environment): Promise<string | null> {
   const { server, admin, data, logs, journal } = location
   if (admin !== undefined && (data ?? logs ?? journal) !== undefined)
@@ -115,7 +115,7 @@ export async function historyLocationAt(
   return { admin: admins.join(','), connector }
 }
 
-/** Imported on demand, because loading the network modules would slow down queries against a directory. */
+/** Returns the location's connector or opens one. The import is lazy, because network modules would slow down directory queries. */
 export async function connectorOf(location: HistoryLocation, environment: Environment): Promise<Connector> {
   const { server, admin, connector } = location
   const target = { ...location, server: server === undefined ? [] : [server], admin: admin === undefined ? undefined : [admin] }

@@ -80,7 +80,7 @@ export interface TreeView {
   node(path: string): PastNode | 'denied' | null
 }
 
-/** A proxy can end an answer early without an error, for example if the server behind it dies. */
+/** The error for a response that lacks a node. A proxy can truncate a response silently, for example if its server dies. */
 export function truncatedResponseError(path: string): CommandError {
   return new CommandError(`The server's answer is incomplete: it lacks ${shownText(path)}. Try again, or ask another member`)
 }

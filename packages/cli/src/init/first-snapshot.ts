@@ -13,7 +13,7 @@ import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 
 export const FIRST_SNAPSHOT_NAME = 'snapshot.0'
 
-// The super user needs no entry, so the snapshot stays valid when that password changes.
+// These ACLs have no entry for the super user, who bypasses ACLs, so the snapshot stays valid when the super password changes.
 const READABLE = { id: 1, acl: [{ perms: Perm.read, scheme: 'world', id: 'anyone' }] }
 const PRIVATE = { id: 2, acl: [{ perms: 0, scheme: 'world', id: 'anyone' }] }
 

@@ -27,11 +27,11 @@ import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
 /** The settings that are not inherited, because they describe the old disks and the old member list. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
 const ARCHIVE_ONLY = /^(history\.(retain|diskShare)|autopurge\.(purgeInterval|setAsideRetainDays))$/
-/** These settings can prevent authentication at the admin port. They are inherited anyway, because the restored root may be open. */
+/** If false, these settings block a restore at the admin port. They are inherited anyway, because the restored root may be open. */
 const RESTORE_NEEDS = ['admin.enableServer', 'DigestAuthenticationProvider.enabled']
 
 export interface FormerEnsemble {
-  /** Includes the client ports, even if only the `server.N` lines had them. */
+  /** The inherited settings. They include the client ports, even if only the `server.N` lines had them. */
   readonly settings: Settings
   /** The client, quorum, election and admin port, as far as they are known. */
   readonly ports: readonly (number | undefined)[]
@@ -40,7 +40,7 @@ export interface FormerEnsemble {
   readonly auth: string | null
   /** The operator's SASL login, without which a server that requires one refuses even the super user's session. */
   readonly saslLogin: string | undefined
-  /** For the operator, without secrets. */
+  /** A summary of the kept and dropped settings, to print for the operator. It has no secrets. */
   readonly report: {
     readonly kept: readonly string[]
     readonly dropped: readonly string[]
@@ -89,7 +89,7 @@ function readIfPresent(path: string): string | null {
   }
 }
 
-/** Looks in the environment, next to the file, and where `init` has put `admin.env`. */
+/** Finds the old super user's credentials: in TSKEEPER_AUTH, or in an `admin.env` next to zoo.cfg or one directory up. */
 function findAuth(path: string, isSuper: (login: string) => boolean, { variables }: Environment): string | null {
   for (const file of [null, join(path, '../admin.env'), join(path, '../../admin.env')]) {
     const source = file === null ? variables : parseEnv(readIfPresent(file) ?? '')
@@ -98,11 +98,11 @@ function findAuth(path: string, isSuper: (login: string) => boolean, { variables
   return null
 }
 
-/** All new members vote, with equal weights. */
+/** Reads the old member list. Observer roles, groups and weights are dropped, because all new members vote with equal weight. */
 function readMemberList(path: string): { voters: Member[]; droppedLines: string[] } {
   const keys = readPropertiesFile(path) ?? new Map<string, string>()
   const dynamic = keys.get('dynamicConfigFile')
-  // The files may have been copied from another machine.
+  // Look for the dynamic file next to zoo.cfg first, because both may have been copied from another machine.
   const lines =
     dynamic === undefined ? keys : (readPropertiesFile(join(path, '..', basename(dynamic))) ?? readPropertiesFile(dynamic))
   if (lines === null && !keys.has('archive'))
@@ -124,7 +124,7 @@ function readMemberList(path: string): { voters: Member[]; droppedLines: string[
   }
 }
 
-/** Puts the client ports of the `server.N` lines into `settings`. Where it is unclear whether there was a plain port, there is none. */
+/** Copies the client ports of the `server.N` lines into `settings`. If in doubt, assumes that there was no plain-text port. */
 function takePorts(settings: Map<string, string>, voters: readonly Member[], wasArchive: boolean): FormerEnsemble['ports'] {
   const portOf = (key: string): number | undefined => Number(settings.get(key)) || undefined
   const tlsPort = portOf('secureClientPort')
@@ -132,7 +132,7 @@ function takePorts(settings: Map<string, string>, voters: readonly Member[], was
   const line =
     voters.find(({ id }) => id === ownId) ?? voters.find(({ client }) => client === null || client.port === tlsPort) ?? voters[0]
   const { client = null, secureClient = null, addresses: [peer] = [] } = line ?? {}
-  // An archive's own line has no client ports, so its file has all of them.
+  // For an archive with a TLS port, ignore the voters' `server.N` lines: an archive's zoo.cfg has all its client ports as keys.
   const listed = wasArchive && tlsPort !== undefined ? {} : { clientPort: client, secureClientPort: secureClient }
   for (const [key, address] of Object.entries(listed))
     if (address && portOf(key) === undefined) settings.set(key, `${address.port}`).set(`${key}Address`, address.host)
@@ -162,7 +162,7 @@ function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<strin
   return listeners
 }
 
-/** Where the operator's commands reach the member. A plain port on loopback may be meant only for health checks. */
+/** The client address for the operator's commands. Prefers a non-loopback port, since a loopback one may be for health checks only. */
 export function reachableAddress(former: FormerEnsemble, member: NewMember): string {
   const listeners = listenersOf(former, member)
   const ports = ['clientPort', 'secureClientPort']
@@ -172,7 +172,7 @@ export function reachableAddress(former: FormerEnsemble, member: NewMember): str
   return open === undefined ? ports.slice(0, 1).map(addressText).join() : `${member.host}:${open.port}`
 }
 
-/** Throws a `CommandError` if a port that `--members` does not name is taken or out of range. */
+/** Throws a `CommandError` if an inherited TLS, metrics or observer port clashes with another port or is out of range. */
 export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMember[]): void {
   const isFurther = (key: string): boolean =>
     /^(metrics|observer).*Port$/.test(key) || (key === 'secureClientPort' && former.settings.has('clientPort'))
@@ -181,14 +181,14 @@ export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMe
   )
 }
 
-/** The zoo.cfg of a member. `added` has its directory and its secrets. */
+/** Generates a new member's zoo.cfg. `added` holds its `dataDir` and secrets. */
 export function inheritedConfig(
   former: FormerEnsemble,
   thisMember: NewMember,
   members: readonly NewMember[],
   added: Readonly<Record<string, string>>,
 ): string {
-  // A standalone server has no limits for peers, and an archive's file does not show how the voters have purged.
+  // Supply defaults: a standalone server's file has no `initLimit` or `syncLimit`, and an archive's lacks the voters' purge settings.
   const purging = former.report.dropped.includes('history.retain') && { 'autopurge.purgeInterval': '1', 'history.retain': '7d' }
   const defaults = Object.entries({ initLimit: '10', syncLimit: '5', standaloneEnabled: 'false', ...purging })
   const settings = new Map([...defaults, ...former.settings, ...listenersOf(former, thisMember), ...Object.entries(added)])

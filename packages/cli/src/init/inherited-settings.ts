@@ -50,7 +50,7 @@ export function readSettings(path: string, properties: Iterable<[string, string]
   return new Map(settings.filter(([key]) => !isMembershipKey(key) && key !== 'dynamicConfigFile' && key !== 'peerType'))
 }
 
-/** The id of the file's member. NaN if the file was copied from another machine. */
+/** Reads `myid` from the configured `dataDir`. NaN if that fails, as when zoo.cfg was copied from another machine. */
 export function serverIdOf(settings: Settings): number {
   try {
     return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
@@ -63,7 +63,7 @@ export interface RunningSettings {
   readonly running: readonly Settings[]
   /** False if no member has reported its flags. `running` then has only the lines of their files. */
   readonly hasFlags: boolean
-  /** The settings that come from lines of their files. */
+  /** The keys that the running members got from zoo.cfg, as opposed to -D flags. */
   readonly fileKeys: readonly string[]
 }
 
@@ -81,7 +81,7 @@ export async function queryRunningSettings(members: readonly MemberInfo[], conne
     return [{ lines, settings: mergeSettings(lines, properties), isComplete: flags['error'] === null }]
   })
   const replies = (await Promise.all(requests)).flat()
-  // An incomplete answer would hide that all members have a flag.
+  // If any member reported its -D flags, ignore the members that did not, because they would seem to lack those flags.
   const hasFlags = replies.some(({ isComplete }) => isComplete)
   return {
     running: replies.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings),
@@ -108,21 +108,21 @@ export function currentSettings(path: string, { running, hasFlags }: RunningSett
   const { environment, target } = connector
   const { properties, problem: unread, debianNote } = readFlags(path, environment.variables)
   for (const text of [unread, debianNote]) if (text !== null) connector.warn(text)
-  // The flags of a machine that is no member may be those of a client.
+  // Drop local -D flags that no running member has, because on a non-member machine they may be meant for a client.
   const flags = [...properties, ...parseLaunchArguments([], environment.variables).properties].filter(
     ([name]) => name !== 'zookeeper.acceptLoss' && (!hasFlags || running.some((each) => each.has(keyOfFlag(name)))),
   )
   const settings = readSettings(path, flags)
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
   const missing = accessDifferences(settings, running)
-  // Servers hide their secrets, but the operator's own login shows whether this one is out of date.
+  // Servers redact the super digest, so detect a stale one by comparing it with the operator's password.
   const digest = settings.get(SUPER_DIGEST) ?? ''
   const algorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
   const { auth = [] } = readCredentials(target.auth ?? [], environment.variables)
   const login = auth.map((each) => String(each.auth)).find((text) => text.startsWith(`${digest.split(':')[0]}:`))
   if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest) {
     const problem = `Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`
-    // Nothing shows whether the members use that flag.
+    // Only warn if the digest comes from a local -D flag and it is unknown whether the members use that flag.
     if (!hasFlags && flags.some(([, value]) => value === digest)) connector.warn(problem)
     else throw new CommandError(problem)
   }
@@ -155,7 +155,7 @@ function keytabsOf(path: string): string[] {
     const modules = [...parseLoginFile(readText(readFileSync(path), path), path).sections.values()].flat()
     return [...new Set(modules.flatMap(({ options }) => options.get('keyTab') ?? []))]
   } catch {
-    // The file may exist only on the members.
+    // Ignore an unreadable JAAS file, which may exist only on the members' machines.
     return []
   }
 }

@@ -143,7 +143,7 @@ function contents(
   return files
 }
 
-/** Hexadecimal digits need no quotes in any file, and never look like an option. */
+/** Generates a random password in hex, which needs no quoting in any file and never looks like an option. */
 function newPassword(): string {
   return randomBytes(20).toString('hex')
 }

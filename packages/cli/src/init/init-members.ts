@@ -6,7 +6,7 @@ import { CommandError } from '../command/command-error.ts'
 
 export interface NewMember {
   readonly id: number
-  /** As in `host:port`, so an IPv6 address has brackets. */
+  /** The host as written in `host:port`, so an IPv6 address has brackets. */
   readonly host: string
   readonly isOnLoopback: boolean
   readonly sharesHost: boolean
@@ -20,7 +20,7 @@ const CLIENT_PORT = 2181
 /** The default quorum, election and admin port. */
 const OTHER_PORTS = [2888, 3888, 8080]
 export const PORT_MAX = 65_535
-/** A session id has one byte for the id of its server, and TTL nodes reserve the value 255. */
+/** The highest server id. A session id has one byte for the server id, and TTL nodes reserve the value 255. */
 export const MEMBERS_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
@@ -34,9 +34,9 @@ export function readMembers(texts: readonly string[], formerPorts: readonly (num
     const neighbours = given.flatMap((other, at) => (machineOf(other.host) === machineOf(host) ? [at] : []))
     const sharesHost = neighbours.length > 1
     const former = isOnLoopback || sharesHost ? [] : formerPorts
-    // Any other host that appears twice without a port is more likely a typing error, which `checkPorts` reports.
+    // Only loopback members get consecutive default ports. Another repeated host is probably a typo, which `checkPorts` reports.
     const [clientPort = former[0] ?? CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
-    // The other commands and the console find the admin port by this rule: see `endpointsOf`.
+    // Shift all ports with the client port. Other commands and the console find the admin port by this offset: see `endpointsOf`.
     const shift = isOnLoopback || sharesHost ? clientPort - CLIENT_PORT : 0
     const [quorumPort = 0, electionPort = 0, adminPort = 0] =
       others.length > 0 ? others : OTHER_PORTS.map((port, at) => former[at + 1] ?? port + shift)
@@ -70,18 +70,18 @@ export function machineOf(host: string): string {
   return host === 'localhost' ? '127.0.0.1' : host
 }
 
-/** The list of members spells out IPv6 addresses, and operators abbreviate them. */
+/** Normalizes an IPv6 address to its short form, because the member list spells addresses out and operators abbreviate them. */
 export function abbreviateAddress(host: string): string {
   const bare = host.replace(/[[\]]/g, '').toLowerCase()
   return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
 }
 
-/** The counterpart on `host` of another member's listener. One that was closed to other machines stays closed. */
+/** Adapts another member's bind address to `host`. Wildcard addresses are kept, and loopback listeners stay on loopback. */
 export function matchingListener(address: string, host: string): string {
   return isAnyAddress(address) || (isLoopbackHost(abbreviateAddress(address)) && !isLoopbackHost(host)) ? address : host
 }
 
-/** `portsOf` names a member's additional ports. */
+/** Throws if a port is out of range or used twice on one host. `portsOf` returns a member's additional ports. */
 export function checkPorts(members: readonly NewMember[], portsOf?: (member: NewMember) => Record<string, number>): void {
   const users = new Map<string, string>()
   for (const member of members) {

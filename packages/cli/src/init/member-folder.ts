@@ -15,7 +15,7 @@ export type Machine = Pick<NewMember, 'id' | 'host' | 'isOnLoopback' | 'sharesHo
 export interface MemberFolder {
   /** The member's `zoo.cfg`. */
   readonly config: string
-  /** The first content of the member's data directory. It is used in place if it equals `dataDir`. */
+  /** The generated directory with the member's initial data. It is used in place if it equals `dataDir`. */
   readonly data: string
   readonly dataDir: string
 }
@@ -50,7 +50,7 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
       undo.push(() => rmSync(path))
       try {
         writeFileSync(descriptor, content)
-        // Some file systems report a full disk only here.
+        // Some file systems report a full disk only at fsync.
         fsyncSync(descriptor)
       } finally {
         closeSync(descriptor)

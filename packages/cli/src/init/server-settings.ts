@@ -1,4 +1,4 @@
-// The settings that a start through the launchers would get, for the commands that check or copy a server's configuration.
+// Reads the settings that the launcher scripts would give a server, for the commands that check or copy its configuration.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -17,7 +17,7 @@ import type { Environment } from '../command/environment.ts'
 import { shellQuote } from './member-folder.ts'
 
 export interface SystemPropertyFlags {
-  /** The environment after the scripts. */
+  /** The environment variables, including the assignments in zookeeper-env.sh and java.env. */
   readonly variables: Environment['variables']
   readonly properties: ReadonlyMap<string, string>
   /** Why the flags may be wrong, with the remedy. */
@@ -47,16 +47,16 @@ export function isServerFlag(name: string): boolean {
   return /^zookeeper\.(?!(trace|audit)?log\.|jmx\.|root\.logger|console\.threshold)/.test(name)
 }
 
-/** The key that a flag has in the file. */
+/** Converts the name of a -D flag to its zoo.cfg key. */
 export function keyOfFlag(name: string): string {
   const entry = entryOfProperty(name)
   return entry === null || entry.type === 'pattern' ? name.replace(/^zookeeper\./, '') : entry.key
 }
 
-/** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
+/** Reads the -D flags from the environment, and from zookeeper-env.sh and java.env next to `path`, without executing those scripts. */
 export function readFlags(path: string, given: Environment['variables']): SystemPropertyFlags {
   const directory = resolve(path, '..')
-  // The packages install these scripts empty, and unreadable for others.
+  // Skip empty scripts, because the packages install empty ones that other users cannot read.
   const scripts = ['zookeeper-env.sh', 'java.env']
     .map((name) => join(directory, name))
     .filter((each) => existsSync(each) && statSync(each).size > 0)
@@ -101,7 +101,7 @@ function textOf(path: string): string {
   return readText(readFileSync(path), path)
 }
 
-/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
+/** Parses a script's plain assignments. Returns null for conditions, includes and the like: a wrong guess could drop security flags. */
 function flagsAssignedBy(script: string, variables: Environment['variables']): Record<string, string> | null {
   const names = ['JVMFLAGS', 'SERVER_JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
   const values = Object.fromEntries(names.map((name) => [name, variables[name] ?? '']))

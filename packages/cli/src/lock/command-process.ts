@@ -16,7 +16,7 @@ export interface ExitStatus {
   readonly isBySignal: boolean
 }
 
-/** The cells that the threads share. Each is set once, in this order, and the other thread waits for it. */
+/** The indexes of the shared `Atomics` cells. One thread sets each cell once, in this order, and the other thread waits for it. */
 const [MAY_START, PID, MAY_REAP] = [0, 1, 2]
 const NO_PID = -1
 const SIGNAL_MASK = 0x7f
@@ -52,13 +52,13 @@ export function exitCodeOf(signal: NodeJS.Signals): number {
 export class CommandProcess {
   private readonly cells = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT))
   private readonly thread: Worker
-  /** Wait for this before `start`, which would otherwise block while the thread loads. */
+  /** Resolves when the worker thread has loaded. Await it before `start`, which would otherwise block. */
   readonly ready: Promise<unknown>
 
   constructor(command: readonly string[], options: SpawnOptions) {
-    // Connecting the thread to our stdout would make a pipe non-blocking, for the command too.
+    // The worker gets its own stdout below. Sharing ours would make a pipe non-blocking, for the command too.
     const workerData = { command, options, cells: this.cells }
-    // By default a thread reserves more address space than `ulimit -v` may leave.
+    // Limit the worker's memory, because by default it reserves more address space than `ulimit -v` may allow.
     const resourceLimits = { codeRangeSizeMb: 4, maxYoungGenerationSizeMb: 2, stackSizeMb: 1 }
     this.thread = new Worker(THREAD, { eval: true, workerData, resourceLimits, stdout: true, stderr: true })
     this.ready = once(this.thread, 'message')
@@ -69,7 +69,7 @@ export class CommandProcess {
     let signalNumber = 0
     process.on('SIGCHLD', () => {
       const status = readProcessStatus(`${Atomics.load(this.cells, PID)}`)
-      // The command was only stopped or continued.
+      // Ignore a SIGCHLD that only reports that the command was stopped or continued.
       if (status?.parentId === process.pid && !status.isZombie) return
       if (status?.parentId === process.pid) signalNumber = status.waitStatus & SIGNAL_MASK
       this.allow(MAY_REAP)

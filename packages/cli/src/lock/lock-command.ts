@@ -32,22 +32,22 @@ import {
   type WatchdogMessage,
 } from './watchdog.ts'
 
-/** As in `env` and `timeout`, because 1 is a common exit code of the command itself. */
+/** The exit code for errors of `tskeeper lock` itself, as in `env` and `timeout`. The wrapped command often uses 1. */
 const EXIT_FAILED = 125
 /** The first argument of the watchdog's process. */
 const WATCHDOG = '--watchdog'
 
 const CONNECT_MS_MAX = 15_000
-/** Even a command that does not wait for the lock needs time to find a server. */
+/** The minimum connect timeout, because even `--wait 0` needs time to find a server. */
 const CONNECT_MS_MIN = 5000
 /** The timeout of requests whose failure does not change the outcome. */
 const COURTESY_MS = 2000
 const PROBE_RETRY_MS = 50
-/** Other programs may store any data in their lock's node. */
+/** The lock holder's name is truncated to this length, because other programs may store any data in a lock node. */
 const NAME_BYTES_MAX = 200
 /** The longest duration. A timer's delay in milliseconds must fit in 31 bits. */
 const DURATION_HOURS_MAX = 500
-/** The period of `--once-per` needs no timer, so it may be longer. */
+/** The longest period for `--once-per`. It needs no timer, so it may exceed `DURATION_HOURS_MAX`. */
 const PERIOD_HOURS_MAX = 366 * 24
 
 const SYNTAX = {
@@ -88,7 +88,7 @@ interface Period {
   readonly lengthMs: number
 }
 
-/** An internal method of the recipes, which their declarations omit. */
+/** The type of `ScheduledJob.claim`, an internal method that the recipes' type declarations omit. */
 interface PeriodClaims {
   claim(
     zk: ZooKeeper,
@@ -111,7 +111,7 @@ export async function runLock(args: readonly string[], environment: Environment)
     else environment.error(`${String(error)}\n`)
     outcome = { exitCode: EXIT_FAILED }
   }
-  // A shell stops its script after Ctrl-C only if the program has died of the signal. An exit with 130 is not enough.
+  // Re-raise SIGINT after Ctrl-C: a shell stops its script only if the program died of the signal, not if it exited with 130.
   const { ending } = outcome
   const isInterrupted = ending === undefined || (ending.isBySignal && ending.exitCode === exitCodeOf('SIGINT'))
   if (signals.hasReceivedSigint && isInterrupted) process.kill(process.pid, 'SIGINT')
@@ -128,7 +128,7 @@ function readJob(args: readonly string[], environment: Environment): Job | null 
   const command = args.slice(end + 1)
   if (path === undefined || more.length > 0 || (command[0] ?? '') === '')
     throw new CommandError('Expected a path, two dashes and a command, as in tskeeper lock /app/report -- ./report.sh')
-  // Node has already replaced the invalid bytes, so the command would get another argument.
+  // Reject arguments with invalid UTF-8. Node has already replaced those bytes, so the command would get altered arguments.
   const garbled = [path, ...command].find((word) => word.includes('\uFFFD'))
   if (garbled !== undefined) throw new CommandError(`${garbled} is not UTF-8. Put such arguments into a script`)
   if (process.platform === 'win32')
@@ -154,11 +154,11 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   const target = await preflightTls(settings, { ...(await settings.session()), servers })
   const options = {
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
-    // A waiting command joins the wait queue again after an outage. A lease never continues in a new session.
+    // Renew an expired session, so that a waiting command rejoins the wait queue. A held lease never carries over to the new session.
     renewSession: true,
   }
   const data = `${hostname()}, process ${process.pid}`
-  // The constructor checks the path.
+  // Construct a throwaway `Lock` to validate the path before connecting.
   const { path } = new Lock(new ZooKeeper(servers), job.path)
   let client: ZooKeeper | null = null
   signals.open()
@@ -166,7 +166,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   try {
     const deadlineMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, waitMs ?? CONNECT_MS_MAX))
     client = await connectTo(settings, target, options, { deadlineMs, signal: interrupted })
-    // A hung member delays the discovery of the others, so the discovery may finish in the background.
+    // Wait only briefly for member discovery, which a hung member can delay. It then finishes in the background.
     if (target.options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
       await Promise.race([addOtherMembers(client, settings), environment.sleep(COURTESY_MS)])
     const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
@@ -178,7 +178,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     const outcome = skipped ?? (await (lease === null ? refusal(lock) : supervise(client, lease, job, signals, environment)))
     const { exitCode, message } = outcome
     if (message !== undefined) environment.error(`${message}\n`)
-    // Unlike `close`, this waits for a connection, so that a short outage does not keep the lock until the session expires.
+    // Release explicitly: unlike `close`, `release` waits for a reconnect, so a short outage does not hold the lock until expiry.
     if (lease !== null && exitCode !== EXIT_LOCK_LOST && !interrupted.aborted)
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
     return outcome
@@ -192,8 +192,8 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
 }
 
 /**
- * Adds the other members, so that the command survives a failure of the only named one. An unverified address could lead to another
- * ensemble, and so to another lock.
+ * Adds the other members to the client's server list, so that the command survives a failure of the only named one. Unverified
+ * addresses are skipped, because they could lead to another ensemble, and so to another lock.
  */
 async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
   try {
@@ -203,14 +203,14 @@ async function addOtherMembers(client: ZooKeeper, { servers, values, environment
       import('../connect/connector.ts'),
     ])
     const start = await explicitSeeds({ server: [servers] }, environment)
-    // The search sends no login, and stderr belongs to the command.
+    // Silence the warnings of member discovery: it sends no credentials, and stderr belongs to the wrapped command.
     const quiet = { ...withTextOnStderr(environment), error: () => undefined }
     const connector = await Connector.open({ 'client-configuration': values['client-configuration'] }, quiet)
     const found = start === null ? [] : (await queryEnsemble(start, connector)).members
     const members = found.filter((each) => each.isNamed || (each.isAdminVerified && !connector.speaksTls(each.address)))
     if (members.length > 1) client.updateServers(members.map(({ address }) => address).join(','))
   } catch {
-    // The named member is enough to hold the lock.
+    // Ignore a failed discovery, because the named member is enough to hold the lock.
   }
 }
 
@@ -219,7 +219,7 @@ class Signals {
   forward: ((signal: NodeJS.Signals) => void) | null = null
   hasReceivedSigint = false
   private readonly controller = new AbortController()
-  /** Its reason is the name of the signal. */
+  /** Aborts when a signal interrupts this process. The abort reason is the signal's name. */
   readonly interrupted: AbortSignal = this.controller.signal
 
   private readonly receive = (signal: NodeJS.Signals): void => {
@@ -248,7 +248,7 @@ async function acquire(lock: Lock, waitMs: number | null, signal: AbortSignal): 
   }
 }
 
-/** Returns null if the command may run. The period is the present one, however long the call has waited for the lock. */
+/** Claims the `--once-per` period that is current after the wait for the lock. Returns null if the command may run. */
 async function claimPeriod(
   client: ZooKeeper,
   { path, periodMs }: Job,
@@ -310,7 +310,7 @@ async function supervise(
   signals.forward = (signal) => send({ type: 'signal', signal })
   if (lease.signal.aborted) lose()
   else lease.signal.addEventListener('abort', lose)
-  // After Ctrl-Z a running command would take the shell's input. Its group has no terminal, so it would ignore SIGTSTP.
+  // On Ctrl-Z, stop the command so that it cannot read the shell's input. Use SIGSTOP: without a terminal it would ignore SIGTSTP.
   const suspend = (): void => {
     known.group?.signal('SIGSTOP')
     process.kill(process.pid, 'SIGSTOP')

@@ -5,7 +5,7 @@ import { type ProcessStatus, processIds, readProcessStatus } from '../command/pr
 
 export class ProcessGroup {
   readonly id: number
-  /** A process that was running at the last check, which saves a search of all processes. */
+  /** The pid of a group member that was running at the last check. Testing it first avoids a scan of all processes. */
   private witness: string | undefined
 
   constructor(id: number) {
@@ -17,10 +17,10 @@ export class ProcessGroup {
     for (const id of new Set(this.members().map(({ groupId }) => groupId))) if (id !== this.id) signalGroup(id, signal)
   }
 
-  /** Zombies do not count, because process 1 of a container may never reap them. */
+  /** Whether all processes of the group have exited. Zombies count as exited, because a container's PID 1 may never reap them. */
   hasEnded(): boolean {
     if (this.witness !== undefined && this.memberOf(this.witness)?.isZombie === false) return false
-    // A search misses a process that is forked meanwhile. The second search finds it, and the signal ends one that both missed.
+    // Scan /proc twice, because a scan can miss a concurrent fork. The SIGKILL below ends any process that both scans missed.
     const members = [...this.members(), ...this.members()]
     this.witness = members.find(({ isZombie }) => !isZombie)?.pid
     if (this.witness !== undefined) return false

@@ -14,17 +14,17 @@ import { EXIT_NOT_FOUND } from '../command/command-error.ts'
 import { CommandProcess, type ExitStatus, exitCodeOf } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 
-/** The command has not run. This is EX_TEMPFAIL of sysexits.h. */
+/** The exit code if the command did not run. This is EX_TEMPFAIL of sysexits.h. */
 export const EXIT_LOCK_NOT_ACQUIRED = 75
-/** The command was interrupted, and may have done a part of its work. */
+/** The exit code if the lock was lost while the command ran, so its work may be incomplete. */
 export const EXIT_LOCK_LOST = 76
 const EXIT_NOT_EXECUTABLE = 126
 
 // Fractions of the session timeout, counted from the last answered probe.
 const PROBE_SHARE = 1 / 20
-/** The client leaves a silent server after two thirds. The rest is its time to reach another one. */
+/** When to send SIGTERM. The client abandons a silent server at 2/3 of the session timeout, and needs time to reach another. */
 const TERM_SHARE = 3 / 4
-/** The margin covers late timers, and a follower that fails before it has reported the probe to the leader. */
+/** When to send SIGKILL. The last 1/8 of the timeout covers late timers, and a follower that fails before reporting the probe. */
 const KILL_SHARE = 7 / 8
 
 /** How often to look for processes that outlive the command. */
@@ -34,30 +34,30 @@ export const FORWARDED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIG
 
 export type LockHolderMessage =
   | { readonly type: 'held'; readonly timeoutMs: number }
-  /** Another client may have the lock already. */
+  /** The lock was lost, and another client may already hold it. */
   | { readonly type: 'lost'; readonly reason: string }
   | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
 
 export type WatchdogMessage =
   | { readonly type: 'probe' }
   | { readonly type: 'started'; readonly groupId: number }
-  /** No process of the group runs. */
+  /** All processes of the command's group have exited. */
   | { readonly type: 'ended'; readonly outcome: CommandOutcome }
 
 export interface CommandOutcome {
   readonly exitCode: number
   /** A line for stderr. */
   readonly message?: string
-  /** Unset if the command has not started. */
+  /** The command's exit status; unset if it never started. */
   readonly ending?: ExitStatus
 }
 
 /** The arguments are the fencing token, the caller's descriptors as JSON, and the command. */
 export async function runWatchdog(args: readonly string[], report: (text: string) => void): Promise<number> {
   const [token, descriptors = '[]', ...command] = args
-  // `killall node` and `pkill -f tskeeper` must not end this process together with the holder.
+  // Rename the process, so that `killall node` and `pkill -f tskeeper` do not kill the watchdog along with the lock holder.
   process.title = 'lock-watchdog'
-  // Service managers signal every process of a service.
+  // Ignore these signals, because service managers send them to every process of a service, including the watchdog.
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => undefined)
   const child = new CommandProcess(command, {
     env: { ...callersVariables(process.env), TSKEEPER_FENCING_TOKEN: token },
@@ -81,14 +81,14 @@ class Watchdog {
   private readonly child: CommandProcess
   private readonly end: (outcome: CommandOutcome) => void
   private group: ProcessGroup | null = null
-  /** Also true if the start has failed, which is reported a moment later. */
+  /** True once starting the command was attempted, even if that failed. The failure is reported asynchronously. */
   private isStarted = false
   private hasEnded = false
   /** When the latest probe was sent. At most one is unanswered. */
   private probedMs = 0
   private killAtMs = 0
   private timers: NodeJS.Timeout[] = []
-  /** Why the command is being ended. Once this is set, no answer moves the deadlines. */
+  /** Why the lock counts as lost. Once this is set, probe replies no longer extend the deadlines. */
   private loss: string | null = null
 
   constructor(program: string, child: CommandProcess, end: (outcome: CommandOutcome) => void) {
@@ -159,7 +159,7 @@ class Watchdog {
 
   private awaitGroup(group: ProcessGroup, ending: ExitStatus): void {
     if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, ending), GROUP_POLL_MS)
-    // After a pause of this process, the exit may be reported before the timers run.
+    // Check the deadline here too: after the watchdog was paused, the command's exit may be reported before the timers fire.
     if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'
     if (this.loss === null) this.finish({ exitCode: ending.exitCode, ending })
     else this.finish({ exitCode: EXIT_LOCK_LOST, ending, message: `The lock was lost, so the command was ended: ${this.loss}` })

@@ -109,7 +109,7 @@ export async function runMember(args: readonly string[], environment: Environmen
   return 0
 }
 
-/** This file shows that an unfinished run has passed the checks, so a server that runs is the new one. */
+/** The path of the marker file of an unfinished run that passed its checks. While it exists, a running server is the new member. */
 function unfinishedMarker(folder: string, isReplacement: boolean): string {
   return resolve(folder, isReplacement ? '.replacing' : '.adding')
 }
@@ -122,9 +122,9 @@ class Job {
   private readonly environment: Environment
   private readonly endMs: number
   private view: PolledEnsemble
-  /** Only `reconfigEnabled` gives the member list a version. */
+  /** The operator must edit the files, because `reconfigEnabled` is off. The member list then has no version. */
   private isManual: boolean
-  /** The ensemble state from which this run has last sent a change. */
+  /** The ensemble's state when this run last sent a reconfiguration. */
   private sentFrom: PolledEnsemble | null = null
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
@@ -209,7 +209,7 @@ class Job {
       }
       const own = await pollNewMember(newcomer, this.view, this.connector)
       const isCompared = own?.info.diagnosis != null && (await this.compareSettings([own.info]))
-      // A server whose peer ports are on loopback can follow, but no member could follow it.
+      // Reject a new server whose peer ports are on loopback: it can follow, but no member could follow it as leader.
       const loopback = own?.info.diagnosis?.loopback_only
       if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
       const isInSync =
@@ -220,7 +220,7 @@ class Job {
               own?.info.diagnosis?.phase,
             )
           : own !== undefined && countsTowardQuorum(own) && own.lag === 0 && own.role !== 'standalone')
-      // An archive serves no clients, and does not report its settings.
+      // Do not warn for an archive, which serves no clients and does not report its settings.
       if (isInSync && !isCompared && !isArchive(member))
         this.connector.warn(
           `the settings of server ${id} could not be compared with the members', because an admin port did not report them`,
@@ -310,7 +310,7 @@ class Job {
           `${this.isManual ? 'without reconfigEnabled' : 'at the same address'}, the members cannot tell the old machine of server ${id} from the new one. If it may boot again, use member remove, and member add with a new id`,
         )
     }
-    // Only the change itself proves the permission, which may also come from a certificate or an address.
+    // Missing credentials are only a warning: a certificate or IP address may grant permission, which only the reconfiguration shows.
     if (isMoved && !this.isManual && !options.auth && !environment.variables['TSKEEPER_AUTH'])
       connector.warn("the change of the list usually needs a login. Set TSKEEPER_AUTH='digest super:PASSWORD'")
     this.isRepeated = !isReplacement && !isMoved && !isResumed
@@ -358,7 +358,7 @@ class Job {
     )
   }
 
-  /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
+  /** Throws if the new server's access settings differ from the members', as with a wrong zoo.cfg. Returns false if they are unknown. */
   private async compareSettings(newcomer: PolledEnsemble['members']): Promise<boolean> {
     const reply = await queryRunningSettings(newcomer, this.connector)
     const [own] = reply.running
@@ -403,7 +403,7 @@ class Job {
     throw new CommandError(`${condition}, the running voters would be no quorum, so nothing was changed. ${remedy}${doubt}`)
   }
 
-  /** The other members whose own list meets the condition. The ensemble's list stands in for one that cannot be read. */
+  /** The ids of the other members whose member list meets `condition`. If a list is unreadable, the ensemble's list is tested. */
   private async membersWhere(condition: (list: Membership) => boolean): Promise<number[]> {
     const { members, membership } = this.view
     const others = members.flatMap((info) => (info.id === null || info.id === this.id ? [] : { id: info.id, info }))
@@ -423,21 +423,21 @@ Restart them one at a time, in the order ${order.join(', ')}. Wait until each se
 While no further voter may fail, each restart interrupts the service.`
   }
 
-  /** Returns false, after a pause, if the write must be repeated. */
+  /** Awaits the write of a replacement record. Returns false, after a pause, if the write must be retried. */
   private async record(writing: Promise<string | null>): Promise<boolean> {
     const code = await writing
     if (code !== null) await this.pause(`the leader to record the replacement (${code})`)
     return code === null
   }
 
-  /** Returns false, after a pause, unless a quorum has stored the member list. An interrupted run may have changed it. */
+  /** Confirms that a quorum has stored the member list, which an interrupted run may have changed. If not, pauses and returns false. */
   private async confirm(): Promise<boolean> {
     if (this.isManual) return true
     const code = await commitNoOp(this.id, this.view, this.connector).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error
-      // The removed server may be the only one with a verified client port. It still forwards writes.
+      // Retry with the previous members: the removed server still forwards writes, and may have the only verified client port.
       if (this.sentFrom !== null) return commitNoOp(this.id, this.sentFrom, this.connector)
-      // A run that only checks the member list needs no session.
+      // This run changed nothing and needs no session, so the failure is only a warning.
       this.connector.warn(error.message)
       return null
     })
@@ -451,7 +451,7 @@ While no further voter may fail, each restart interrupts the service.`
     if (code === 'RECONFIG_DISABLED') this.isManual = true
     else if (code !== null) await this.pause(`the leader to accept the change (${code})`)
     else {
-      // A change of the voters can move the leader.
+      // Poll the ensemble again, because changing the voters can change the leader.
       await this.environment.sleep(POLL_MS)
       this.view = await pollEnsemble(this.start, this.view.membership, this.connector)
     }
@@ -465,7 +465,7 @@ While no further voter may fail, each restart interrupts the service.`
     this.view = await pollEnsemble(this.start, this.view.membership, this.connector)
   }
 
-  /** Prints the text, and how many failures `result` tolerates once this member is in it or out of it. */
+  /** Prints `text` and the number of failures that the resulting membership tolerates. Returns the result for `--json`. */
   private report(outcome: Outcome, result: Membership, text: string): object {
     const verifier = makeQuorumVerifier(result)
     const { voterCount, upCount, spareCount } = quorumStatus(

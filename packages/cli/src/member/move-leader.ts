@@ -7,9 +7,9 @@ import { type AdminResponse, sendAdminCommand } from '../connect/admin-client.ts
 import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
 import { type AdminTarget, adminTarget, checkDefaultServer } from '../survey/find-ensemble.ts'
 
-/** A member that needs longer to say whether it leads is left out. */
+/** The timeout for asking a member whether it is the leader. Slower members are skipped. */
 const PROBE_MS = 5000
-/** Longer than the 15 s for which the server itself waits for the next leader. */
+/** The timeout of the leader transfer. It exceeds the 15 s that the server itself waits for the next leader. */
 const MOVE_MS = 30_000
 
 const SYNTAX = {
@@ -61,7 +61,7 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
   for (const server of servers) {
     try {
       const reply = await sendAdminCommand(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
-      // Other programs often have the default port, and must not get the login.
+      // Withhold credentials if the reply is not from an admin server, because other programs often use the default port.
       if (reply.fields['command'] !== 'leader') connector.trust(server, false)
       found.push({ ...reply, server })
       if (reply.fields['is_leader'] === true) break

@@ -8,7 +8,7 @@ import type { Settings } from '../init/inherited-settings.ts'
 import { type JoiningMember, type NewMemberOptions, planMember } from './new-member.ts'
 
 export const RETAIN_DEFAULT = '7d'
-/** The rest of the disk is for the newest snapshots and logs, and for the writes between two purges. */
+/** The share of an archive's disk for history. The rest is for the newest snapshots and logs, and the writes between two purges. */
 const DISK_SHARE = 0.7
 
 export function checkRetain(retain: string | undefined, isArchive: boolean): void {
@@ -29,7 +29,7 @@ export function planArchive(wish: NewMemberOptions, retain: string, membership: 
   const settings = new Map(observer.settings)
   // A `server.N` line may name the TLS port instead of the plain one.
   const isLineForTls = own.client?.port === (own.secureClient?.port ?? Number(settings.get('secureClientPort')))
-  // The client ports still answer four-letter words, by which the commands find the admin port.
+  // Keep the archive's client ports, because commands find its admin port through four-letter words.
   for (const [key, address] of [
     ['clientPort', isLineForTls ? null : own.client],
     ['secureClientPort', own.secureClient],
@@ -44,7 +44,7 @@ export function planArchive(wish: NewMemberOptions, retain: string, membership: 
     .set('history.diskShare', `${DISK_SHARE}`)
     .set('autopurge.purgeInterval', hours < 1 / 6 ? retain : '10m')
     .set('autopurge.setAsideRetainDays', `${Math.ceil(hours / 24)}`)
-  // No commit waits for an archive's fsyncs, and a restore needs snapshots and logs in one directory.
+  // Drop the fsync and log directory settings: no commit waits for an archive's fsyncs, and a restore needs a single directory.
   for (const key of ['syncEnabled', 'observer.syncEnabled', 'forceSync', 'dataLogDir']) settings.delete(key)
   return { ...observer, member, listening: own, settings, next: { ...next, members: new Map([...next.members, [id, member]]) } }
 }

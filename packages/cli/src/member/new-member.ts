@@ -30,7 +30,7 @@ const DEFAULT_ADMIN_PORT = 8080
 
 export interface NewMemberOptions {
   readonly id: number
-  /** As for `init --members`. Without it, the member keeps its `server.N` line. */
+  /** The host and ports, in the syntax of `init --members`. If undefined, the member keeps its `server.N` line. */
   readonly address: string | undefined
   readonly role: Member['role']
   readonly folder: string
@@ -39,7 +39,7 @@ export interface NewMemberOptions {
 
 export interface JoiningMember extends Machine, MemberFolder {
   readonly member: Member
-  /** For an archive: a line with the client ports, which its own line omits. */
+  /** For an archive: the member including its client ports, which its `server.N` line omits. */
   readonly listening?: Member
   /** The member list with the new member. */
   readonly next: Membership
@@ -60,7 +60,7 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
     throw new CommandError(`${host} and ${hostOf(apart)} could not reach each other. Use loopback for all members or for none`)
   const sharesHost = others.some((each) => machineOf(hostOf(each)) === machineOf(host))
 
-  // The ports in the file belong to its own member, so that member is the model.
+  // Prefer the member that owns the source zoo.cfg as the template, because the ports in that file are that member's.
   const model = [membership.members.get(serverIdOf(source)), ...others, old].find(
     (each) => each !== undefined && !isArchive(each),
   )
@@ -74,7 +74,7 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
   const client = (address: Member['client'] | undefined): Member['client'] =>
     address == null ? null : { host: matchingListener(address.host, host), port: moved(address.port, base) }
   const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
-  // `reconfig` accepts only lines with a client port.
+  // The fallback client address, because `reconfig` accepts only `server.N` lines with a client port.
   const listed = {
     host: source.get('clientPortAddress') ?? source.get('secureClientPortAddress') ?? '0.0.0.0',
     port: portOf(base),
@@ -105,7 +105,7 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
     if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, matchingListener(value, host))
     if (PORT_KEYS.includes(key)) settings.set(key, `${moved(Number(value), model)}`)
     if (key === 'dataLogDir' && movesPorts) settings.set(key, folder.data === folder.dataDir ? folder.data : `${value}-${id}`)
-    // The server removes these keys, too, when it rewrites the file.
+    // Drop client port keys that the `server.N` line covers, as the server does when it rewrites zoo.cfg.
     if (/^clientPort(Address)?$/.test(key) && member.client !== null) settings.delete(key)
     if (/^secureClientPort(Address)?$/.test(key) && member.secureClient !== null) settings.delete(key)
   }
@@ -133,8 +133,8 @@ export function serverLineOf(member: Member): string {
 }
 
 /**
- * Writes the folder, or keeps the one of an earlier run. Throws a `CommandError` if that one is out of date. 0.6.0 did not read the
- * flags in `java.env`, so its folder may lack those of `flagKeys` that protect nothing. Returns them.
+ * Writes the new member's folder, or keeps one from an earlier run. Throws a `CommandError` if that folder is out of date, unless it
+ * only lacks `flagKeys` unrelated to access control, because release 0.6.0 did not read `java.env`. Returns those missing keys.
  */
 export function writeMemberFolder(
   { id, config, settings, member, next }: JoiningMember,
@@ -144,7 +144,7 @@ export function writeMemberFolder(
   if (existsSync(folder)) {
     const found = existsSync(config) ? readSettings(config) : new Map<string, string>()
     const keys = [...new Set([...settings.keys(), ...found.keys()])].filter((key) => settings.get(key) !== found.get(key))
-    // A server that runs in this folder has moved the lines to a dynamic file.
+    // Compare the `server.N` line too, unless a server started in this folder has moved it to a dynamic configuration file.
     const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
     if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== serverLineOf(member))
       keys.push(`server.${id}`)
@@ -160,7 +160,7 @@ export function writeMemberFolder(
     [join(staged, 'zoo.cfg'), `${lines.join('\n')}\n`],
     [join(staged, 'data', 'myid'), `${id}\n`],
   ])
-  // With this marker the server never begins with an empty tree, even if it meets only other new members.
+  // Add the awaiting-leader marker, so that the server never starts with an empty tree, even if it meets only other new members.
   const disk = new MemoryDisk()
   disk.makeDirectory('/version-2')
   beginAwaitingLeader(disk, { ...locateDirectories('/data', '/data'), snapshotDirectory: '/version-2' })

@@ -21,7 +21,7 @@ import { queryMember } from '../survey/query-member.ts'
 import { type JoiningMember, serverLineOf } from './new-member.ts'
 
 export const REQUEST_TIMEOUT_MS = 30_000
-/** After these errors the next poll of the ensemble shows whether the change is still needed. */
+/** The transient error codes. After one of them, the next poll shows whether the reconfiguration is still needed. */
 const PASSING = [
   'CONNECTION_LOSS',
   'SESSION_EXPIRED',
@@ -44,7 +44,7 @@ export interface PolledEnsemble {
   readonly status: EnsembleStatus
 }
 
-/** `known` is the member list from the last poll, because the named member may be the one that leaves. */
+/** Polls all members. `known` is the previous poll's member list, needed if the member that the user named is being removed. */
 export async function pollEnsemble(
   start: DiscoverySeeds,
   known: Membership | null,
@@ -53,7 +53,7 @@ export async function pollEnsemble(
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const status = ensembleStatusOf(ensemble)
-  // A removed member, or one that is down, may have an old member list.
+  // Prefer the leader's member list, because a removed or failed member may have a stale one.
   const lists = [status.leader?.info, ...members].flatMap((info) => listOf(info) ?? [])
   const list = lists[0] !== undefined && status.leader?.info.diagnosis != null ? lists[0] : ensemble.membership
   if (list === null) {
@@ -63,7 +63,7 @@ export async function pollEnsemble(
         : members.map((info) => `${capitalize(info.name)}: ${notServingReason(info)}`).join('\n'),
     )
   }
-  // A server may have 0.0.0.0 in its own line, so the others must tell its address.
+  // A server may list itself as 0.0.0.0, so take its address from another member's list.
   const isReachable = (member?: Member): boolean => member?.addresses.every(({ host }) => !isAnyAddress(host)) === true
   const lines = [...list.members].map(
     ([id, member]) => [id, [member, ...lists.map((each) => each.members.get(id))].find(isReachable) ?? member] as const,
@@ -82,7 +82,7 @@ function listOf(info: MemberInfo | undefined): Membership | null {
   return info?.diagnosis?.membership == null ? null : parseMembershipText(info.diagnosis.membership, true)
 }
 
-/** Asks the new member after the leader, so that a lag of 0 proves that it has all earlier writes. */
+/** Polls the new member. The leader was polled earlier, in `view`, so a lag of 0 proves that the member has all earlier writes. */
 export async function pollNewMember(
   { id, member, listening = member, next, adminPort }: JoiningMember,
   view: PolledEnsemble,
@@ -103,7 +103,7 @@ export async function pollNewMember(
   return ensembleStatusOf({ members, membership: next }).members.at(-1)
 }
 
-/** The members that the leader can count on. */
+/** The ids of the members that currently count toward the quorum. */
 export function reliableMemberIds({ status }: PolledEnsemble): number[] {
   return status.members.filter(countsTowardQuorum).flatMap(({ info }) => info.id ?? [])
 }
@@ -117,13 +117,13 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 
 /** Opens a session with the operator's login, if possible on another member than `id`. */
 export async function openOperatorSession(id: number, { status }: PolledEnsemble, connector: Connector): Promise<ZooKeeper> {
-  // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
+  // Avoid member `id`, which may drop clients when removed. Prefer the leader: replies wait for the disk, and slow disks rarely lead.
   const endpoints = status.members
     .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
     .toSorted((one, other) => Number(one.info.id === id) - Number(other.info.id === id))
     .map(({ info }) => info.endpoint)
-  // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
+  // If the user named a TLS port, use TLS for the session, although discovery finds the other members at their plain-text ports.
   const tlsPorts = ({ client, secure }: Endpoint): HostPort[] =>
     [client ?? [], secure ?? []].flat().filter((each) => connector.speaksTls(addressText(each)))
   const isTlsNamed = status.members.some(({ info }) => tlsPorts(info.endpoint).length > 0)
@@ -155,13 +155,13 @@ export async function openOperatorSession(id: number, { status }: PolledEnsemble
 export async function commitNoOp(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   try {
     await using client = await openOperatorSession(id, view, connector)
-    // Opening the session is not enough, because a local session is no transaction.
+    // Send a write, because opening a local session commits no transaction.
     await client.multi([{ type: 'check', path: '/', version: -1 }], { deadlineMs: REQUEST_TIMEOUT_MS })
     return null
   } catch (error) {
     if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
     const code = isZooKeeperError(error) ? error.code : String(error.cause)
-    // A refused write is a transaction, too.
+    // NO_AUTH counts as success, because a rejected write is also committed as a transaction.
     if (code === 'NO_AUTH') return null
     if (isTransientCode(code)) return code
     throw new CommandError(`No transaction has confirmed the list, so keep its former members running: ${error.message}`)
@@ -172,7 +172,7 @@ export function isTransientCode(code: string): boolean {
   return PASSING.includes(code)
 }
 
-/** Returns the error code if the change must be checked and perhaps sent again, and throws a `CommandError` if that is useless. */
+/** Sends the reconfiguration. Returns null on success, or an error code to recheck. Throws a `CommandError` if a retry cannot help. */
 export async function reconfigure(change: MemberChange, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const id = 'leaving' in change ? change.leaving : change.joining.id
   const { membership } = view

@@ -8,10 +8,10 @@ import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
 import { isTransientCode, openOperatorSession, type PolledEnsemble, REQUEST_TIMEOUT_MS } from './reconfiguration.ts'
 
-/** The node is replaced as a whole, which takes the permission for a reconfiguration. */
+/** The ACL of the replacement record. Updates delete and recreate the node, which requires the permission to reconfigure. */
 const READ_ONLY = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 
-/** Call this before the member list changes. Returns an error code if it must be repeated. */
+/** Records the replaced machine's addresses. Call it before the member list changes. Returns an error code if it must be retried. */
 export function recordOldMachine(old: Member, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const addresses = old.addresses.map(({ host, electionPort }) => addressText({ host, port: electionPort }))
   return update(old.id, view, connector, ({ formerAddresses, zxid }) => ({
@@ -20,14 +20,14 @@ export function recordOldMachine(old: Member, view: PolledEnsemble, connector: C
   }))
 }
 
-/** Call it when the successor is in sync. Returns an error code if it must be repeated. */
+/** Records that the replacement is complete. Call it once the new server is in sync. Returns an error code if it must be retried. */
 export function recordNewDisk(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   return update(id, view, connector, ({ formerAddresses }) =>
     formerAddresses.length === 0 ? null : { formerAddresses, zxid: view.membership.version },
   )
 }
 
-/** A login that may change the member list need not be able to write the node, so a refusal is only a warning. */
+/** Updates a member's replacement record. A refusal is only a warning, because a user who may reconfigure may lack write access. */
 async function update(
   id: number,
   view: PolledEnsemble,

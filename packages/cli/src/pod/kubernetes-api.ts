@@ -112,7 +112,7 @@ export async function isDeleted(pod: PodSettings): Promise<boolean> {
   return (await callApi<PodObject>(pod, 'GET', podPath(pod, pod.id))).metadata.deletionTimestamp !== undefined
 }
 
-/** Fails if the pod has changed since it was read. */
+/** Deletes a pod. Fails if the pod has changed since it was read. */
 export async function deletePod(pod: PodSettings, { id, uid, resourceVersion }: FetchedPod): Promise<void> {
   await callApi(pod, 'DELETE', podPath(pod, id), JSON.stringify({ preconditions: { uid, resourceVersion } }))
 }

@@ -20,7 +20,7 @@ export class MultiWorkload implements Workload {
   private readonly operations: Buffer[] = []
   private readonly end: Buffer = multiHeader(NO_TYPE, true)
   private readonly slotKey: Int32Array
-  /** `size` entries for each slot. */
+  /** The sequence number of each outstanding setData, with `size` entries per multi. */
   private readonly slotSequence: Int32Array
   private readonly slotVersion: Int32Array
 

@@ -36,7 +36,7 @@ function isReached({ diagnosis, client }: MemberInfo): boolean {
   return diagnosis !== null || client.kind === 'not serving'
 }
 
-/** An archive that refuses its leader keeps the member list of another ensemble on purpose. */
+/** Whether the archive follows the leader. One that refuses the leader deliberately keeps another ensemble's member list. */
 export function isArchiveFollowing({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.phase === 'broadcast'
 }

@@ -3,8 +3,8 @@ import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
 /**
- * Like other ignored settings, warnings about ineffective security settings must not change the exit code for a file that has passed before
- * an upgrade.
+ * Matches warnings about ineffective security settings. Like other ignored settings they are only notes, so that an upgrade does not
+ * change the exit code for a file that passed before.
  */
 const IDLE_PROTECTION = / protects? nothing: /
 

@@ -2,7 +2,7 @@ import { capitalize, type DiskInfo, type EnsembleInfo, membersWithDiagnosis } fr
 import type { Finding } from '../finding.ts'
 
 const MIB = 1024 * 1024
-/** A transaction log preallocates 64 MiB at a time. */
+/** Less free space than this is an error. A transaction log preallocates 64 MiB at a time. */
 const FREE_MIN_BYTES = 256 * MIB
 const FREE_WANTED_BYTES = 2048 * MIB
 const INODES_MIN = 100
@@ -34,7 +34,7 @@ function checkBytes(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     diagnosis.disks.flatMap(({ path, free_bytes: free }): Finding[] => {
       if (free === null) return [unreadable(name, path)]
-      // A snapshot is about as large as the data, and the old one stays until the next purge.
+      // Require free space for twice the data: a snapshot is about as large as the data, and the old one stays until the next purge.
       if (free >= Math.max(FREE_WANTED_BYTES, 2 * diagnosis.data_bytes)) return []
       return [
         {

@@ -1,7 +1,7 @@
 import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
-/** A healthy disk syncs in less than 10 ms, even a spinning disk with a write cache. */
+/** The p99 fsync latency that triggers a warning. A healthy disk needs under 10 ms, even a spinning disk with a write cache. */
 const SLOW_MS = 100
 
 /** Reports disks that hang or sync slowly. */

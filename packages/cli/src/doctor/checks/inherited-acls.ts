@@ -21,7 +21,7 @@ export function isAclInheritanceUsed({ members }: EnsembleInfo): boolean {
   return members.some(({ diagnosis }) => diagnosis?.acl_inherit)
 }
 
-/** Any voter can become the leader, whose setting decides. */
+/** Reports members whose `acl.inherit` differs. The leader's value applies, and any voter can become the leader. */
 export function checkAclInheritance({ members, membership }: EnsembleInfo): readonly Finding[] {
   const known = members.filter((member) => !isNonMember(member, membership))
   if (!known.some(({ diagnosis }) => diagnosis?.acl_inherit)) return []
@@ -42,7 +42,7 @@ export function checkAclInheritance({ members, membership }: EnsembleInfo): read
   ]
 }
 
-/** Null if the member may support the setting but does not report it. */
+/** The member's `acl.inherit`, formatted for display. Null if the member may support the setting but does not report it. */
 function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
   if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'
@@ -58,7 +58,7 @@ interface OpenNodes {
   readonly open_inheriting_paths: readonly string[]
 }
 
-/** Has one member search its tree. Returns no check if no member can. */
+/** Asks one member to search for nodes with open ACLs below protected nodes. Returns no check if no member can search. */
 export async function openAclChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly Check[]> {
   const able = membersWithDiagnosis(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]

@@ -13,7 +13,7 @@ import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */
 export function checkQuorum({ members, membership }: EnsembleInfo): readonly Finding[] {
-  // A member that serves has a quorum. So members that cannot be asked are left to the check of the admin ports.
+  // If any member serves, a quorum exists. Members with unknown addresses then count as up, and `checkAdminPorts` reports them.
   const mayServe = (member: MemberInfo): boolean => isServing(member) || (hasUnknownAddress(member) && members.some(isServing))
   const away = members.filter((member) => !mayServe(member))
   if (membership === null) return away.map(aloneAndAway)
@@ -60,7 +60,7 @@ function oneAway(member: MemberInfo, isFragile: boolean): Finding {
   }
 }
 
-/** A hint for members that run without a leader. Without a diagnosis, they may or may not use TLS. */
+/** A hint about certificate host names, for leaderless members that use quorum TLS or whose TLS settings are unknown. */
 function tlsHint(away: readonly MemberInfo[]): string {
   const mayBeRefused = ({ diagnosis, client }: MemberInfo): boolean =>
     diagnosis === null ? client.kind === 'not serving' : diagnosis.leader_id === null && 'servers' in diagnosis.certificates

@@ -3,7 +3,7 @@ import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/internal/tools'
 import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
-/** Our client gives up its zxid after it has tried each member about once. */
+/** A zxid is reported only after this many refusals, because our client drops its zxid after trying each member about once. */
 const REFUSALS_MIN = 3
 /** The number of epochs that a restore skips by default. */
 const SPARE_EPOCHS = 1000

@@ -15,7 +15,7 @@ export function checkLeaderContact(info: EnsembleInfo): readonly Finding[] {
     }))
 }
 
-/** Whether a leader has named or counted its followers. */
+/** Whether the leader has reported the ids or the number of its followers. */
 export function isLeaderContactKnown(info: EnsembleInfo): boolean {
   return info.followerCount != null || ensembleStatusOf(info).leader?.info.diagnosis?.learner_ids != null
 }

@@ -64,7 +64,7 @@ function percent(share: number): string {
   return `${Math.round(share * 100)} %`
 }
 
-/** Only a leader or a standalone server deletes such nodes, so at most one member has a backlog. */
+/** Reports empty containers and expired TTL nodes that await deletion. Only a leader or a standalone server has this backlog. */
 export function checkContainerBacklog(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info)
     .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
