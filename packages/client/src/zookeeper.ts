@@ -585,8 +585,8 @@ const START_MS = 30_000
 export function connect(connectString: string, options?: ClientOptions & ConnectOptions): Promise<ZooKeeper>
 export async function connect(...given: [string, (ClientOptions & ConnectOptions)?]): Promise<ZooKeeper> {
   const [connectString, options = {}] = checkArguments('connect', clientSignature(given[0], true), given, given[1])
-  const sessionValue = Object.keys(CLIENT_OPTIONS).map((name) => [name, Reflect.get(options, name)])
-  const client = new ZooKeeper(connectString, Object.fromEntries(sessionValue))
+  const entries = Object.keys(CLIENT_OPTIONS).map((name) => [name, Reflect.get(options, name)])
+  const client = new ZooKeeper(connectString, Object.fromEntries(entries))
   try {
     const { deadlineMs, signal } = options
     if (deadlineMs !== undefined || signal !== undefined) return await client.connect({ deadlineMs, signal } as ConnectOptions)

@@ -28,7 +28,7 @@ export interface LeaderEffects<Link extends object> {
   sendLeaderInfo(link: Link, zxid: number): void
   /**
    * Synchronises the learner, now or over many turns. The shell plans with `LearnerSync`, asks `leader.beginSync` for a slot, and sends the
-   * missing transactions. Then it calls `LearnerSync.startForwarding` and `leader.syncQueued` in one turn. `learner` is the history at the time
+   * missing transactions. Then it calls `LearnerSync.sendRemaining` and `leader.syncQueued` in one turn. `learner` is the history at the time
    * when the learner connected.
    */
   synchronise(link: Link, learner: LearnerHistory): void
