@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
-import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
+import { medianAndRangeOf } from '../packages/bench/src/compare/statistics.ts'
 
 const RUN_MS = 500
 const WARM_UP_RUNS = 4
@@ -97,7 +97,7 @@ async function run({ loops, step }: Row, library: Library): Promise<Run> {
 }
 
 function median(runs: readonly Run[], figure: keyof Run): number {
-  return spreadOf(runs.slice(WARM_UP_RUNS).map((each) => each[figure]))?.median ?? 0
+  return medianAndRangeOf(runs.slice(WARM_UP_RUNS).map((each) => each[figure]))?.median ?? 0
 }
 
 function cellsOf(runs: readonly Run[]): string[] {

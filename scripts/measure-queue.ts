@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
 import { integerAtLeast, numberOption, readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
-import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
+import { medianAndRangeOf } from '../packages/bench/src/compare/statistics.ts'
 import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 import { printLockRates } from './measure-locks.ts'
 
@@ -87,7 +87,7 @@ async function medians(repeats: number, ...runs: (() => Promise<number>)[]): Pro
   const rates = runs.map((): number[] => [])
   for (let count = 0; count < WARM_UP_RUNS + repeats; count++)
     for (const [index, run] of runs.entries()) rates[index]?.push(await run())
-  return rates.map((all) => spreadOf(all.slice(WARM_UP_RUNS))?.median ?? 0)
+  return rates.map((all) => medianAndRangeOf(all.slice(WARM_UP_RUNS))?.median ?? 0)
 }
 
 interface Workers extends AsyncDisposable {

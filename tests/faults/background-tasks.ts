@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { fourLetterWord, freePort, returnPort } from '../support/server-process.ts'
+import { fourLetterWord, freePort, releasePort } from '../support/server-process.ts'
 import { delay, expect, type FaultSuite } from './suite.ts'
 import { MemoryMount } from './temporary-mount.ts'
 
@@ -99,7 +99,7 @@ async function withMishap(mishap: Mishap): Promise<string> {
   } finally {
     for (const { disk, port } of members) {
       disk.remove()
-      returnPort(port)
+      releasePort(port)
     }
   }
 }

@@ -8,11 +8,11 @@ import {
   choiceOption,
   integerAtLeast,
   numberOption,
-  parsePattern,
+  parseRegexOption,
   readCommandLine,
   UsageError,
 } from '../../packages/bench/src/command-line.ts'
-import { machineText, readMachineInfo } from '../../packages/bench/src/compare/machine-info.ts'
+import { formatMachineInfo, readMachineInfo } from '../../packages/bench/src/compare/machine-info.ts'
 import { fetchApacheRelease } from '../compat/apache-release.ts'
 import { otherClassPath } from '../support/server-process.ts'
 import { type Cell, measureCell, warmUp } from './links/cell.ts'
@@ -81,7 +81,7 @@ const options = readCommandLine(
     },
   },
   ({ values: { fail = [], ...values } }) => {
-    const only = parsePattern('--only', values.only ?? '')
+    const only = parseRegexOption('--only', values.only ?? '')
     const named = [...(values.failures ? DOCUMENTED_SCENARIOS : []), ...fail].map(parseScenario)
     const hasFailures = named.length > 0
     if (!hasFailures && (values['sync-ms'] ?? values.server ?? values.logs) !== undefined)
@@ -132,7 +132,7 @@ function chooseApache(): string {
 
 function printMachine(): void {
   const machine = readMachineInfo(tmpdir())
-  console.log(`${machineText(machine)}; ${machine.java}`)
+  console.log(`${formatMachineInfo(machine)}; ${machine.java}`)
 }
 
 async function printTable(cells: readonly Cell[]): Promise<void> {

@@ -21,7 +21,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@tskeeper/client'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
-import { fourLetterWord, freePort, isFree } from '../support/server-process.ts'
+import { fourLetterWord, freePort, isPortFree } from '../support/server-process.ts'
 import { until, untilServing } from '../support/waiting.ts'
 import { makeInstallation } from './installation.ts'
 
@@ -264,7 +264,7 @@ test('quickstart needs no configuration file and prints its locations in four li
   do {
     adminPort = await freePort()
     port = adminPort - 5899
-  } while (!(await isFree(port)))
+  } while (!(await isPortFree(port)))
   const child = launch('tskeeper', ['server', 'start-foreground', '--quickstart', '--port', String(port)])
   const stdout = collect(child.stdout)
   await untilServing(port)

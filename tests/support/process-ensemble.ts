@@ -12,7 +12,7 @@ import {
   fourLetterWord,
   freePort,
   launchServer,
-  returnPort,
+  releasePort,
   type ServerConfig,
   type ServerProcess,
   type ServerTarget,
@@ -434,7 +434,7 @@ export class ProcessEnsemble implements AsyncDisposable {
     rmSync(this.directory, { recursive: true, force: true })
     directories.delete(this.directory)
     for (const { quorum, election, client } of this.ports.values())
-      for (const port of [quorum, election, client]) returnPort(port)
+      for (const port of [quorum, election, client]) releasePort(port)
   }
 }
 

@@ -12,7 +12,7 @@ import {
   type LaunchOptions,
   LoggedProcess,
 } from '../../packages/bench/src/harness/logged-process.ts'
-import { freePort, freePortPair, isFree, returnPort } from '../../packages/bench/src/harness/ports.ts'
+import { freePort, freePortPair, isPortFree, releasePort } from '../../packages/bench/src/harness/ports.ts'
 import {
   APACHE_JAR,
   apacheCommand,
@@ -23,7 +23,7 @@ import {
 import { DEFAULT_WAIT_TIMEOUT_MS } from '../../packages/testing/src/eventually.ts'
 import { assertThreadsStarted, TEST_THREADS } from './io-threads.ts'
 
-export { type ExitStatus, freePort, freePortPair, isFree, returnPort, type ServerConfig }
+export { type ExitStatus, freePort, freePortPair, isPortFree, releasePort, type ServerConfig }
 
 export type ServerTarget = 'ours' | 'apache'
 

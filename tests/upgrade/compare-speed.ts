@@ -3,7 +3,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { ORDINARY_ROWS } from '../../packages/bench/src/compare/load-rows.ts'
+import { TYPICAL_SCENARIO_PATTERN } from '../../packages/bench/src/compare/load-scenarios.ts'
 import { compile } from '../support/compile.ts'
 import { checkoutOf, RELEASES, REPOSITORY, setup } from './releases.ts'
 
@@ -16,7 +16,7 @@ const PLAN = '--max-loss 10 --starts 5 --repeat 6 --duration 2 --warmup 1'.split
 
 process.once('exit', setup())
 compile()
-const words = [COMPARE, '--a', `ours:${checkoutOf(RELEASES[0].version)}`, '--only', ORDINARY_ROWS.source, ...PLAN]
+const words = [COMPARE, '--a', `ours:${checkoutOf(RELEASES[0].version)}`, '--only', TYPICAL_SCENARIO_PATTERN.source, ...PLAN]
 for (const size of [[], ['--ensemble', '3']]) {
   const { status } = spawnSync(process.execPath, [...words, ...size, ...process.argv.slice(2)], { stdio: 'inherit' })
   if (status !== 0) process.exitCode = 1

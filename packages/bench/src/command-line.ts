@@ -56,7 +56,7 @@ export function readCommandLine<T extends ParseArgsConfig, R>(
 }
 
 /** Runs a program that reads its own command line. A `UsageError` is printed with the usage. */
-export async function runProgram(usage: string, main: () => Promise<void>): Promise<void> {
+export async function runWithUsageErrors(usage: string, main: () => Promise<void>): Promise<void> {
   try {
     await main()
   } catch (error) {
@@ -117,7 +117,7 @@ export function choiceOption<T extends string, F extends T | null>(
 }
 
 /** Compiles a case-insensitive pattern. `name` is the option's name, for the error message. */
-export function parsePattern(name: string, text: string): RegExp {
+export function parseRegexOption(name: string, text: string): RegExp {
   try {
     return new RegExp(text, 'i')
   } catch (error) {
@@ -126,6 +126,6 @@ export function parsePattern(name: string, text: string): RegExp {
 }
 
 /** Quotes arguments for a shell. */
-export function shellWords(words: readonly string[]): string {
+export function quoteShellArguments(words: readonly string[]): string {
   return words.map((word) => (/^[\w./:=+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ')
 }

@@ -1,19 +1,19 @@
 /** `npm run bench:compare`: two servers side by side, in one run on one machine. See docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runProgram, shellWords, UsageError } from './command-line.ts'
+import { quoteShellArguments, runWithUsageErrors, UsageError } from './command-line.ts'
+import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from './compare/benchmark-target.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
-import { type Comparison, comparisonTables, failedLoadLines } from './compare/comparison-report.ts'
-import { compareEnsembleLifeCycle, ensembleLifeCycleRowNames } from './compare/ensemble-life-cycle.ts'
-import { compareLifeCycle, type LifeCycleRow, lifeCycleRowNames } from './compare/life-cycle.ts'
-import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
-import { ensembleRows, type LoadRow, loadRows, withoutGoals } from './compare/load-rows.ts'
+import { type BenchmarkComparison, comparisonTables, failedLoadLines } from './compare/comparison-report.ts'
+import { compareEnsembleLifeCycle, ensembleLifeCycleRowNames } from './compare/failover-and-memory.ts'
+import { compareLoads, type PairedLoadResult } from './compare/load-comparison.ts'
+import { ensembleScenarios, type LoadScenario, standaloneScenarios, withoutPerformanceGoals } from './compare/load-scenarios.ts'
 import { fileSystemOf, readMachineInfo } from './compare/machine-info.ts'
-import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
+import { ENSEMBLE_RESULTS_BLOCK, replaceMarkdownBlock, STANDALONE_RESULTS_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
-import { MeasuredServer, stopAndClear } from './compare/measured-server.ts'
+import { MeasuredServer, stopAndDeleteData } from './compare/measured-server.ts'
 import { checkRegressions } from './compare/regression-check.ts'
-import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
+import { compareLifeCycle, type LifeCycleRow, lifeCycleRowNames } from './compare/startup-and-memory.ts'
 import { killProcessesOnExit } from './harness/logged-process.ts'
 
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
@@ -29,17 +29,21 @@ async function main(): Promise<void> {
   }
   if (process.platform !== 'linux') throw new UsageError('the comparison reads /proc: it runs on Linux only')
   const options = parseCompareOptions(argv)
-  const allRows = options.ensembleSize === null ? loadRows(options.isQuick) : ensembleRows()
+  const allRows = options.ensembleSize === null ? standaloneScenarios(options.isQuick) : ensembleScenarios()
   const lifeNames = options.ensembleSize === null ? lifeCycleRowNames(options.nodes) : ensembleLifeCycleRowNames(options.nodes)
   if (options.isList) {
     console.log([...allRows.map((row) => row.name), ...lifeNames].join('\n'))
     return
   }
   const selected = allRows.filter((row) => options.only === null || options.only.test(row.name))
-  const rows = options.maxLossPercent === null ? selected : selected.map(withoutGoals)
-  const sized = (target: Target): Target => (options.apacheHeapMb === null ? target : withHeap(target, options.apacheHeapMb))
-  const targets: readonly [Target, Target] = [sized(parseTarget(options.a)), sized(parseTarget(options.b))]
-  for (const target of targets) checkTarget(target)
+  const rows = options.maxLossPercent === null ? selected : selected.map(withoutPerformanceGoals)
+  const sized = (target: BenchmarkTarget): BenchmarkTarget =>
+    options.apacheHeapMb === null ? target : withJavaHeap(target, options.apacheHeapMb)
+  const targets: readonly [BenchmarkTarget, BenchmarkTarget] = [
+    sized(parseBenchmarkTarget(options.a)),
+    sized(parseBenchmarkTarget(options.b)),
+  ]
+  for (const target of targets) checkTargetInstalled(target)
   mkdirSync(options.directory, { recursive: true })
   const fileSystem = fileSystemOf(options.directory)
   if (MEMORY_FILE_SYSTEMS.includes(fileSystem)) {
@@ -47,7 +51,7 @@ async function main(): Promise<void> {
       `--directory ${options.directory} is on ${fileSystem}, where syncs cost nothing: choose a directory on a disk`,
     )
   }
-  const command = `npm run bench:compare -- ${shellWords(argv)}`.replace(/ -- $/, '')
+  const command = `npm run bench:compare -- ${quoteShellArguments(argv)}`.replace(/ -- $/, '')
   const result = await compare(options, targets, rows, command).finally(() => {
     if (options.isTemporary) rmSync(options.directory, { recursive: true, force: true })
   })
@@ -57,8 +61,8 @@ async function main(): Promise<void> {
       : checkRegressions(result, options.maxLossPercent)
   console.log(text)
   if (options.markdownPath !== null) {
-    const marks = options.ensembleSize === null ? SERVER_BLOCK : ENSEMBLE_BLOCK
-    writeFileSync(options.markdownPath, replaceBlock(readFileSync(options.markdownPath, 'utf8'), text, marks))
+    const marks = options.ensembleSize === null ? STANDALONE_RESULTS_BLOCK : ENSEMBLE_RESULTS_BLOCK
+    writeFileSync(options.markdownPath, replaceMarkdownBlock(readFileSync(options.markdownPath, 'utf8'), text, marks))
   }
   for (const line of failed) console.error(`FAILED: ${line}`)
   if (failed.length > 0) process.exitCode = 2
@@ -66,15 +70,15 @@ async function main(): Promise<void> {
 
 async function compare(
   options: CompareOptions,
-  targets: readonly [Target, Target],
-  rows: readonly LoadRow[],
+  targets: readonly [BenchmarkTarget, BenchmarkTarget],
+  rows: readonly LoadScenario[],
   command: string,
-): Promise<Comparison> {
+): Promise<BenchmarkComparison> {
   const [a, b] = targets
   // Comparing a target with itself shows the measurement noise. The two sides then need different names.
   const names = a.name === b.name ? { a: `${a.name} (A)`, b: `${b.name} (B)` } : { a: a.name, b: b.name }
   const machine = readMachineInfo(options.directory)
-  const made = (pairs: readonly LoadPair[], life: readonly LifeCycleRow[]): Comparison => ({
+  const made = (pairs: readonly PairedLoadResult[], life: readonly LifeCycleRow[]): BenchmarkComparison => ({
     machine,
     command,
     ...names,
@@ -84,27 +88,27 @@ async function compare(
     pairs,
     life,
   })
-  const save = (result: Comparison): void => {
+  const save = (result: BenchmarkComparison): void => {
     if (options.outPath !== null) writeFileSync(options.outPath, `${JSON.stringify(result, null, 1)}\n`)
   }
   const log = (line: string): void => console.error(line)
-  const pairs: LoadPair[] = []
+  const pairs: PairedLoadResult[] = []
   const named = [
     { ...a, name: names.a },
     { ...b, name: names.b },
   ] as const
-  const both = async <T>(create: (target: Target, directory: string) => Promise<T>): Promise<readonly [T, T]> => [
+  const both = async <T>(create: (target: BenchmarkTarget, directory: string) => Promise<T>): Promise<readonly [T, T]> => [
     await create(named[0], join(options.directory, 'a')),
     await create(named[1], join(options.directory, 'b')),
   ]
   const load = async (sides: readonly [Side, Side]): Promise<void> => {
-    const plan = { ...options, log, save: (some: readonly LoadPair[]) => save(made([...pairs, ...some], [])) }
+    const plan = { ...options, log, save: (some: readonly PairedLoadResult[]) => save(made([...pairs, ...some], [])) }
     for (let start = 0; start < options.starts; start++) {
       try {
         for (const side of sides) await side.startEmpty()
         pairs.push(...(await compareLoads(...sides, rows, plan)))
       } finally {
-        await stopAndClear(sides)
+        await stopAndDeleteData(sides)
       }
     }
   }
@@ -124,4 +128,4 @@ async function compare(
 }
 
 killProcessesOnExit()
-await runProgram(COMPARE_USAGE, main)
+await runWithUsageErrors(COMPARE_USAGE, main)

@@ -1,14 +1,14 @@
 /** `npm run bench:cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { integerAtLeast, numberAtLeast, numberOption, parsePattern, readCommandLine, UsageError } from './command-line.ts'
-import { ensembleRows, type LoadRow, loadRows } from './compare/load-rows.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseRegexOption, readCommandLine, UsageError } from './command-line.ts'
+import { type BenchmarkTarget, parseBenchmarkTarget } from './compare/benchmark-target.ts'
+import { ensembleScenarios, type LoadScenario, standaloneScenarios } from './compare/load-scenarios.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { measureLoad } from './compare/measured-load.ts'
 import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
-import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
-import { parseTarget, type Target } from './compare/target.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 
 const USAGE = `usage: bench:cost [options]
 
@@ -26,12 +26,12 @@ const SERVER_PROCESSOR = '0'
 const LOAD_PROCESSOR = '1'
 
 interface Side {
-  readonly target: Target
+  readonly target: BenchmarkTarget
   readonly config: ExtraConfig
 }
 
 function sideOf(target = 'ours', line?: string): Side {
-  const { name, command } = parseTarget(target)
+  const { name, command } = parseBenchmarkTarget(target)
   const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(line ?? '') ?? []
   if (line !== undefined && key === undefined) throw new UsageError(`a line of the configuration is KEY=VALUE, not ${line}`)
   return {
@@ -40,9 +40,11 @@ function sideOf(target = 'ours', line?: string): Side {
   }
 }
 
-function rowsOf(isEnsemble: boolean, pattern = '^[gs]et 64x32'): LoadRow[] {
-  const only = parsePattern('--only', pattern)
-  const rows = (isEnsemble ? ensembleRows() : loadRows(false)).filter(({ name, isCounted }) => !isCounted && only.test(name))
+function rowsOf(isEnsemble: boolean, pattern = '^[gs]et 64x32'): LoadScenario[] {
+  const only = parseRegexOption('--only', pattern)
+  const rows = (isEnsemble ? ensembleScenarios() : standaloneScenarios(false)).filter(
+    ({ name, isCounted }) => !isCounted && only.test(name),
+  )
   if (rows.length === 0) throw new UsageError(`--only ${pattern} matches no row: bench:compare --list prints their names`)
   return rows
 }
@@ -75,7 +77,7 @@ const settings = readCommandLine(
 )
 
 /** The CPU microseconds per operation for each side. */
-async function measurePair(sides: readonly Side[], row: LoadRow, top: string): Promise<number[]> {
+async function measurePair(sides: readonly Side[], row: LoadScenario, top: string): Promise<number[]> {
   const servers: (MeasuredServer | MeasuredEnsemble)[] = []
   try {
     for (const [index, side] of sides.entries()) servers.push(await start(side, join(top, String(index))))
@@ -116,6 +118,6 @@ for (const row of settings.rows) {
     const [a = 0, b = 0] = inOrder(await measurePair(inOrder(settings.sides), row, top))
     pairs.push([a, b])
   }
-  const spreads = [spreadOf(pairs.map(([a]) => a)), spreadOf(pairs.map(([, b]) => b)), ratioOf(pairs)]
-  console.log([row.name, ...spreads.map(spreadText)].join(' | '))
+  const spreads = [medianAndRangeOf(pairs.map(([a]) => a)), medianAndRangeOf(pairs.map(([, b]) => b)), summarizeRatios(pairs)]
+  console.log([row.name, ...spreads.map(formatMedianAndRange)].join(' | '))
 }

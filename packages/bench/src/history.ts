@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { integerAtLeast, numberOption, readCommandLine } from './command-line.ts'
 import { measureAlternately } from './compare/alternating-runs.ts'
+import { parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
-import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
-import { parseTarget } from './compare/target.ts'
-import { samplePath, writeSampleHistory } from './history/sample-history.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
+import { sampleNodePath, writeSampleHistory } from './history/sample-history.ts'
 
 const USAGE = `usage: bench:history [options]
 
@@ -79,7 +79,7 @@ const settings = readCommandLine(
 )
 const { transactions, nodes, repeats } = settings
 const directory = settings.directory ?? mkdtempSync(join(tmpdir(), 'bench-history-'))
-const path = samplePath(Math.floor(nodes / 3))
+const path = sampleNodePath(Math.floor(nodes / 3))
 
 async function measureCommands(): Promise<void> {
   console.log('command | first line ms | all ms | MB')
@@ -90,7 +90,9 @@ async function measureCommands(): Promise<void> {
   ]) {
     const runs: Run[] = []
     while (runs.length < repeats) runs.push(await measure([...args, '--data', directory]))
-    const figures = (['firstMs', 'totalMs', 'peakMb'] as const).map((key) => spreadText(spreadOf(runs.map((run) => run[key]))))
+    const figures = (['firstMs', 'totalMs', 'peakMb'] as const).map((key) =>
+      formatMedianAndRange(medianAndRangeOf(runs.map((run) => run[key]))),
+    )
     console.log([args.join(' '), ...figures].join(' | '))
   }
 }
@@ -100,14 +102,16 @@ async function compareWithStart(): Promise<void> {
   const args = ['get', path, '--at', `0x${transactions.toString(16)}`, '--data', directory]
   const get = async (): Promise<number> => (await measure(args)).totalMs
   const { a, b } = await measureAlternately([get, startServer], repeats, (run) => run())
-  const ratio = ratioOf(a.map((ms, index) => [ms, b[index] ?? null]))
-  console.log(`\nget --at, ms | start of a server, ms | ratio\n${[spreadOf(a), spreadOf(b), ratio].map(spreadText).join(' | ')}`)
+  const ratio = summarizeRatios(a.map((ms, index) => [ms, b[index] ?? null]))
+  console.log(
+    `\nget --at, ms | start of a server, ms | ratio\n${[medianAndRangeOf(a), medianAndRangeOf(b), ratio].map(formatMedianAndRange).join(' | ')}`,
+  )
 }
 
 /** Starts a server on hard links to the sample's files, so that its new files do not end up in the sample. */
 async function startServer(): Promise<number> {
   const place = join(directory, 'server')
-  const server = await MeasuredServer.create(parseTarget('ours'), place)
+  const server = await MeasuredServer.create(parseBenchmarkTarget('ours'), place)
   const files = join(place, 'data', 'version-2')
   mkdirSync(files, { recursive: true })
   try {

@@ -5,22 +5,22 @@ import {
   integerAtLeast,
   numberAtLeast,
   numberOption,
-  parsePattern,
+  parseRegexOption,
   readCommandLine,
   textOption,
   UsageError,
 } from './command-line.ts'
 import { measureAlternately } from './compare/alternating-runs.ts'
+import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { tableWithHeading } from './compare/comparison-report.ts'
 import { flushPageCache } from './compare/idle-machine.ts'
 import { runLoadProcess } from './compare/load-process.ts'
-import { sleep } from './compare/loopback.ts'
-import { machineText, readMachineInfo } from './compare/machine-info.ts'
+import { formatMachineInfo, readMachineInfo } from './compare/machine-info.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
-import { compactNumberText, ratioOf, type Spread, spreadOf } from './compare/statistics.ts'
-import { checkTarget, parseTarget, type Target } from './compare/target.ts'
+import { sleep } from './compare/server-probes.ts'
+import { compactNumberText, type MedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 import { ControlSession } from './load/control-session.ts'
 import { monotonicMs } from './load/generator-usage.ts'
 import { LatencyHistogram } from './load/histogram.ts'
@@ -52,8 +52,11 @@ const WATCH_ROUNDS_PER_S = 20
 const text = { type: 'string' } as const
 const options = { a: text, b: text, only: text, repeat: text, duration: text, warmup: text, prime: text }
 const plan = readCommandLine(USAGE, { options }, ({ values }) => {
-  const targets = [parseTarget(textOption(values, 'a', 'apache')), parseTarget(textOption(values, 'b', 'ours'))] as const
-  for (const target of targets) checkTarget(target)
+  const targets = [
+    parseBenchmarkTarget(textOption(values, 'a', 'apache')),
+    parseBenchmarkTarget(textOption(values, 'b', 'ours')),
+  ] as const
+  for (const target of targets) checkTargetInstalled(target)
   const durationS = numberOption(values, 'duration', 5, numberAtLeast(0.1))
   const interval = `--duration ${durationS} --warmup ${numberOption(values, 'warmup', 2, numberAtLeast(0))}`
   const noises = Object.entries({
@@ -64,7 +67,7 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => {
     events: `watch --connections 1000 --payload 100 --operations ${Math.ceil(durationS * WATCH_ROUNDS_PER_S)}`,
     sessions: `connect --connections 200 ${interval}`,
   })
-  const only = parsePattern('--only', textOption(values, 'only', ''))
+  const only = parseRegexOption('--only', textOption(values, 'only', ''))
   const [alone = [], ensemble = []] = PLACES.map((places) =>
     places
       .flatMap((place) => noises.map(([noise, load]) => ({ name: `${place}, ${noise}`, place, load })))
@@ -83,7 +86,7 @@ interface System {
   readonly far: string
 }
 
-async function start(target: Target, isEnsemble: boolean): Promise<System> {
+async function start(target: BenchmarkTarget, isEnsemble: boolean): Promise<System> {
   const home = mkdtempSync(join(directory, 'system-'))
   if (!isEnsemble) {
     const servers = await MeasuredServer.create(target, home)
@@ -140,9 +143,9 @@ async function measure(quietAddress: string, noiseAddress: string, load: string)
 }
 
 function cell(pairs: readonly (readonly [b: number | null, a: number | null])[]): string {
-  const median = (spread: Spread | null): string => (spread === null ? '-' : compactNumberText(spread.median))
-  const [b, a] = [0, 1].map((side) => median(spreadOf(pairs.flatMap((pair) => pair[side] ?? []))))
-  return `${b} / ${a} (${median(ratioOf(pairs))})`
+  const median = (spread: MedianAndRange | null): string => (spread === null ? '-' : compactNumberText(spread.median))
+  const [b, a] = [0, 1].map((side) => median(medianAndRangeOf(pairs.flatMap((pair) => pair[side] ?? []))))
+  return `${b} / ${a} (${median(summarizeRatios(pairs))})`
 }
 
 const [targetA, targetB] = plan.targets
@@ -171,5 +174,7 @@ for (const rows of [plan.alone, plan.ensemble].filter(({ length }) => length > 0
   }
 }
 const machine = readMachineInfo(directory)
-console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: medians of ${plan.repeats} pairs of ${plan.durationS} s.\n`)
+console.log(
+  `${formatMachineInfo(machine)}.\nMeasured on ${machine.date}: medians of ${plan.repeats} pairs of ${plan.durationS} s.\n`,
+)
 console.log(tableWithHeading(`A quiet client: ${targetB.name} / ${targetA.name} (ratio)`, ['noise', ...COLUMNS], lines))

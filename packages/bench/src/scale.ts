@@ -1,8 +1,8 @@
 /** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
-import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram } from './command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors } from './command-line.ts'
+import { checkTargetInstalled, parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
-import { checkTarget, parseTarget } from './compare/target.ts'
-import { measureScale, type ScaleRow } from './scale/measure-scale.ts'
+import { measureReadScaling, type ReadScalingResult } from './scale/measure-read-scaling.ts'
 
 const USAGE = `usage: bench:scale [options]
 
@@ -32,9 +32,9 @@ async function main(): Promise<void> {
     console.log(USAGE)
     return
   }
-  const target = parseTarget(values.target ?? 'ours')
-  checkTarget(target)
-  const rows = await measureScale({
+  const target = parseBenchmarkTarget(values.target ?? 'ours')
+  checkTargetInstalled(target)
+  const rows = await measureReadScaling({
     target,
     sizes: (values.servers ?? '1,3,5').split(',').map((servers) => numberOption({ servers }, 'servers', 1, integerAtLeast(1))),
     cores: numberOption(values, 'cores', 0.1, { min: 0.02, max: 1, isInteger: false }),
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
   console.log(values.json === true ? JSON.stringify(rows) : table(rows))
 }
 
-function table(rows: readonly ScaleRow[]): string {
+function table(rows: readonly ReadScalingResult[]): string {
   const one = (rows[0]?.readsPerS ?? 0) / (rows[0]?.servers ?? 1)
   const lines = rows.map(({ servers, readsPerS, medianMs, serverCores, generatorCores }) =>
     [
@@ -65,4 +65,4 @@ function markdownTable(head: string, lines: readonly string[]): string {
   return [head, rule, ...lines].map((line) => `| ${line} |`).join('\n')
 }
 
-await runProgram(USAGE, main)
+await runWithUsageErrors(USAGE, main)

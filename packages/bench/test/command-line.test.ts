@@ -5,7 +5,7 @@ import {
   numberAtLeast,
   numberOption,
   parseCommandLine,
-  shellWords,
+  quoteShellArguments,
   UsageError,
 } from '../src/command-line.ts'
 
@@ -46,7 +46,7 @@ test.each([
 })
 
 test('arguments are quoted only where a shell needs it', () => {
-  expect(shellWords(['--only', 'a|b c', '--out', '/tmp/x-1.json', "it's", ''])).toBe(
+  expect(quoteShellArguments(['--only', 'a|b c', '--out', '/tmp/x-1.json', "it's", ''])).toBe(
     "--only 'a|b c' --out /tmp/x-1.json 'it'\\''s' ''",
   )
 })

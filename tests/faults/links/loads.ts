@@ -1,7 +1,7 @@
 // The columns of the table.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { spreadOf } from '../../../packages/bench/src/compare/statistics.ts'
+import { medianAndRangeOf } from '../../../packages/bench/src/compare/statistics.ts'
 import { RawClient, RawReplyError } from '../../support/raw-client.ts'
 import { delay } from '../suite.ts'
 import { type LockHolder, SESSION_TIMEOUT_MS } from './lock-holder.ts'
@@ -55,7 +55,7 @@ export function atOnce<T>(count: number, start: (index: number) => Promise<T>): 
 }
 
 export function median(values: readonly number[]): number {
-  return spreadOf(values)?.median ?? Number.NaN
+  return medianAndRangeOf(values)?.median ?? Number.NaN
 }
 
 export async function durationMs(work: () => Promise<unknown>): Promise<number> {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { LOAD_ROOT } from '../../support/ensemble-load.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import { createServerDirectory, returnPort, startServer } from '../../support/server-process.ts'
+import { createServerDirectory, releasePort, startServer } from '../../support/server-process.ts'
 
 /** The epochs for which there is a disk. Each costs a start of the server. */
 const EPOCHS = 9
@@ -56,7 +56,7 @@ export async function serveAlone(directory: string, name: string): Promise<strin
   const server = await startServer({ target: 'ours', directory })
   await write(await RawClient.connect(server.host, server.port), name)
   await server.stop()
-  returnPort(server.port)
+  releasePort(server.port)
   return join(directory, 'data', 'version-2')
 }
 

@@ -3,7 +3,7 @@
 
 import { reconfigure } from '../../compat/suites/reconfig-request.ts'
 import type { MemberPorts, ProcessEnsemble } from '../../support/process-ensemble.ts'
-import { freePort, returnPort } from '../../support/server-process.ts'
+import { freePort, releasePort } from '../../support/server-process.ts'
 import { expect } from '../suite.ts'
 import type { PlannedChange } from './plan.ts'
 
@@ -126,7 +126,7 @@ export class Members {
     if (before === ports) return
     ensemble.ports.set(id, ports)
     clientPorts.splice(clientPorts.indexOf(before.client), 1, ports.client)
-    for (const port of Object.values(before)) returnPort(port)
+    for (const port of Object.values(before)) releasePort(port)
   }
 
   /** Null while no permanent member serves. */

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { LinkProxies } from '../../support/link-proxy.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
-import { freePort, returnPort } from '../../support/server-process.ts'
+import { freePort, releasePort } from '../../support/server-process.ts'
 import { listSnapshots, readLastZxid } from '../transaction-log.ts'
 import { Members } from './members.ts'
 import type { OperatorsPlan } from './plan.ts'
@@ -165,7 +165,7 @@ export class Site implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.ensemble[Symbol.asyncDispose]()
     await this.links[Symbol.asyncDispose]()
-    for (const port of this.#adminPorts.values()) returnPort(port)
+    for (const port of this.#adminPorts.values()) releasePort(port)
   }
 }
 

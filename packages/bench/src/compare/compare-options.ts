@@ -6,7 +6,7 @@ import {
   numberOption,
   type OptionValues,
   parseCommandLine,
-  parsePattern,
+  parseRegexOption,
   textOption,
 } from '../command-line.ts'
 
@@ -101,7 +101,7 @@ export function parseCompareOptions(argv: readonly string[]): CompareOptions {
     a: textOption(values, 'a', 'apache'),
     b: textOption(values, 'b', 'ours'),
     apacheHeapMb: numberOption(values, 'apache-heap', null, integerAtLeast(16)),
-    only: only === null ? null : parsePattern('--only', only),
+    only: only === null ? null : parseRegexOption('--only', only),
     repeats,
     starts: numberOption(values, 'starts', 1, integerAtLeast(1)),
     maxLossPercent: numberOption(values, 'max-loss', null, { min: 0, max: 99, isInteger: false }),

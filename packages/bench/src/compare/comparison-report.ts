@@ -1,12 +1,12 @@
-import type { LifeCycleRow } from './life-cycle.ts'
-import type { LoadPair } from './load-comparison.ts'
-import type { LoadRow } from './load-rows.ts'
-import { type MachineInfo, machineText } from './machine-info.ts'
-import { type LoadResult, loadMetric, type MeasuredLoad } from './measured-load.ts'
-import { compactNumberText, ratioOf, type Spread, spreadOf, spreadText } from './statistics.ts'
+import type { PairedLoadResult } from './load-comparison.ts'
+import type { LoadScenario } from './load-scenarios.ts'
+import { formatMachineInfo, type MachineInfo } from './machine-info.ts'
+import { type LoadResult, type MeasuredLoad, metricOfLoadResult } from './measured-load.ts'
+import type { LifeCycleRow } from './startup-and-memory.ts'
+import { compactNumberText, formatMedianAndRange, type MedianAndRange, medianAndRangeOf, summarizeRatios } from './statistics.ts'
 
 /** All results of a comparison, as `--out` writes them. */
-export interface Comparison {
+export interface BenchmarkComparison {
   readonly machine: MachineInfo
   /** The command line that repeats the comparison. */
   readonly command: string
@@ -16,7 +16,7 @@ export interface Comparison {
   readonly repeats: number
   /** Members of the ensembles; null when single servers were compared. */
   readonly ensembleSize: number | null
-  readonly pairs: readonly LoadPair[]
+  readonly pairs: readonly PairedLoadResult[]
   readonly life: readonly LifeCycleRow[]
 }
 
@@ -25,31 +25,31 @@ const GENERATOR_LIMIT = 0.85
 const LIMIT_MARK = ' (g)'
 
 /** The report's header: the machine, the date and the command. */
-export function comparisonHeader(comparison: Comparison): string {
+export function comparisonHeader(comparison: BenchmarkComparison): string {
   const subject = comparison.ensembleSize === null ? '' : `ensembles of ${comparison.ensembleSize} servers, `
   return [
-    `${machineText(comparison.machine)}; ${comparison.machine.java}.`,
+    `${formatMachineInfo(comparison.machine)}; ${comparison.machine.java}.`,
     `Measured on ${comparison.machine.date}: ${subject}${comparison.repeats} pairs of ${comparison.durationS} s; command: \`${comparison.command}\`.`,
   ].join('\n')
 }
 
 /** The tables in Markdown, which is also readable on a terminal. */
-export function comparisonTables(comparison: Comparison, rows: readonly LoadRow[]): string {
+export function comparisonTables(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const parts = [comparisonHeader(comparison)]
   const measured = rows.filter((row) => comparison.pairs.some((pair) => pair.name === row.name))
   if (measured.length > 0) {
     parts.push(throughputTable(comparison, measured), latencyTable(comparison, measured), costTable(comparison, measured))
-    const roofed = measured.filter((row) => row.hasEcho)
-    if (roofed.length > 0) parts.push(rooflineTable(comparison, roofed))
-    const lone = measured.filter((row) => row.hasQuorumFloor)
-    if (lone.length > 0) parts.push(quorumDiskTable(comparison, lone))
+    const echoRows = measured.filter((row) => row.hasEcho)
+    if (echoRows.length > 0) parts.push(rooflineTable(comparison, echoRows))
+    const singleWriteRows = measured.filter((row) => row.hasQuorumFloor)
+    if (singleWriteRows.length > 0) parts.push(quorumDiskTable(comparison, singleWriteRows))
   }
   if (comparison.life.length > 0) parts.push(lifeTable(comparison))
   return parts.join('\n\n')
 }
 
 /** Loads that failed or were refused, one line each. */
-export function failedLoadLines(comparison: Comparison): string[] {
+export function failedLoadLines(comparison: BenchmarkComparison): string[] {
   const lines: string[] = []
   for (const pair of comparison.pairs) {
     const results: [string, LoadResult | null][] = [
@@ -72,26 +72,34 @@ const memory = (load: MeasuredLoad): number => load.rssMb
 const utilisation = (load: MeasuredLoad): number => load.report.outcome.generator.utilisation
 
 /** The median time until all watchers were notified. */
-function allTold(load: MeasuredLoad): number | null {
-  return spreadOf(load.report.allToldMs ?? [])?.median ?? null
+function medianAllNotifiedMs(load: MeasuredLoad): number | null {
+  return medianAndRangeOf(load.report.allToldMs ?? [])?.median ?? null
 }
 
-function throughputTable(comparison: Comparison, rows: readonly LoadRow[]): string {
+function throughputTable(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const lines = rows.map((row) => {
     const pairs = pairsOf(comparison, row)
-    const isTold = row.goals.allTold !== null
-    const pick = isTold ? allTold : throughput
-    const goal = isTold ? atMost(row.goals.allTold) : atLeast(row.goals.throughput)
+    const isWatchRow = row.goals.allTold !== null
+    const pick = isWatchRow ? medianAllNotifiedMs : throughput
+    const goal = isWatchRow ? atMost(row.goals.allTold) : atLeast(row.goals.throughput)
     const ratio = ratios(pairs, pick)
-    const isReached = isTold ? reaches(ratio, row.goals.allTold, 'most') : reaches(ratio, row.goals.throughput, 'least')
-    const name = isTold ? `${row.name}, ms until all are told` : row.name
-    return [name, side(pairs, 'b', pick), side(pairs, 'a', pick), spreadText(ratio), goal, isReached, failureCount(pairs)]
+    const isReached = isWatchRow ? reaches(ratio, row.goals.allTold, 'most') : reaches(ratio, row.goals.throughput, 'least')
+    const name = isWatchRow ? `${row.name}, ms until all are told` : row.name
+    return [
+      name,
+      side(pairs, 'b', pick),
+      side(pairs, 'a', pick),
+      formatMedianAndRange(ratio),
+      goal,
+      isReached,
+      failureCount(pairs),
+    ]
   })
   const head = ['workload', `${comparison.b} op/s`, `${comparison.a} op/s`, 'ratio', 'goal', 'reached', 'failed']
   return tableWithHeading('Throughput', head, lines)
 }
 
-function latencyTable(comparison: Comparison, rows: readonly LoadRow[]): string {
+function latencyTable(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const lines = rows.map((row) => {
     const pairs = pairsOf(comparison, row)
     const ratio = ratios(pairs, p99)
@@ -99,10 +107,10 @@ function latencyTable(comparison: Comparison, rows: readonly LoadRow[]): string 
       row.name,
       middle(pairs, 'b', p50),
       middle(pairs, 'a', p50),
-      spreadText(ratios(pairs, p50)),
+      formatMedianAndRange(ratios(pairs, p50)),
       middle(pairs, 'b', p99),
       middle(pairs, 'a', p99),
-      spreadText(ratio),
+      formatMedianAndRange(ratio),
       atMost(row.goals.p99),
       reaches(ratio, row.goals.p99, 'most'),
     ]
@@ -112,17 +120,17 @@ function latencyTable(comparison: Comparison, rows: readonly LoadRow[]): string 
   return tableWithHeading('Latency', head, lines)
 }
 
-function costTable(comparison: Comparison, rows: readonly LoadRow[]): string {
+function costTable(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const lines = rows.map((row) => {
     const pairs = pairsOf(comparison, row)
     return [
       row.name,
       middle(pairs, 'b', cpu),
       middle(pairs, 'a', cpu),
-      spreadText(ratios(pairs, cpu)),
+      formatMedianAndRange(ratios(pairs, cpu)),
       middle(pairs, 'b', memory),
       middle(pairs, 'a', memory),
-      spreadText(ratios(pairs, memory)),
+      formatMedianAndRange(ratios(pairs, memory)),
       `${middle(pairs, 'b', utilisation)}, ${middle(pairs, 'a', utilisation)}`,
       `${middle(pairs, 'b', (load) => load.foreignCores)}, ${middle(pairs, 'a', (load) => load.foreignCores)}`,
     ]
@@ -142,17 +150,19 @@ function costTable(comparison: Comparison, rows: readonly LoadRow[]): string {
   return tableWithHeading('Cost to the server', head, lines)
 }
 
-function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string {
+function rooflineTable(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const lines: string[][] = []
   for (const row of rows) {
     const pairs = pairsOf(comparison, row)
-    const share = ratioOf(pairs.map((pair) => [loadMetric(pair.b, throughput), loadMetric(pair.echo, throughput)]))
+    const share = summarizeRatios(
+      pairs.map((pair) => [metricOfLoadResult(pair.b, throughput), metricOfLoadResult(pair.echo, throughput)]),
+    )
     const verdictCells = [atLeast(row.goals.echoShare), reaches(share, row.goals.echoShare, 'least')]
     lines.push([
       `${row.name}, op/s; echo`,
       side(pairs, 'b', throughput),
       side(pairs, 'echo', throughput),
-      spreadText(share),
+      formatMedianAndRange(share),
       ...verdictCells,
     ])
     if (row.batchWrites > 0) lines.push(batchLine(row, pairs))
@@ -166,14 +176,14 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
 }
 
 /** The table row that compares write throughput with the disk's limit, assuming one fsync for all writes in flight. */
-function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
+function batchLine(row: LoadScenario, pairs: readonly PairedLoadResult[]): string[] {
   const limits = pairs.map((pair) => (pair.batchDisk === undefined ? null : (row.batchWrites * 1e6) / pair.batchDisk.p50))
-  const share = ratioOf(pairs.map((pair, index) => [loadMetric(pair.b, throughput), limits[index] ?? null]))
+  const share = summarizeRatios(pairs.map((pair, index) => [metricOfLoadResult(pair.b, throughput), limits[index] ?? null]))
   return [
     `${row.name}, op/s; disk`,
     side(pairs, 'b', throughput),
-    spreadText(spreadOf(numbers(limits))),
-    spreadText(share),
+    formatMedianAndRange(medianAndRangeOf(numbers(limits))),
+    formatMedianAndRange(share),
     '',
     '',
   ]
@@ -182,19 +192,19 @@ function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
 /**
  * The p50 latency divided by its lower bound: an echo round trip plus a disk sync. The goal applies to syncs of a growing file.
  */
-function floorLines(row: LoadRow, pairs: readonly LoadPair[]): string[][] {
+function floorLines(row: LoadScenario, pairs: readonly PairedLoadResult[]): string[][] {
   return (['append', 'preallocated'] as const).map((mode) => {
     const floors = pairs.map((pair) => {
-      const echoUs = loadMetric(pair.echo, p50)
+      const echoUs = metricOfLoadResult(pair.echo, p50)
       return echoUs === null || pair.disk === null ? null : echoUs + pair.disk[mode].p50
     })
-    const ratio = ratioOf(pairs.map((pair, index) => [loadMetric(pair.b, p50), floors[index] ?? null]))
+    const ratio = summarizeRatios(pairs.map((pair, index) => [metricOfLoadResult(pair.b, p50), floors[index] ?? null]))
     const isJudged = mode === 'append'
     return [
       `${row.name}, p50 us; echo + disk (${mode})`,
       side(pairs, 'b', p50),
-      spreadText(spreadOf(numbers(floors))),
-      spreadText(ratio),
+      formatMedianAndRange(medianAndRangeOf(numbers(floors))),
+      formatMedianAndRange(ratio),
       isJudged ? atMost(row.goals.floorRatio) : '',
       isJudged ? reaches(ratio, row.goals.floorRatio, 'most') : '',
     ]
@@ -202,37 +212,37 @@ function floorLines(row: LoadRow, pairs: readonly LoadPair[]): string[][] {
 }
 
 /** The table that shows the disk's share of a single write's latency, which no ensemble can avoid. */
-function quorumDiskTable(comparison: Comparison, rows: readonly LoadRow[]): string {
+function quorumDiskTable(comparison: BenchmarkComparison, rows: readonly LoadScenario[]): string {
   const lines = rows.flatMap((row) => {
     const pairs = pairsOf(comparison, row)
     return (['p50', 'p99'] as const).map((key) => {
       const disk = pairs.map((pair) => pair.quorumDisk?.[key] ?? null)
       const share = (side: 'a' | 'b'): string =>
-        spreadText(
-          ratioOf(
+        formatMedianAndRange(
+          summarizeRatios(
             pairs.map((pair, index) => [
               disk[index] ?? null,
-              loadMetric(pair[side], (load) => load.report.outcome.latencyUs[key]),
+              metricOfLoadResult(pair[side], (load) => load.report.outcome.latencyUs[key]),
             ]),
           ),
         )
-      return [`${row.name}, ${key} us`, spreadText(spreadOf(numbers(disk))), share('b'), share('a')]
+      return [`${row.name}, ${key} us`, formatMedianAndRange(medianAndRangeOf(numbers(disk))), share('b'), share('a')]
     })
   })
   const { a, b } = comparison
   return tableWithHeading('What the disk alone takes', ['what', 'disk', `share of ${b}'s`, `share of ${a}'s`], lines)
 }
 
-function lifeTable(comparison: Comparison): string {
+function lifeTable(comparison: BenchmarkComparison): string {
   const lines = comparison.life.map((row) => {
-    const ratio = ratioOf(row.b.map((value, index) => [value, row.a[index] ?? null]))
-    const own = spreadOf(numbers(row.b))
+    const ratio = summarizeRatios(row.b.map((value, index) => [value, row.a[index] ?? null]))
+    const own = medianAndRangeOf(numbers(row.b))
     const judged = row.goal?.kind === 'absolute' ? own : ratio
     return [
       `${row.name}, ${row.unit}`,
-      spreadText(own),
-      spreadText(spreadOf(numbers(row.a))),
-      spreadText(ratio),
+      formatMedianAndRange(own),
+      formatMedianAndRange(medianAndRangeOf(numbers(row.a))),
+      formatMedianAndRange(ratio),
       row.goal === null ? '' : row.goal.kind === 'absolute' ? `< ${row.goal.most} ${row.unit}` : atMost(row.goal.most),
       // An absolute goal, such as the longest pause, is compared with the worst run instead of the median.
       row.goal?.kind === 'absolute'
@@ -244,30 +254,37 @@ function lifeTable(comparison: Comparison): string {
   return tableWithHeading(title, ['what', comparison.b, comparison.a, 'ratio', 'goal', 'reached'], lines)
 }
 
-function pairsOf(comparison: Comparison, row: LoadRow): LoadPair[] {
+function pairsOf(comparison: BenchmarkComparison, row: LoadScenario): PairedLoadResult[] {
   return comparison.pairs.filter((pair) => pair.name === row.name)
 }
 
-function ratios(pairs: readonly LoadPair[], pick: (load: MeasuredLoad) => number | null): Spread | null {
-  return ratioOf(pairs.map((pair) => [loadMetric(pair.b, pick), loadMetric(pair.a, pick)]))
+function ratios(pairs: readonly PairedLoadResult[], pick: (load: MeasuredLoad) => number | null): MedianAndRange | null {
+  return summarizeRatios(pairs.map((pair) => [metricOfLoadResult(pair.b, pick), metricOfLoadResult(pair.a, pick)]))
 }
 
-function side(pairs: readonly LoadPair[], which: 'a' | 'b' | 'echo', pick: (load: MeasuredLoad) => number | null): string {
+function side(
+  pairs: readonly PairedLoadResult[],
+  which: 'a' | 'b' | 'echo',
+  pick: (load: MeasuredLoad) => number | null,
+): string {
   const results = pairs.map((pair) => pair[which])
-  return spreadText(spreadOf(numbers(results.map((result) => loadMetric(result, pick))))) + limitMark(results)
+  return (
+    formatMedianAndRange(medianAndRangeOf(numbers(results.map((result) => metricOfLoadResult(result, pick))))) +
+    limitMark(results)
+  )
 }
 
-function middle(pairs: readonly LoadPair[], which: 'a' | 'b', pick: (load: MeasuredLoad) => number | null): string {
-  const spread = spreadOf(numbers(pairs.map((pair) => loadMetric(pair[which], pick))))
+function middle(pairs: readonly PairedLoadResult[], which: 'a' | 'b', pick: (load: MeasuredLoad) => number | null): string {
+  const spread = medianAndRangeOf(numbers(pairs.map((pair) => metricOfLoadResult(pair[which], pick))))
   return spread === null ? '-' : compactNumberText(spread.median)
 }
 
 function limitMark(results: readonly (LoadResult | null)[]): string {
-  const spread = spreadOf(numbers(results.map((result) => loadMetric(result, utilisation))))
+  const spread = medianAndRangeOf(numbers(results.map((result) => metricOfLoadResult(result, utilisation))))
   return spread !== null && spread.median > GENERATOR_LIMIT ? LIMIT_MARK : ''
 }
 
-function failureCount(pairs: readonly LoadPair[]): string {
+function failureCount(pairs: readonly PairedLoadResult[]): string {
   const count = pairs.filter(
     (pair) => 'failed' in pair.a || 'failed' in pair.b || (pair.echo !== null && 'failed' in pair.echo),
   ).length
@@ -287,7 +304,7 @@ function atMost(goal: number | null): string {
 }
 
 /** Whether the ratio meets its goal. It uses the median, so that one disturbed pair cannot change the result. */
-function reaches(ratio: Spread | null, goal: number | null, bound: 'least' | 'most'): string {
+function reaches(ratio: MedianAndRange | null, goal: number | null, bound: 'least' | 'most'): string {
   if (goal === null) return ''
   return verdict(ratio === null ? null : bound === 'least' ? ratio.median >= goal : ratio.median <= goal)
 }

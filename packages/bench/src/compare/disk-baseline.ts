@@ -5,7 +5,7 @@ import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
 /** `append`: the file grows with each write. `preallocated`: the file is filled with zeros in advance, like a transaction log. */
 export type DiskBaselineMode = 'append' | 'preallocated'
 
-export const BLOCK_BYTES: number = 1024
+export const BASELINE_WRITE_BYTES: number = 1024
 export const PREALLOCATED_BYTES: number = 32 * 1024 * 1024
 const FILL_BYTES = 1024 * 1024
 
@@ -17,7 +17,7 @@ export function measureDiskBaseline(
   directory: string,
   mode: DiskBaselineMode,
   durationMs: number,
-  bytes: number = BLOCK_BYTES,
+  bytes: number = BASELINE_WRITE_BYTES,
 ): LatencySummary {
   const path = join(directory, `disk-floor-${mode}`)
   const file = openSync(path, 'w')

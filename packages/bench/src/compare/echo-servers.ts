@@ -1,15 +1,15 @@
 import { dirname, join } from 'node:path'
 import { ProcessGroup } from '../harness/logged-process.ts'
 import { freePort } from '../harness/ports.ts'
-import { nodeArguments, programPath } from './load-process.ts'
-import { HOST, sleep, tryRead } from './loopback.ts'
-import type { LoadedServer } from './measured-server.ts'
+import { benchProgramPath, inheritedNodeFlags } from './load-process.ts'
+import type { ServerUnderLoad } from './measured-server.ts'
+import { LOOPBACK_HOST, probeWithRead, sleep } from './server-probes.ts'
 
 const START_TIMEOUT_MS = 10000
 const POLL_INTERVAL_MS = 10
 
 /** Echo servers, each in its own process. They show the highest throughput that this many Node servers can reach. */
-export class EchoServers implements LoadedServer {
+export class EchoServers implements ServerUnderLoad {
   readonly name = 'echo'
   readonly address: string
   private readonly groups: readonly ProcessGroup[]
@@ -43,14 +43,14 @@ interface EchoServer {
 
 async function startEcho(logPath: string, payloadBytes: number, seed: number): Promise<EchoServer> {
   const port = await freePort()
-  const program = [...nodeArguments(), programPath('echo-server')]
+  const program = [...inheritedNodeFlags(), benchProgramPath('echo-server')]
   const args = [...program, '--port', `${port}`, '--payload', `${payloadBytes}`, '--seed', `${seed}`]
   const group = new ProcessGroup({ command: [process.execPath, ...args], directory: dirname(logPath), logPath })
   const deadlineMs = performance.now() + START_TIMEOUT_MS
-  while ((await tryRead(port, '/')) === null) {
+  while ((await probeWithRead(port, '/')) === null) {
     if (group.exitStatus !== null || performance.now() > deadlineMs)
       throw new Error(`the echo server does not serve:\n${group.logTail()}`)
     await sleep(POLL_INTERVAL_MS)
   }
-  return { address: `${HOST}:${port}`, group }
+  return { address: `${LOOPBACK_HOST}:${port}`, group }
 }

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
-import { sleep } from './loopback.ts'
-import { machineCpuS } from './process-sampler.ts'
+import { machineCpuSeconds } from './process-sampler.ts'
+import { sleep } from './server-probes.ts'
 
 /** The machine counts as idle while it uses fewer cores than this. */
 const RESTING_CORES_MAX = 0.1
@@ -14,9 +14,9 @@ const TIMEOUT_MS = 15_000
  */
 export async function untilMachineIdle(timeoutMs: number = TIMEOUT_MS): Promise<void> {
   for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += INTERVAL_MS) {
-    const before = machineCpuS()
+    const before = machineCpuSeconds()
     await sleep(INTERVAL_MS)
-    if ((machineCpuS() - before) * 1000 < RESTING_CORES_MAX * INTERVAL_MS) return
+    if ((machineCpuSeconds() - before) * 1000 < RESTING_CORES_MAX * INTERVAL_MS) return
   }
 }
 

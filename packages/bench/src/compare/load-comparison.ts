@@ -2,13 +2,13 @@ import type { LatencySummary } from '../load/histogram.ts'
 import { type DiskBaselineMode, measureDiskBaseline } from './disk-baseline.ts'
 import { EchoServers } from './echo-servers.ts'
 import { flushPageCache, untilMachineIdle } from './idle-machine.ts'
-import type { LoadRow } from './load-rows.ts'
-import { type LoadResult, loadMetric, measureLoad } from './measured-load.ts'
-import type { LoadedServer } from './measured-server.ts'
-import { measureQuorumBaseline } from './quorum-baseline.ts'
+import type { LoadScenario } from './load-scenarios.ts'
+import { type LoadResult, measureLoad, metricOfLoadResult } from './measured-load.ts'
+import type { ServerUnderLoad } from './measured-server.ts'
+import { measureQuorumFsyncBaseline } from './quorum-fsync-baseline.ts'
 
 /** One measurement of a row, all taken within a minute: both servers and, if the row needs them, the echo server and the disk. */
-export interface LoadPair {
+export interface PairedLoadResult {
   readonly name: string
   readonly a: LoadResult
   readonly b: LoadResult
@@ -32,7 +32,7 @@ export interface ComparisonPlan {
   readonly ensembleSize: number | null
   readonly log: (line: string) => void
   /** Called after each pair with all results so far, so that an interrupted run has saved them. */
-  readonly save: (pairs: readonly LoadPair[]) => void
+  readonly save: (pairs: readonly PairedLoadResult[]) => void
 }
 
 /** The payload seed shared by the echo server and the load generator, which verifies the payloads. */
@@ -52,13 +52,13 @@ const STEADY_GAIN = 1.05
  * other directly, in alternating order: A B, B A, A B, ...
  */
 export async function compareLoads(
-  a: LoadedServer,
-  b: LoadedServer,
-  rows: readonly LoadRow[],
+  a: ServerUnderLoad,
+  b: ServerUnderLoad,
+  rows: readonly LoadScenario[],
   plan: ComparisonPlan,
-): Promise<LoadPair[]> {
+): Promise<PairedLoadResult[]> {
   const echoes = new Map<number, EchoServers>()
-  const pairs: LoadPair[] = []
+  const pairs: PairedLoadResult[] = []
   try {
     for (const row of rows) {
       if (!row.hasEcho || echoes.has(row.payloadBytes)) continue
@@ -78,17 +78,17 @@ export async function compareLoads(
 }
 
 async function comparePair(
-  a: LoadedServer,
-  b: LoadedServer,
+  a: ServerUnderLoad,
+  b: ServerUnderLoad,
   echo: EchoServers | null,
-  row: LoadRow,
+  row: LoadScenario,
   repeat: number,
   plan: ComparisonPlan,
-): Promise<LoadPair> {
+): Promise<PairedLoadResult> {
   const argv = [...row.argv, ...(row.isCounted ? [] : intervalArguments(plan.durationS, plan.warmupS))]
   const seeded = [...argv, '--seed', `${repeat + 1}`]
-  const results = new Map<LoadedServer, LoadResult>()
-  const measureOnce = async (server: LoadedServer, load: readonly string[]): Promise<LoadResult> => {
+  const results = new Map<ServerUnderLoad, LoadResult>()
+  const measureOnce = async (server: ServerUnderLoad, load: readonly string[]): Promise<LoadResult> => {
     if (!plan.isQuick) {
       await flushPageCache()
       await untilMachineIdle()
@@ -97,7 +97,7 @@ async function comparePair(
     plan.log(`  ${row.name.padEnd(28)} ${server.name.padEnd(10)} ${resultLine(result)}`)
     return result
   }
-  const measure = async (server: LoadedServer, load: readonly string[]): Promise<void> => {
+  const measure = async (server: ServerUnderLoad, load: readonly string[]): Promise<void> => {
     let best = await measureOnce(server, load)
     for (let attempt = 1; !plan.isQuick && attempt < ATTEMPTS_MAX && foreignCores(best) > FOREIGN_CORES_MAX; attempt++) {
       const result = await measureOnce(server, load)
@@ -114,7 +114,7 @@ async function comparePair(
       `  ${row.name.padEnd(28)} disk       append p50 ${disk.append.p50.toFixed(0)} us, preallocated p50 ${disk.preallocated.p50.toFixed(0)} us`,
     )
   const members = row.hasQuorumFloor ? plan.ensembleSize : null
-  const quorumDisk = members === null ? null : await measureQuorumBaseline(plan.directory, members, plan.durationS * 1000)
+  const quorumDisk = members === null ? null : await measureQuorumFsyncBaseline(plan.directory, members, plan.durationS * 1000)
   if (quorumDisk !== null)
     plan.log(`  ${row.name.padEnd(28)} disk       p50 ${quorumDisk.p50.toFixed(0)} us  p99 ${quorumDisk.p99.toFixed(0)} us`)
   const batchBytes = row.batchWrites * row.payloadBytes * (plan.ensembleSize ?? 1)
@@ -131,7 +131,7 @@ async function comparePair(
 
 /** The cores that other programs used. A failed load counts as undisturbed, so that it is not repeated. */
 function foreignCores(result: LoadResult): number {
-  return loadMetric(result, (load) => load.foreignCores) ?? 0
+  return metricOfLoadResult(result, (load) => load.foreignCores) ?? 0
 }
 
 function measureDisk(plan: ComparisonPlan): Record<DiskBaselineMode, LatencySummary> {
@@ -143,19 +143,19 @@ function measureDisk(plan: ComparisonPlan): Record<DiskBaselineMode, LatencySumm
 }
 
 /** Runs unmeasured load, so that the server's read and write paths are JIT-compiled before the first measurement. */
-export async function warmUp(server: LoadedServer, plan: Pick<ComparisonPlan, 'primeS' | 'log'>): Promise<void> {
+export async function warmUp(server: ServerUnderLoad, plan: Pick<ComparisonPlan, 'primeS' | 'log'>): Promise<void> {
   if (plan.primeS === 0) return
   plan.log(`priming ${server.name}`)
   const third = intervalArguments(plan.primeS / 3, 0)
   await measureLoad(server, ['--workload', 'mix', '--read-share', '0.5', '--connections', '16', '--window', '4', ...third])
   await measureLoad(server, ['--workload', 'get', '--connections', '64', '--window', '8', ...third])
-  await untilSteady(server, plan.primeS / 3)
+  await warmUpUntilSteady(server, plan.primeS / 3)
   // Also warm up the code for single writes, which differs from the code for batches.
   await measureLoad(server, ['--workload', 'set', '--connections', '1', ...third])
 }
 
 /** Repeats a mix of reads and writes until its rate stops growing. Three JVMs on two cores compile for a long time. */
-export async function untilSteady(server: LoadedServer, roundS: number): Promise<void> {
+export async function warmUpUntilSteady(server: ServerUnderLoad, roundS: number): Promise<void> {
   const mix = [
     '--workload',
     'mix',
@@ -168,7 +168,7 @@ export async function untilSteady(server: LoadedServer, roundS: number): Promise
     ...intervalArguments(roundS, 0),
   ]
   for (let round = 0, bestPerS = 0; round < WARMUP_ROUNDS_MAX; round++) {
-    const perS = loadMetric(await measureLoad(server, mix), ({ report }) => report.throughputPerS) ?? 0
+    const perS = metricOfLoadResult(await measureLoad(server, mix), ({ report }) => report.throughputPerS) ?? 0
     if (round >= 2 && perS < bestPerS * STEADY_GAIN) return
     bestPerS = Math.max(bestPerS, perS)
   }

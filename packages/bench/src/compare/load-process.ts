@@ -8,20 +8,20 @@ export interface FailedLoad {
 }
 
 /** The path of another benchmark program: its .ts file when running from source, otherwise its .js file. */
-export function programPath(name: string): string {
+export function benchProgramPath(name: string): string {
   const extension = import.meta.url.endsWith('.ts') ? '.ts' : '.js'
   return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url))
 }
 
 /** The options with which this process runs TypeScript, for its child processes. */
-export function nodeArguments(): string[] {
+export function inheritedNodeFlags(): string[] {
   return [...process.execArgv]
 }
 
 /** Runs the load generator in a process of its own. */
 export function runLoadProcess(address: string, argv: readonly string[], timeoutMs: number): Promise<LoadReport | FailedLoad> {
   return new Promise((resolve) => {
-    const args = [...nodeArguments(), programPath('load/main'), '--quiet', '--server', address, ...argv]
+    const args = [...inheritedNodeFlags(), benchProgramPath('load/main'), '--quiet', '--server', address, ...argv]
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
     let complaint = ''

@@ -32,7 +32,7 @@ export function readMachineInfo(directory: string): MachineInfo {
 }
 
 /** The commit, the machine and the version of Node, for the top of a result page. */
-export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node, commit }: MachineInfo): string {
+export function formatMachineInfo({ cores, processor, memoryGb, kernel, fileSystem, node, commit }: MachineInfo): string {
   return `Commit: ${commit}. Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
 }
 

@@ -6,21 +6,21 @@ export interface MarkdownBlock {
 }
 
 /** The Markdown block that holds the results for standalone servers. */
-export const SERVER_BLOCK: MarkdownBlock = {
+export const STANDALONE_RESULTS_BLOCK: MarkdownBlock = {
   begin: '<!-- bench:compare begin -->',
   end: '<!-- bench:compare end -->',
   heading: '## Figures',
 }
 
 /** The Markdown block that holds the results for ensembles. */
-export const ENSEMBLE_BLOCK: MarkdownBlock = {
+export const ENSEMBLE_RESULTS_BLOCK: MarkdownBlock = {
   begin: '<!-- bench:compare ensemble begin -->',
   end: '<!-- bench:compare ensemble end -->',
   heading: '## Figures of ensembles',
 }
 
 /** Replaces the text between the two marks and keeps the rest of the page. A page without marks gets a new chapter at its end. */
-export function replaceBlock(page: string, text: string, marks: MarkdownBlock): string {
+export function replaceMarkdownBlock(page: string, text: string, marks: MarkdownBlock): string {
   const begin = page.indexOf(marks.begin)
   const end = page.indexOf(marks.end)
   const block = `${marks.begin}\n\n${text.trim()}\n\n${marks.end}`

@@ -1,15 +1,15 @@
 import { join } from 'node:path'
 import { freePort } from '../harness/ports.ts'
-import { fourLetterReply, HOST, sleep } from './loopback.ts'
-import { type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
-import { proportionalMb, residentMb } from './process-sampler.ts'
-import type { Target } from './target.ts'
+import type { BenchmarkTarget } from './benchmark-target.ts'
+import { type ExtraConfig, MeasuredServer, type ServerUnderLoad } from './measured-server.ts'
+import { proportionalSetSizeMb, residentMb } from './process-sampler.ts'
+import { fourLetterReply, LOOPBACK_HOST, sleep } from './server-probes.ts'
 
 const LEADER_TIMEOUT_MS = 60000
 const POLL_INTERVAL_MS = 20
 
 /** An ensemble of voters on the loopback. Each is a process with its own directory and ports. */
-export class MeasuredEnsemble implements LoadedServer {
+export class MeasuredEnsemble implements ServerUnderLoad {
   readonly name: string
   readonly members: readonly MeasuredServer[]
   private readonly config: ExtraConfig
@@ -21,12 +21,12 @@ export class MeasuredEnsemble implements LoadedServer {
     this.config = config
   }
 
-  static async create(target: Target, directory: string, size: number): Promise<MeasuredEnsemble> {
+  static async create(target: BenchmarkTarget, directory: string, size: number): Promise<MeasuredEnsemble> {
     const members: MeasuredServer[] = []
     const config: Record<string, string | number> = { initLimit: 10, syncLimit: 5 }
     for (let number = 1; number <= size; number++) {
       members.push(await MeasuredServer.create(target, join(directory, `server-${number}`)))
-      config[`server.${number}`] = `${HOST}:${await freePort()}:${await freePort()}`
+      config[`server.${number}`] = `${LOOPBACK_HOST}:${await freePort()}:${await freePort()}`
     }
     return new MeasuredEnsemble(target.name, members, config)
   }
@@ -93,6 +93,6 @@ export class MeasuredEnsemble implements LoadedServer {
   }
 
   proportionalMb(): number | null {
-    return proportionalMb(this.groupIds)
+    return proportionalSetSizeMb(this.groupIds)
   }
 }

@@ -1,6 +1,6 @@
 import type { LoadReport } from '../load/load-run.ts'
 import { type FailedLoad, runLoadProcess } from './load-process.ts'
-import type { LoadedServer } from './measured-server.ts'
+import type { ServerUnderLoad } from './measured-server.ts'
 import { ProcessSampler } from './process-sampler.ts'
 
 /** A load and the resources that it cost the server. */
@@ -21,7 +21,7 @@ export type LoadResult = MeasuredLoad | FailedLoad
 const LOAD_TIMEOUT_MS = 300000
 
 /** Runs one load and samples the server's resources meanwhile. */
-export async function measureLoad(server: LoadedServer, argv: readonly string[]): Promise<LoadResult> {
+export async function measureLoad(server: ServerUnderLoad, argv: readonly string[]): Promise<LoadResult> {
   const sampler = new ProcessSampler(server.groupIds)
   const report = await runLoadProcess(server.address, argv, LOAD_TIMEOUT_MS)
   sampler.stop()
@@ -39,6 +39,6 @@ export async function measureLoad(server: LoadedServer, argv: readonly string[])
 }
 
 /** One figure of a load, null when there is none. */
-export function loadMetric(result: LoadResult | null, pick: (load: MeasuredLoad) => number | null): number | null {
+export function metricOfLoadResult(result: LoadResult | null, pick: (load: MeasuredLoad) => number | null): number | null {
   return result === null || 'failed' in result ? null : pick(result)
 }

@@ -3,9 +3,9 @@ import { basename, join } from 'node:path'
 import { ProcessGroup } from '../harness/logged-process.ts'
 import { freePort } from '../harness/ports.ts'
 import { writeServerConfig } from '../harness/server-setup.ts'
-import { HOST, sleep, tryRead } from './loopback.ts'
+import { type BenchmarkTarget, targetCommandLine } from './benchmark-target.ts'
 import { residentMb } from './process-sampler.ts'
-import { commandFor, type Target } from './target.ts'
+import { LOOPBACK_HOST, probeWithRead, sleep } from './server-probes.ts'
 
 /** Additional lines of the configuration. */
 export type ExtraConfig = Readonly<Record<string, string | number>>
@@ -14,33 +14,33 @@ const START_TIMEOUT_MS = 600000
 const POLL_INTERVAL_MS = 3
 
 /** A server or ensemble to load: its addresses, separated by commas, and the processes whose resources count. */
-export interface LoadedServer {
+export interface ServerUnderLoad {
   readonly name: string
   readonly address: string
   readonly groupIds: readonly number[]
 }
 
 /** One server process on the loopback, with its own directory and port. */
-export class MeasuredServer implements LoadedServer {
+export class MeasuredServer implements ServerUnderLoad {
   readonly name: string
   readonly port: number
-  private readonly target: Target
+  private readonly target: BenchmarkTarget
   private readonly directory: string
   private group: ProcessGroup | null = null
 
-  private constructor(target: Target, directory: string, port: number) {
+  private constructor(target: BenchmarkTarget, directory: string, port: number) {
     this.name = target.name
     this.target = target
     this.directory = directory
     this.port = port
   }
 
-  static async create(target: Target, directory: string): Promise<MeasuredServer> {
+  static async create(target: BenchmarkTarget, directory: string): Promise<MeasuredServer> {
     return new MeasuredServer(target, directory, await freePort())
   }
 
   get address(): string {
-    return `${HOST}:${this.port}`
+    return `${LOOPBACK_HOST}:${this.port}`
   }
 
   get groupIds(): readonly number[] {
@@ -78,7 +78,7 @@ export class MeasuredServer implements LoadedServer {
     if (number !== null) writeFileSync(join(this.dataDirectory, 'myid'), `${number}\n`)
     const configPath = join(this.directory, 'zoo.cfg')
     writeServerConfig(configPath, this.port, { tickTime: 2000, ...extra })
-    const command = commandFor(this.target, configPath)
+    const command = targetCommandLine(this.target, configPath)
     this.group = new ProcessGroup({ command, directory: this.directory, logPath: join(this.directory, 'server.log') })
   }
 
@@ -88,7 +88,7 @@ export class MeasuredServer implements LoadedServer {
     if (group === null) throw new Error(`${this.name} is not running`)
     const startedMs = performance.now()
     for (;;) {
-      const repliedMs = await tryRead(this.port, path)
+      const repliedMs = await probeWithRead(this.port, path)
       if (repliedMs !== null) return repliedMs
       if (group.exitStatus !== null)
         throw new Error(`${this.name} exited before it served requests; its log ends with:\n${group.logTail()}`)
@@ -139,7 +139,7 @@ export class MeasuredServer implements LoadedServer {
 }
 
 /** Stops servers or ensembles, and removes their data. */
-export async function stopAndClear(servers: readonly Pick<MeasuredServer, 'stop' | 'clear'>[]): Promise<void> {
+export async function stopAndDeleteData(servers: readonly Pick<MeasuredServer, 'stop' | 'clear'>[]): Promise<void> {
   for (const server of servers) {
     await server.stop()
     server.clear()

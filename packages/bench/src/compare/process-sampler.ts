@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { type Interval, monotonicMs } from '../load/generator-usage.ts'
+import { type MeasuredInterval, monotonicMs } from '../load/generator-usage.ts'
 
 /** The resources that groups of processes used in an interval, and those of the whole machine. */
 export interface ResourceUse {
@@ -48,7 +48,7 @@ export class ProcessSampler {
   }
 
   /** The resources used in an interval, interpolated linearly between samples. */
-  between(interval: Interval): ResourceUse {
+  between(interval: MeasuredInterval): ResourceUse {
     const begin = this.at(interval.beginMs)
     const end = this.at(interval.endMs)
     return { cpuS: end.cpuS - begin.cpuS, rssMb: end.rssMb, machineCpuS: end.machineCpuS - begin.machineCpuS }
@@ -73,7 +73,7 @@ export function residentMb(groups: readonly number[]): number {
  * The memory that process groups occupy, in megabytes. A page that several processes share counts once. Null where the system has
  * no such figure.
  */
-export function proportionalMb(groups: readonly number[]): number | null {
+export function proportionalSetSizeMb(groups: readonly number[]): number | null {
   if (!existsSync('/proc/self/smaps_rollup')) return null
   let kib = 0
   for (const { id } of processesOf(groups)) {
@@ -114,7 +114,12 @@ function takeSample(groups: readonly number[]): Sample {
     ticks += Number(fields[STAT_USER_TICKS]) + Number(fields[STAT_SYSTEM_TICKS])
     pages += Number(fields[STAT_RSS_PAGES])
   }
-  return { atMs: monotonicMs(), cpuS: ticks / ticksPerS, rssMb: (pages * PAGE_BYTES) / BYTES_PER_MB, machineCpuS: machineCpuS() }
+  return {
+    atMs: monotonicMs(),
+    cpuS: ticks / ticksPerS,
+    rssMb: (pages * PAGE_BYTES) / BYTES_PER_MB,
+    machineCpuS: machineCpuSeconds(),
+  }
 }
 
 /** The processes of the groups, with the fields of their `stat` file after the command's name. */
@@ -136,7 +141,7 @@ function readProcessFields(name: string): string[] | null {
 }
 
 /** The busy CPU seconds of all cores since boot: user, nice, system, irq, softirq and steal, but not idle or iowait. */
-export function machineCpuS(): number {
+export function machineCpuSeconds(): number {
   if (!hasProc) return 0
   const line = readFileSync('/proc/stat', 'latin1').split('\n', 1)[0] ?? ''
   const ticks = line.trim().split(/\s+/).slice(1).map(Number)

@@ -1,5 +1,5 @@
 /** The median and the range of repeated measurements. */
-export interface Spread {
+export interface MedianAndRange {
   readonly min: number
   readonly median: number
   readonly max: number
@@ -7,7 +7,7 @@ export interface Spread {
 }
 
 /** The spread of the values; null without values. */
-export function spreadOf(values: readonly number[]): Spread | null {
+export function medianAndRangeOf(values: readonly number[]): MedianAndRange | null {
   if (values.length === 0) return null
   const sorted = [...values].sort((a, b) => a - b)
   const middle = sorted.length >> 1
@@ -20,12 +20,12 @@ export function spreadOf(values: readonly number[]): Spread | null {
  * The spread of the ratios within pairs. The machine's speed changes from minute to minute, so a ratio of medians would be
  * noisier.
  */
-export function ratioOf(pairs: readonly (readonly [number | null, number | null])[]): Spread | null {
+export function summarizeRatios(pairs: readonly (readonly [number | null, number | null])[]): MedianAndRange | null {
   const ratios: number[] = []
   for (const [dividend, divisor] of pairs) {
     if (dividend !== null && divisor !== null && divisor > 0) ratios.push(dividend / divisor)
   }
-  return spreadOf(ratios)
+  return medianAndRangeOf(ratios)
 }
 
 /** A number with about three significant digits. */
@@ -35,7 +35,7 @@ export function compactNumberText(value: number): string {
 }
 
 /** `median [min..max]`, or a dash. */
-export function spreadText(spread: Spread | null): string {
+export function formatMedianAndRange(spread: MedianAndRange | null): string {
   if (spread === null) return '-'
   return spread.count === 1
     ? compactNumberText(spread.median)

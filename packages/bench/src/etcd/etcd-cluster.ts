@@ -1,22 +1,22 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { HOST, sleep } from '../compare/loopback.ts'
+import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 import { ProcessGroup } from '../harness/logged-process.ts'
 import { freePort } from '../harness/ports.ts'
-import { UsageMeter } from '../load/generator-usage.ts'
+import { LoadGeneratorMeter } from '../load/generator-usage.ts'
 import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
 import { GrpcConnection } from './grpc-connection.ts'
 
 /** A closed loop of reads: each connection keeps `window` of them in flight. */
-export interface ReadLoad {
+export interface ReadLoadOptions {
   readonly connections: number
   readonly window: number
   readonly warmupS: number
   readonly durationS: number
 }
 
-/** The result of a `ReadLoad`. */
+/** The result of a `ReadLoadOptions`. */
 export interface ReadLoadResult {
   readonly perS: number
   readonly latencyUs: LatencySummary
@@ -28,7 +28,7 @@ const KEY_COUNT = 1000
 export const VALUE_BYTES = 1024
 const START_ATTEMPTS = 100
 const START_INTERVAL_MS = 200
-export const PUT = '/etcdserverpb.KV/Put'
+export const ETCD_PUT_METHOD = '/etcdserverpb.KV/Put'
 
 /** The version that `program --version` reports; null if the program is not etcd's server. */
 export function etcdVersion(program: string): string | null {
@@ -50,12 +50,12 @@ export class EtcdCluster {
     const peers: string[] = []
     for (let index = 0; index < size; index++) {
       this.ports.push(await freePort())
-      peers.push(`http://${HOST}:${await freePort()}`)
+      peers.push(`http://${LOOPBACK_HOST}:${await freePort()}`)
     }
     const cluster = peers.map((peer, index) => `etcd-${index}=${peer}`).join(',')
     for (const [index, peer] of peers.entries()) {
       const name = `etcd-${index}`
-      const client = `http://${HOST}:${this.ports[index]}`
+      const client = `http://${LOOPBACK_HOST}:${this.ports[index]}`
       const args = [
         ...[`--name=${name}`, `--data-dir=${join(directory, name)}`, `--initial-cluster=${cluster}`],
         ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
@@ -82,7 +82,7 @@ export class EtcdCluster {
   }
 
   /** Reads random keys through all members. Rejects if a reply lacks the key's value. */
-  async read({ connections, window, warmupS, durationS }: ReadLoad): Promise<ReadLoadResult> {
+  async read({ connections, window, warmupS, durationS }: ReadLoadOptions): Promise<ReadLoadResult> {
     const links: GrpcConnection[] = []
     for (let index = 0; index < connections; index++) {
       links.push(await GrpcConnection.open(this.ports[index % this.ports.length] as number, '/etcdserverpb.KV/Range'))
@@ -104,7 +104,7 @@ export class EtcdCluster {
     for (const link of links) for (let slot = 0; slot < window; slot++) readNext(link)
     await sleep(warmupS * 1000)
     histogram = new LatencyHistogram()
-    const meter = new UsageMeter()
+    const meter = new LoadGeneratorMeter()
     await sleep(durationS * 1000)
     const { usage, interval } = meter.end()
     isRunning = false
@@ -116,7 +116,7 @@ export class EtcdCluster {
 
   /** Writes all keys. Returns false if the cluster is not ready yet. */
   private async putAll(): Promise<boolean> {
-    const link = await GrpcConnection.open(this.ports[0] as number, PUT).catch(() => null)
+    const link = await GrpcConnection.open(this.ports[0] as number, ETCD_PUT_METHOD).catch(() => null)
     if (link === null) return false
     try {
       for (const { key, value } of this.entries) {

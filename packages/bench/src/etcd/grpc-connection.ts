@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { HOST } from '../compare/loopback.ts'
+import { LOOPBACK_HOST } from '../compare/server-probes.ts'
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const FRAME_HEADER_BYTES = 9
@@ -12,7 +12,7 @@ const MESSAGE_PREFIX_BYTES = 5
 const WINDOW_BYTES = 2 ** 30
 
 /** Receives the reply, or null if the call failed. The bytes are valid only until it returns. */
-export type OnReply = (reply: Buffer | null) => void
+export type GrpcReplyCallback = (reply: Buffer | null) => void
 
 /**
  * A connection for small calls of one gRPC method. The load generator shares two cores with the servers, and `node:http2` would
@@ -21,7 +21,7 @@ export type OnReply = (reply: Buffer | null) => void
  */
 export class GrpcConnection {
   private readonly socket: Socket
-  private readonly calls = new Map<number, { readonly onReply: OnReply; readonly parts: Buffer[] }>()
+  private readonly calls = new Map<number, { readonly onReply: GrpcReplyCallback; readonly parts: Buffer[] }>()
   private headers: Buffer
   private nextStream = 1
   private unread: Buffer = Buffer.alloc(0)
@@ -30,7 +30,7 @@ export class GrpcConnection {
   private constructor(socket: Socket, method: string) {
     this.socket = socket
     // HPACK (RFC 7541): POST and http from the static table, then four fields that enter the dynamic table.
-    const fields = { ':path': method, ':authority': HOST, 'content-type': 'application/grpc', te: 'trailers' }
+    const fields = { ':path': method, ':authority': LOOPBACK_HOST, 'content-type': 'application/grpc', te: 'trailers' }
     const literals = Object.entries(fields).flatMap((field) => [
       0x40,
       ...field.flatMap((text) => [text.length, ...Buffer.from(text)]),
@@ -46,7 +46,7 @@ export class GrpcConnection {
   }
 
   static async open(port: number, method: string): Promise<GrpcConnection> {
-    const socket = connect({ host: HOST, port, noDelay: true })
+    const socket = connect({ host: LOOPBACK_HOST, port, noDelay: true })
     await once(socket, 'connect')
     return new GrpcConnection(socket, method)
   }
@@ -55,7 +55,7 @@ export class GrpcConnection {
     return !this.socket.destroyed
   }
 
-  call(request: Buffer, onReply: OnReply): void {
+  call(request: Buffer, onReply: GrpcReplyCallback): void {
     const stream = this.nextStream
     this.nextStream += 2
     this.calls.set(stream, { onReply, parts: [] })

@@ -1,14 +1,14 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
-import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram, UsageError } from '../command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors, UsageError } from '../command-line.ts'
+import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { untilMachineIdle } from '../compare/idle-machine.ts'
-import { machineText, readMachineInfo } from '../compare/machine-info.ts'
+import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { measureLoad } from '../compare/measured-load.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
-import { compactNumberText, ratioOf, spreadOf, spreadText } from '../compare/statistics.ts'
-import { parseTarget } from '../compare/target.ts'
-import { EtcdCluster, etcdVersion, type ReadLoad, type ReadLoadResult, VALUE_BYTES } from './etcd-cluster.ts'
+import { compactNumberText, formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
+import { EtcdCluster, etcdVersion, type ReadLoadOptions, type ReadLoadResult, VALUE_BYTES } from './etcd-cluster.ts'
 
 const USAGE = `usage: bench:etcd [options]
 
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
   const version = etcdVersion(program)
   if (version === null) throw new UsageError(`--etcd ${program}: the name or path of etcd's server is expected`)
   const directory = scratchDirectory('bench-etcd')
-  const ours = await MeasuredEnsemble.create(parseTarget('ours'), directory, MEMBERS)
+  const ours = await MeasuredEnsemble.create(parseBenchmarkTarget('ours'), directory, MEMBERS)
   const etcd = new EtcdCluster()
   const rows = SHAPES.map((shape) => ({ load: { ...shape, warmupS: WARMUP_S, durationS }, pairs: [] as Pair[] }))
   try {
@@ -64,7 +64,7 @@ async function main(): Promise<void> {
     await etcd.stop()
   }
   const machine = readMachineInfo(directory)
-  console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: ${repeats} pairs of ${durationS} s.\n`)
+  console.log(`${formatMachineInfo(machine)}.\nMeasured on ${machine.date}: ${repeats} pairs of ${durationS} s.\n`)
   const head = ['workload', 'tskeeper op/s', `etcd ${version} op/s`, 'ratio', 'p50 us', 'p99 us', 'generator cores']
   console.log(
     tableWithHeading(
@@ -75,7 +75,10 @@ async function main(): Promise<void> {
   )
 }
 
-async function readOurs(ours: MeasuredEnsemble, { connections, window, warmupS, durationS }: ReadLoad): Promise<ReadLoadResult> {
+async function readOurs(
+  ours: MeasuredEnsemble,
+  { connections, window, warmupS, durationS }: ReadLoadOptions,
+): Promise<ReadLoadResult> {
   const options = { workload: 'sync-get', connections, window, payload: VALUE_BYTES, warmup: warmupS, duration: durationS }
   await untilMachineIdle()
   const result = await measureLoad(
@@ -88,18 +91,18 @@ async function readOurs(ours: MeasuredEnsemble, { connections, window, warmupS, 
 }
 
 /** One row of the table. A cell with two figures has tskeeper's first. */
-function cells({ connections, window }: ReadLoad, pairs: readonly Pair[]): string[] {
+function cells({ connections, window }: ReadLoadOptions, pairs: readonly Pair[]): string[] {
   const sides = ['ours', 'etcd'] as const
   const medians = (pick: (figures: ReadLoadResult) => number): string =>
-    sides.map((side) => compactNumberText(spreadOf(pairs.map((pair) => pick(pair[side])))?.median ?? 0)).join(', ')
+    sides.map((side) => compactNumberText(medianAndRangeOf(pairs.map((pair) => pick(pair[side])))?.median ?? 0)).join(', ')
   return [
     `linearizable read ${connections}x${window}`,
-    ...sides.map((side) => spreadText(spreadOf(pairs.map((pair) => pair[side].perS)))),
-    spreadText(ratioOf(pairs.map((pair) => [pair.ours.perS, pair.etcd.perS]))),
+    ...sides.map((side) => formatMedianAndRange(medianAndRangeOf(pairs.map((pair) => pair[side].perS)))),
+    formatMedianAndRange(summarizeRatios(pairs.map((pair) => [pair.ours.perS, pair.etcd.perS]))),
     medians((figures) => figures.latencyUs.p50),
     medians((figures) => figures.latencyUs.p99),
     medians((figures) => figures.generatorCores),
   ]
 }
 
-await runProgram(USAGE, main)
+await runWithUsageErrors(USAGE, main)

@@ -2,7 +2,7 @@ import type { MeasuredServer } from '../compare/measured-server.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
 
 /** The failover benchmark's interface to a ZooKeeper or etcd cluster. Members are numbered from 0. */
-export interface Cluster {
+export interface FailoverCluster {
   readonly name: string
   /** Transfers leadership. Null if the system does not support leader transfer. */
   readonly moveLeader: ((from: number, to: number) => Promise<void>) | null
@@ -25,6 +25,6 @@ export interface WriteClient {
   close(): Promise<void>
 }
 
-export const MEMBERS = 3
-export const CLIENTS = 64
+export const FAILOVER_MEMBER_COUNT = 3
+export const FAILOVER_CLIENT_COUNT = 64
 export const PAYLOAD_BYTES = 100

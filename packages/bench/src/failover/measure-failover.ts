@@ -1,8 +1,8 @@
-import { sleep } from '../compare/loopback.ts'
-import { CLIENTS, type Cluster, MEMBERS, type WriteClient } from './cluster.ts'
+import { sleep } from '../compare/server-probes.ts'
+import { FAILOVER_CLIENT_COUNT, FAILOVER_MEMBER_COUNT, type FailoverCluster, type WriteClient } from './cluster.ts'
 
-export const LEADER_EVENTS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
-export type LeaderEvent = (typeof LEADER_EVENTS)[number]
+export const FAILOVER_TRIGGERS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
+export type FailoverTrigger = (typeof FAILOVER_TRIGGERS)[number]
 
 /** The impact of a failover on the clients of the surviving members. */
 export interface FailoverMetrics {
@@ -23,8 +23,8 @@ const TIMEOUT_MS = 60000
 
 /** Causes one event under load, and then restores the cluster. With a null event, it only warms the servers up. */
 export async function measureFailover(
-  cluster: Cluster,
-  event: LeaderEvent | null,
+  cluster: FailoverCluster,
+  event: FailoverTrigger | null,
   leadInMs: number = LEAD_IN_MS,
 ): Promise<FailoverMetrics> {
   const leader = await cluster.leader()
@@ -41,7 +41,7 @@ export async function measureFailover(
       for (let isWritten = false; !isWritten; ) {
         if (performance.now() - beganMs > TIMEOUT_MS) throw new Error(`${cluster.name} accepts no write after ${event}`)
         if (!client.isConnected) {
-          member = (member + 1) % MEMBERS
+          member = (member + 1) % FAILOVER_MEMBER_COUNT
           await client.connect(member)
         }
         if (client.isConnected) {
@@ -63,9 +63,9 @@ export async function measureFailover(
     stage = 'ending'
   }
 
-  const clients = Array.from({ length: CLIENTS }, (_, index) => cluster.client(index))
-  await Promise.all(clients.map((client, index) => connectTo(client, index % MEMBERS)))
-  await Promise.all([conduct(), ...clients.map((client, index) => keepWriting(client, index % MEMBERS))])
+  const clients = Array.from({ length: FAILOVER_CLIENT_COUNT }, (_, index) => cluster.client(index))
+  await Promise.all(clients.map((client, index) => connectTo(client, index % FAILOVER_MEMBER_COUNT)))
+  await Promise.all([conduct(), ...clients.map((client, index) => keepWriting(client, index % FAILOVER_MEMBER_COUNT))])
   await Promise.all(clients.map((client) => client.close()))
   if (isLeaderEnding) await cluster.revive(leader)
   return figures
@@ -80,8 +80,8 @@ async function connectTo(client: WriteClient, member: number): Promise<void> {
   }
 }
 
-async function cause(cluster: Cluster, event: LeaderEvent, leader: number): Promise<void> {
-  if (event === 'move-leader') await cluster.moveLeader?.(leader, (leader + 1) % MEMBERS)
+async function cause(cluster: FailoverCluster, event: FailoverTrigger, leader: number): Promise<void> {
+  if (event === 'move-leader') await cluster.moveLeader?.(leader, (leader + 1) % FAILOVER_MEMBER_COUNT)
   else if (event === 'pause') {
     cluster.process(leader).signal('SIGSTOP')
     await sleep(PAUSE_MS)

@@ -1,21 +1,21 @@
-import { HOST } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { MeasuredServer } from '../compare/measured-server.ts'
+import { LOOPBACK_HOST } from '../compare/server-probes.ts'
 import { freePort } from '../harness/ports.ts'
 import { ControlSession } from '../load/control-session.ts'
 import { HANDSHAKE_TIMEOUT_MS, SESSION_TIMEOUT_MS } from '../load/failover-load.ts'
 import type { ReplyFrame } from '../load/reply-frame.ts'
-import { SET_TAIL, type SessionTicket, setPrefix } from '../load/request-frames.ts'
+import { SET_DATA_FRAME_SUFFIX, type SessionResumeState, setDataFramePrefix } from '../load/request-frames.ts'
 import { Session, type SessionHandler } from '../load/session.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 import type { Transport } from '../load/transport.ts'
 import { Violation } from '../load/violation.ts'
-import { CLIENTS, type Cluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
+import { FAILOVER_CLIENT_COUNT, type FailoverCluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
 
 /** An ensemble of tskeeper or of Apache's servers. */
-export class ZooKeeperCluster implements Cluster {
+export class ZooKeeperCluster implements FailoverCluster {
   readonly name: string
-  readonly moveLeader: Cluster['moveLeader']
+  readonly moveLeader: FailoverCluster['moveLeader']
   private readonly ensemble: MeasuredEnsemble
   private readonly transport: Transport
   private readonly adminPorts: number[] = []
@@ -24,16 +24,20 @@ export class ZooKeeperCluster implements Cluster {
     this.name = ensemble.name
     this.moveLeader = canMoveLeader ? (from, to) => this.move(from, to) : null
     this.ensemble = ensemble
-    this.transport = new SocketTransport(ensemble.members.map(({ port }) => ({ host: HOST, port })))
+    this.transport = new SocketTransport(ensemble.members.map(({ port }) => ({ host: LOOPBACK_HOST, port })))
   }
 
   async start(): Promise<void> {
     if (this.moveLeader !== null) for (const _ of this.ensemble.members) this.adminPorts.push(await freePort())
     await this.ensemble.startEmpty(
-      this.adminPorts.map((port) => ({ 'admin.enableServer': 'true', 'admin.serverAddress': HOST, 'admin.serverPort': port })),
+      this.adminPorts.map((port) => ({
+        'admin.enableServer': 'true',
+        'admin.serverAddress': LOOPBACK_HOST,
+        'admin.serverPort': port,
+      })),
     )
     await ControlSession.use(this.transport, { sessionTimeoutMs: SESSION_TIMEOUT_MS }, (control) =>
-      control.all(CLIENTS, (index) => control.create(`/k${index}`, Buffer.alloc(0))),
+      control.all(FAILOVER_CLIENT_COUNT, (index) => control.create(`/k${index}`, Buffer.alloc(0))),
     )
   }
 
@@ -58,7 +62,7 @@ export class ZooKeeperCluster implements Cluster {
   }
 
   private async move(from: number, to: number): Promise<void> {
-    const url = `http://${HOST}:${this.adminPorts[from]}/commands/move_leader?id=${to + 1}`
+    const url = `http://${LOOPBACK_HOST}:${this.adminPorts[from]}/commands/move_leader?id=${to + 1}`
     const response = await fetch(url, { method: 'POST', headers: { authorization: 'ip' } })
     const text = await response.text()
     if (!response.ok) throw new Error(`move_leader failed: ${text}`)
@@ -72,7 +76,7 @@ class SessionClient implements WriteClient {
   private readonly index: number
   private readonly request: Buffer
   private session: Session | null = null
-  private ticket: SessionTicket | null = null
+  private ticket: SessionResumeState | null = null
   /** The node's version after the last write; null if that write had no result. */
   private version: number | null = null
   private pending: { resolve(isAnswered: boolean): void; reject(error: Error): void } | null = null
@@ -101,7 +105,11 @@ class SessionClient implements WriteClient {
   constructor(transport: Transport, index: number) {
     this.transport = transport
     this.index = index
-    this.request = Buffer.concat([setPrefix(`/k${index}`, PAYLOAD_BYTES), Buffer.alloc(PAYLOAD_BYTES), SET_TAIL])
+    this.request = Buffer.concat([
+      setDataFramePrefix(`/k${index}`, PAYLOAD_BYTES),
+      Buffer.alloc(PAYLOAD_BYTES),
+      SET_DATA_FRAME_SUFFIX,
+    ])
   }
 
   async connect(member: number): Promise<void> {

@@ -71,7 +71,7 @@ export class PortPool {
   private async reserve(port: number): Promise<boolean> {
     if (this.reserved.has(port)) return false
     this.reserved.add(port)
-    if (await isFree(port)) return true
+    if (await isPortFree(port)) return true
     this.release(port)
     return false
   }
@@ -93,7 +93,7 @@ export function freePortPair(): Promise<number> {
 }
 
 /** Returns a port from `freePort` to the pool. */
-export function returnPort(port: number): void {
+export function releasePort(port: number): void {
   pool.release(port)
 }
 
@@ -104,7 +104,7 @@ function portRange(text: string): readonly [number, number] {
   return [first, last]
 }
 
-export async function isFree(port: number): Promise<boolean> {
+export async function isPortFree(port: number): Promise<boolean> {
   const probe = await listenOn(port)
   if (probe !== null) await new Promise((resolve) => probe.close(resolve))
   return probe !== null

@@ -26,7 +26,7 @@ const SESSION_EVERY = 500
 const SESSION_BASE = 0x1000a4f7b1c0000n
 const OPEN_ACL = [{ perms: 31, scheme: 'world', id: 'anyone' }]
 
-export interface SampleOptions {
+export interface SampleHistoryOptions {
   readonly dataDirectory: string
   readonly transactions: number
   readonly nodes: number
@@ -39,11 +39,11 @@ export interface SampleOptions {
 }
 
 /** The path of the sample node with this index. */
-export function samplePath(index: number): string {
+export function sampleNodePath(index: number): string {
   return `/services/app-${index % FOLDERS}/instance-${String(index).padStart(7, '0')}`
 }
 
-export function writeSampleHistory(options: SampleOptions): void {
+export function writeSampleHistory(options: SampleHistoryOptions): void {
   const directory = join(options.dataDirectory, 'version-2')
   mkdirSync(directory, { recursive: true })
   const runtime = nodeRuntime()
@@ -83,7 +83,7 @@ interface SampleMutation {
 }
 
 /** The folders and nodes are created first; then their data change, and sessions come and go. */
-function* bodiesOf({ nodes }: SampleOptions): Generator<SampleMutation, never, undefined> {
+function* bodiesOf({ nodes }: SampleHistoryOptions): Generator<SampleMutation, never, undefined> {
   const random = new SeededRandom(1)
   const versions = new Int32Array(nodes)
   const data = new Uint8Array(DATA_BYTES).fill(0x61)
@@ -95,7 +95,7 @@ function* bodiesOf({ nodes }: SampleOptions): Generator<SampleMutation, never, u
   yield { sessionId, body: { type: Op.createSession, txn: { timeoutMs: 30_000 } } }
   yield { sessionId, body: create('/services', 1) }
   for (let folder = 0; folder < FOLDERS; folder++) yield { sessionId, body: create(`/services/app-${folder}`, folder + 1) }
-  for (let node = 0; node < nodes; node++) yield { sessionId, body: create(samplePath(node), Math.floor(node / FOLDERS) + 1) }
+  for (let node = 0; node < nodes; node++) yield { sessionId, body: create(sampleNodePath(node), Math.floor(node / FOLDERS) + 1) }
   for (let count = 1; ; count++) {
     if (count % SESSION_EVERY === 0) {
       yield { sessionId, body: { type: Op.closeSession, txn: { paths: [] } } }
@@ -105,7 +105,7 @@ function* bodiesOf({ nodes }: SampleOptions): Generator<SampleMutation, never, u
     const node = Math.floor(random.next() * nodes)
     const version = (versions[node] ?? 0) + 1
     versions[node] = version
-    yield { sessionId, body: { type: Op.setData, txn: { path: samplePath(node), data, version } } }
+    yield { sessionId, body: { type: Op.setData, txn: { path: sampleNodePath(node), data, version } } }
   }
 }
 

@@ -1,16 +1,16 @@
 /** `npm run bench:large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
 import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
+import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
-import { machineText, readMachineInfo } from '../compare/machine-info.ts'
+import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { ExtraConfig } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
-import { ratioOf, spreadOf, spreadText } from '../compare/statistics.ts'
-import { checkTarget, parseTarget, type Target, withHeap } from '../compare/target.ts'
-import { measureLatency, measureSize, type NamedMetrics } from './measure-large-tree.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
+import { measureLatency, measureMemoryAndRecovery, type NamedMetrics } from './measure-large-tree.ts'
 import { measureManyClients } from './measure-many-clients.ts'
-import { seedFiles } from './seed-data.ts'
+import { ensureSeedDataFiles } from './seed-data.ts'
 
 const PARTS = ['latency', 'small', 'large', 'crowd'] as const
 type Part = (typeof PARTS)[number]
@@ -60,10 +60,10 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => ({
 }))
 const directory = scratchDirectory('bench-large')
 
-function parseSystems(names: string): Target[] {
-  const targets = names.split(',').map(parseTarget)
+function parseSystems(names: string): BenchmarkTarget[] {
+  const targets = names.split(',').map(parseBenchmarkTarget)
   if (targets.length > 2) throw new UsageError(`--systems ${names}: one or two systems are expected`)
-  for (const target of targets) checkTarget(target)
+  for (const target of targets) checkTargetInstalled(target)
   return targets
 }
 
@@ -73,11 +73,11 @@ function parsePart(name: string): Part {
   return part
 }
 
-async function measure(target: Target, part: Part): Promise<NamedMetrics> {
+async function measure(target: BenchmarkTarget, part: Part): Promise<NamedMetrics> {
   const nodes = { latency: plan.nodes, small: plan.nodes, large: 10 * plan.nodes, crowd: 0 }[part]
-  const files = nodes === 0 ? [] : await seedFiles(plan.seeds ?? directory, nodes)
+  const files = nodes === 0 ? [] : await ensureSeedDataFiles(plan.seeds ?? directory, nodes)
   const heapMb = Math.max(HEAP_MB_MIN, Math.ceil(nodes * HEAP_MB_PER_NODE))
-  const sized = withHeap(target, part === 'latency' || part === 'crowd' ? LOADED_HEAP_FACTOR * heapMb : heapMb)
+  const sized = withJavaHeap(target, part === 'latency' || part === 'crowd' ? LOADED_HEAP_FACTOR * heapMb : heapMb)
   const ensemble = await MeasuredEnsemble.create(sized, join(directory, 'ensemble'), MEMBERS)
   const config: ExtraConfig = {
     ...(part === 'latency' && { snapCount: plan.snapCount }),
@@ -90,7 +90,7 @@ async function measure(target: Target, part: Part): Promise<NamedMetrics> {
     const startS = (performance.now() - startedMs) / 1000
     if (part === 'latency') return await measureLatency(ensemble, plan.durationS)
     if (part === 'crowd') return await measureManyClients(ensemble, plan.clients)
-    return { [`${nodes} nodes: all members start, s`]: startS, ...(await measureSize(ensemble, `${nodes} nodes`)) }
+    return { [`${nodes} nodes: all members start, s`]: startS, ...(await measureMemoryAndRecovery(ensemble, `${nodes} nodes`)) }
   } finally {
     await ensemble.kill()
     ensemble.clear()
@@ -116,11 +116,11 @@ for (const part of plan.parts) {
   }
 }
 const machine = readMachineInfo(directory)
-console.log(`${machineText(machine)}; ${machine.java}.`)
+console.log(`${formatMachineInfo(machine)}; ${machine.java}.`)
 console.log(`Measured on ${machine.date}: median [minimum..maximum] of ${plan.repeats} runs.\n`)
 const lines = [...rows].map(([name, systems]) => {
   const [first = [], second = []] = systems
-  const ratio = ratioOf(first.map((value, index) => [value, second[index] ?? null]))
-  return [name, ...systems.map((values) => spreadText(spreadOf(values))), spreadText(ratio)]
+  const ratio = summarizeRatios(first.map((value, index) => [value, second[index] ?? null]))
+  return [name, ...systems.map((values) => formatMedianAndRange(medianAndRangeOf(values))), formatMedianAndRange(ratio)]
 })
 console.log(tableWithHeading('A large ensemble', ['what', ...plan.targets.map(({ name }) => name), 'ratio'], lines))

@@ -1,11 +1,11 @@
 // The measurements on an ensemble that holds a large tree.
 
-import { firstWriteAfterKill } from '../compare/ensemble-life-cycle.ts'
+import { measureFirstWriteAfterKill } from '../compare/failover-and-memory.ts'
 import { flushPageCache, untilMachineIdle } from '../compare/idle-machine.ts'
-import { untilSteady } from '../compare/load-comparison.ts'
-import { sleep } from '../compare/loopback.ts'
+import { warmUpUntilSteady } from '../compare/load-comparison.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
-import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
+import type { MeasuredServer, ServerUnderLoad } from '../compare/measured-server.ts'
+import { sleep } from '../compare/server-probes.ts'
 import { runWorkload } from './seed-data.ts'
 
 /** Measured values, keyed by the name of their table row. */
@@ -19,7 +19,7 @@ const WARMUP_S = 4
 
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
 export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<NamedMetrics> {
-  await untilSteady(ensemble, WARMUP_S)
+  await warmUpUntilSteady(ensemble, WARMUP_S)
   await runWorkload(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
   await settle()
   const leader = await ensemble.leader()
@@ -31,7 +31,7 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
   follower.clear()
   await settle()
   const others = ensemble.members.filter((member) => member !== follower)
-  const rest: LoadedServer = {
+  const rest: ServerUnderLoad = {
     name: ensemble.name,
     address: others.map((member) => member.address).join(),
     groupIds: others.flatMap((member) => member.groupIds),
@@ -43,7 +43,7 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
   return { ...steady, "steady load: the leader's snapshots": snapshotCount, ...catchingUp }
 }
 
-async function percentiles(server: LoadedServer, interval: string, title: string): Promise<NamedMetrics> {
+async function percentiles(server: ServerUnderLoad, interval: string, title: string): Promise<NamedMetrics> {
   const { mixedUs } = (await runWorkload(server, `${STEADY} ${interval}`)).outcome
   const figures: NamedMetrics = {}
   for (const [kind, { p50, p99, p999 }] of Object.entries(mixedUs ?? {})) {
@@ -55,7 +55,7 @@ async function percentiles(server: LoadedServer, interval: string, title: string
 }
 
 /** Measures memory, and a follower's recovery time with and without its data. Finally kills the leader, and leaves it down. */
-export async function measureSize(ensemble: MeasuredEnsemble, title: string): Promise<NamedMetrics> {
+export async function measureMemoryAndRecovery(ensemble: MeasuredEnsemble, title: string): Promise<NamedMetrics> {
   const follower = await followerOf(ensemble)
   const returnS = async (isEmpty: boolean): Promise<number> => {
     await follower.stop()
@@ -70,7 +70,7 @@ export async function measureSize(ensemble: MeasuredEnsemble, title: string): Pr
   const memoryMb = follower.residentMb()
   const catchUpS = await returnS(true)
   await settle()
-  const { writtenMs, goneMs } = await firstWriteAfterKill(ensemble, await ensemble.leader())
+  const { writtenMs, goneMs } = await measureFirstWriteAfterKill(ensemble, await ensemble.leader())
   return {
     [`${title}: memory of a member, MB`]: memoryMb,
     [`${title}: a member restarts, s`]: restartS,

@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from 'node:child_process'
-import { withControlSession } from '../compare/ensemble-life-cycle.ts'
-import { programPath } from '../compare/load-process.ts'
-import { HOST, sleep } from '../compare/loopback.ts'
+import { withControlSession } from '../compare/failover-and-memory.ts'
+import { benchProgramPath } from '../compare/load-process.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
-import { spreadOf } from '../compare/statistics.ts'
+import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
+import { medianAndRangeOf } from '../compare/statistics.ts'
 import type { ClientProcessPlan, ClientProcessStep } from './crowd.ts'
 import { followerOf, type NamedMetrics } from './measure-large-tree.ts'
 
@@ -19,14 +19,14 @@ export async function measureManyClients(ensemble: MeasuredEnsemble, clients: nu
   const { members } = ensemble
   await withControlSession(leader, (control) => control.create(PATH, Buffer.alloc(0)))
   const crowds = members.map((own, index) => {
-    const servers = [own, ...members.filter((member) => member !== own)].map(({ port }) => ({ host: HOST, port }))
+    const servers = [own, ...members.filter((member) => member !== own)].map(({ port }) => ({ host: LOOPBACK_HOST, port }))
     const plan: ClientProcessPlan = {
       servers,
       count: Math.ceil(clients / members.length),
       path: PATH,
       localAddress: `127.0.0.${2 + index}`,
     }
-    return fork(programPath('large/crowd'), [JSON.stringify(plan)])
+    return fork(benchProgramPath('large/crowd'), [JSON.stringify(plan)])
   })
   const eventMs = async (): Promise<number> => {
     let elapsedMs = 0
@@ -46,7 +46,7 @@ export async function measureManyClients(ensemble: MeasuredEnsemble, clients: nu
     // Fire one more watch event, to verify that every session and watch survived the reconnect.
     await eventMs()
     return {
-      [`${clients} clients: one event reaches all, ms`]: spreadOf(eventsMs.slice(WARMUP_EVENTS))?.median ?? Number.NaN,
+      [`${clients} clients: one event reaches all, ms`]: medianAndRangeOf(eventsMs.slice(WARMUP_EVENTS))?.median ?? Number.NaN,
       [`${clients} clients: those of a stopped member are back, ms`]: reconnectMs,
     }
   } finally {

@@ -1,26 +1,26 @@
 import { existsSync, linkSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { sleep } from '../compare/loopback.ts'
+import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { measureLoad } from '../compare/measured-load.ts'
-import { type LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
-import { parseTarget } from '../compare/target.ts'
+import { MeasuredServer, type ServerUnderLoad } from '../compare/measured-server.ts'
+import { sleep } from '../compare/server-probes.ts'
 import type { LoadReport } from '../load/load-run.ts'
 
-export const NODE_BYTES = 100
+export const SEED_NODE_DATA_BYTES = 100
 const SNAP_COUNT_NEVER = 1_000_000_000
 
 /**
  * Returns the files of a tree with so many nodes: a snapshot and the few transactions after it. All members of all systems start
  * from these files, because filling each ensemble would take far longer than the measurement.
  */
-export async function seedFiles(directory: string, nodes: number): Promise<string[]> {
+export async function ensureSeedDataFiles(directory: string, nodes: number): Promise<string[]> {
   const folder = join(directory, `nodes-${nodes}`)
   if (!existsSync(folder)) await makeSeed(folder, nodes)
   return readdirSync(folder).map((name) => join(folder, name))
 }
 
 async function makeSeed(folder: string, nodes: number): Promise<void> {
-  const server = await MeasuredServer.create(parseTarget('ours'), `${folder}-server`)
+  const server = await MeasuredServer.create(parseBenchmarkTarget('ours'), `${folder}-server`)
   server.clear()
   await server.start({ snapCount: SNAP_COUNT_NEVER, snapSizeLimitInKb: 0, forceSync: 'no' })
   await runWorkload(server, `load --operations ${nodes} --root /loaded --keep --connections 8 --window 256`)
@@ -28,7 +28,8 @@ async function makeSeed(folder: string, nodes: number): Promise<void> {
   // Restart the server, so that it takes a snapshot after replaying the long log.
   await server.start()
   await runWorkload(server, 'set --operations 1000')
-  const complete = (): string | undefined => [...server.snapshots()].find(([, bytes]) => bytes > nodes * NODE_BYTES)?.[0]
+  const complete = (): string | undefined =>
+    [...server.snapshots()].find(([, bytes]) => bytes > nodes * SEED_NODE_DATA_BYTES)?.[0]
   while (complete() === undefined) await sleep(100)
   const snapshot = complete() as string
   await server.stop()
@@ -47,8 +48,15 @@ function zxidOf(name: string): number {
 }
 
 /** Runs a workload, given as the generator's arguments, and throws if it fails. */
-export async function runWorkload(server: LoadedServer, words: string): Promise<LoadReport> {
-  const result = await measureLoad(server, ['--payload', `${NODE_BYTES}`, '--stall', '120', '--workload', ...words.split(' ')])
+export async function runWorkload(server: ServerUnderLoad, words: string): Promise<LoadReport> {
+  const result = await measureLoad(server, [
+    '--payload',
+    `${SEED_NODE_DATA_BYTES}`,
+    '--stall',
+    '120',
+    '--workload',
+    ...words.split(' '),
+  ])
   if ('failed' in result) throw new Error(`the load "${words}" failed on ${server.name}: ${result.failed}`)
   return result.report
 }

@@ -1,6 +1,6 @@
-import { UsageMeter } from './generator-usage.ts'
+import { LoadGeneratorMeter } from './generator-usage.ts'
 import { LatencyHistogram } from './histogram.ts'
-import type { LoopOutcome, LoopPlan } from './load-loop.ts'
+import type { LoadLoopOptions, LoadLoopResult } from './load-loop.ts'
 import type { ReplyFrame } from './reply-frame.ts'
 import { Session, type SessionHandler } from './session.ts'
 import type { Transport } from './transport.ts'
@@ -16,7 +16,7 @@ export class ConnectChurn implements SessionHandler {
   private readonly transport: Transport
   private readonly lanes: number
   private readonly sessionTimeoutMs: number
-  private readonly plan: LoopPlan
+  private readonly plan: LoadLoopOptions
   private readonly histogram = new LatencyHistogram()
   private readonly laneStartMs: Float64Array
   private readonly active: (Session | null)[]
@@ -27,14 +27,14 @@ export class ConnectChurn implements SessionHandler {
   private finished = 0
   private counted = 0
   private lastFinishedMs = 0
-  private meter: UsageMeter | null = null
-  private measured: ReturnType<UsageMeter['end']> | null = null
+  private meter: LoadGeneratorMeter | null = null
+  private measured: ReturnType<LoadGeneratorMeter['end']> | null = null
   private tick: NodeJS.Timeout | null = null
   private isOver = false
-  private resolve: (outcome: LoopOutcome) => void = () => {}
+  private resolve: (outcome: LoadLoopResult) => void = () => {}
   private reject: (error: Error) => void = () => {}
 
-  constructor(transport: Transport, lanes: number, sessionTimeoutMs: number, plan: LoopPlan) {
+  constructor(transport: Transport, lanes: number, sessionTimeoutMs: number, plan: LoadLoopOptions) {
     this.transport = transport
     this.lanes = lanes
     this.sessionTimeoutMs = sessionTimeoutMs
@@ -43,7 +43,7 @@ export class ConnectChurn implements SessionHandler {
     this.active = Array.from({ length: lanes }, () => null)
   }
 
-  run(): Promise<LoopOutcome> {
+  run(): Promise<LoadLoopResult> {
     return new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject
@@ -107,7 +107,7 @@ export class ConnectChurn implements SessionHandler {
 
   private observe(nowMs: number): void {
     if (this.meter === null && nowMs >= this.beginMs) {
-      this.meter = new UsageMeter()
+      this.meter = new LoadGeneratorMeter()
       this.lastFinishedMs = nowMs
     }
     if (this.measured === null && this.meter !== null && nowMs >= this.endMs) this.measured = this.meter.end()

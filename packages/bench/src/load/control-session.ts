@@ -1,21 +1,21 @@
 import { asError } from '@tskeeper/protocol/basics'
-import type { PayloadLabel, PayloadMaker } from './payload.ts'
+import type { PayloadHeader, PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
 import {
   CreateFlags,
-  createPrefix,
-  createTail,
-  deleteFrame,
-  pathFrame,
+  createRequestPrefix,
+  createRequestSuffix,
+  deleteRequestFrame,
+  encodeStringField,
+  pathRequestFrame,
   RequestType,
-  readFrame,
-  SET_TAIL,
-  setPrefix,
-  stringField,
+  readRequestFrame,
+  SET_DATA_FRAME_SUFFIX,
+  setDataFramePrefix,
 } from './request-frames.ts'
 import { Session, type SessionHandler } from './session.ts'
 import type { Transport } from './transport.ts'
-import { CONTROL_SESSION } from './violation.ts'
+import { CONTROL_SESSION_INDEX } from './violation.ts'
 
 /**
  * The number of requests in flight while a run is prepared or removed: enough to be quick, too few for the server to throttle
@@ -24,12 +24,12 @@ import { CONTROL_SESSION } from './violation.ts'
 const WINDOW = 256
 
 /** The result of a read. */
-export interface NodeState {
+export interface NodeReadResult {
   readonly version: number
   readonly mzxid: number
   readonly childCount: number
   /** The label in the node's payload; null without data. */
-  readonly label: PayloadLabel | null
+  readonly label: PayloadHeader | null
 }
 
 interface Waiter {
@@ -56,7 +56,7 @@ export class ControlSession implements SessionHandler {
       this.resolveReady = resolve
       this.rejectReady = reject
     })
-    this.session = new Session(transport, CONTROL_SESSION, sessionTimeoutMs, this, server)
+    this.session = new Session(transport, CONTROL_SESSION_INDEX, sessionTimeoutMs, this, server)
   }
 
   /** Opens a session for one task and closes it. */
@@ -81,24 +81,27 @@ export class ControlSession implements SessionHandler {
   }
 
   async create(path: string, data: Buffer): Promise<void> {
-    const field = stringField(path)
-    await this.request(Buffer.concat([createPrefix(path, data.length), data, createTail(CreateFlags.persistent)]), (reply) => {
-      reply.expectSuccess()
-      reply.expectBody(field.length)
-      reply.expectField(reply.body, field)
-    })
+    const field = encodeStringField(path)
+    await this.request(
+      Buffer.concat([createRequestPrefix(path, data.length), data, createRequestSuffix(CreateFlags.persistent)]),
+      (reply) => {
+        reply.expectSuccess()
+        reply.expectBody(field.length)
+        reply.expectField(reply.body, field)
+      },
+    )
   }
 
   /** Replaces a node's data, whatever its version. */
   async set(path: string, data: Buffer): Promise<void> {
-    await this.request(Buffer.concat([setPrefix(path, data.length), data, SET_TAIL]), (reply) => {
+    await this.request(Buffer.concat([setDataFramePrefix(path, data.length), data, SET_DATA_FRAME_SUFFIX]), (reply) => {
       reply.expectSuccess()
       reply.expectBody(STAT_BYTES)
     })
   }
 
   async delete(path: string): Promise<void> {
-    await this.request(deleteFrame(path), (reply) => {
+    await this.request(deleteRequestFrame(path), (reply) => {
       reply.expectSuccess()
       reply.expectBody(0)
     })
@@ -106,8 +109,8 @@ export class ControlSession implements SessionHandler {
 
   /** Waits until this server has caught up with every write acknowledged so far. */
   async sync(path: string): Promise<void> {
-    const field = stringField(path)
-    await this.request(pathFrame(RequestType.sync, path), (reply) => {
+    const field = encodeStringField(path)
+    await this.request(pathRequestFrame(RequestType.sync, path), (reply) => {
       reply.expectSuccess()
       reply.expectBody(field.length)
       reply.expectField(reply.body, field)
@@ -115,13 +118,13 @@ export class ControlSession implements SessionHandler {
   }
 
   /** Reads a node whose data, if it has any, is a payload for `key`. */
-  read(path: string, payload: PayloadMaker, key: number): Promise<NodeState> {
-    return this.request(readFrame(RequestType.getData, path, false), (reply) => {
+  read(path: string, payload: PayloadMaker, key: number): Promise<NodeReadResult> {
+    return this.request(readRequestFrame(RequestType.getData, path, false), (reply) => {
       reply.expectSuccess()
       const length = reply.end - reply.body < 4 ? 0 : Math.max(0, reply.view.getInt32(reply.body))
       reply.expectBody(4 + length + STAT_BYTES)
       const stat = reply.body + 4 + length
-      const label: PayloadLabel = { key, writer: 0, sequence: 0 }
+      const label: PayloadHeader = { key, writer: 0, sequence: 0 }
       if (length > 0) {
         if (length !== payload.sizeBytes) throw reply.violation('payload', `got ${length} bytes, expected ${payload.sizeBytes}`)
         if (!payload.check(reply.bytes, reply.view, reply.body + 4, key, label)) {
@@ -139,7 +142,7 @@ export class ControlSession implements SessionHandler {
 
   /** Rejects unless the node exists. */
   async exists(path: string): Promise<void> {
-    await this.request(readFrame(RequestType.exists, path, false), (reply) => {
+    await this.request(readRequestFrame(RequestType.exists, path, false), (reply) => {
       reply.expectSuccess()
       reply.expectBody(STAT_BYTES)
     })
@@ -147,7 +150,7 @@ export class ControlSession implements SessionHandler {
 
   /** Names of a node's children. */
   children(path: string): Promise<string[]> {
-    return this.request(readFrame(RequestType.getChildren, path, false), (reply) => {
+    return this.request(readRequestFrame(RequestType.getChildren, path, false), (reply) => {
       reply.expectSuccess()
       const names: string[] = []
       const count = reply.view.getInt32(reply.body)
@@ -164,7 +167,7 @@ export class ControlSession implements SessionHandler {
 
   /** The number of nodes below a node, at all depths. */
   descendantCount(path: string): Promise<number> {
-    return this.request(pathFrame(RequestType.getAllChildrenNumber, path), (reply) => {
+    return this.request(pathRequestFrame(RequestType.getAllChildrenNumber, path), (reply) => {
       reply.expectSuccess()
       reply.expectBody(4)
       return reply.view.getInt32(reply.body)

@@ -1,11 +1,11 @@
 import { ControlSession } from './control-session.ts'
-import { UsageMeter } from './generator-usage.ts'
+import { LoadGeneratorMeter } from './generator-usage.ts'
 import { PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
-import { SET_TAIL, type SessionTicket, setPrefix } from './request-frames.ts'
+import { SET_DATA_FRAME_SUFFIX, type SessionResumeState, setDataFramePrefix } from './request-frames.ts'
 import { Session, type SessionHandler } from './session.ts'
 import type { Transport } from './transport.ts'
-import { CONTROL_SESSION, Violation } from './violation.ts'
+import { CONTROL_SESSION_INDEX, Violation } from './violation.ts'
 
 /** The options of a load that continues while servers fail. */
 export interface FailoverLoadPlan {
@@ -40,7 +40,7 @@ interface Lane {
   readonly index: number
   session: Session
   server: number
-  ticket: SessionTicket | null
+  ticket: SessionResumeState | null
   handshakeTimer: NodeJS.Timeout | null
   /** The number of writes sent. Writes numbered below `answered` were answered or lost their connection. */
   sent: number
@@ -66,7 +66,7 @@ export class FailoverLoad implements SessionHandler {
   private readonly payload: PayloadMaker
   private readonly prefixes: Buffer[] = []
   private readonly lanes: Lane[] = []
-  private meter: UsageMeter | null = null
+  private meter: LoadGeneratorMeter | null = null
   private lastWriteMs = 0
   private batchMs = 0
   private lostConnections = 0
@@ -89,14 +89,14 @@ export class FailoverLoad implements SessionHandler {
       )
     })
     for (let index = 0; index < this.plan.connections; index++) {
-      this.prefixes.push(setPrefix(this.path(index), this.plan.payloadBytes))
+      this.prefixes.push(setDataFramePrefix(this.path(index), this.plan.payloadBytes))
       this.lanes.push(this.newLane(index))
     }
   }
 
   /** Starts the observed interval. A gap that is already in progress is counted only from now on. */
   observe(): void {
-    this.meter = new UsageMeter()
+    this.meter = new LoadGeneratorMeter()
   }
 
   /** Waits for all outstanding writes. Then compares the nodes on these servers with the acknowledged writes. */
@@ -201,10 +201,10 @@ export class FailoverLoad implements SessionHandler {
 
   private fill(lane: Lane): void {
     while (!this.isStopping && lane.sent - lane.answered < this.plan.window) {
-      const at = lane.session.send(this.prefixes[lane.index] as Buffer, this.payload.sizeBytes + SET_TAIL.length)
+      const at = lane.session.send(this.prefixes[lane.index] as Buffer, this.payload.sizeBytes + SET_DATA_FRAME_SUFFIX.length)
       const output = lane.session.output
       this.payload.write(output.bytes, output.view, at, lane.index, lane.index, lane.sent + 1)
-      output.bytes.set(SET_TAIL, at + this.payload.sizeBytes)
+      output.bytes.set(SET_DATA_FRAME_SUFFIX, at + this.payload.sizeBytes)
       lane.sent += 1
     }
     lane.session.flush()
@@ -261,7 +261,7 @@ export class FailoverLoad implements SessionHandler {
       const lane = this.lanes[index] as Lane
       const state = await control.read(this.path(index), this.payload, index)
       const fail = (detail: string): Violation =>
-        new Violation('final state', CONTROL_SESSION, `${this.path(index)} has ${detail}`)
+        new Violation('final state', CONTROL_SESSION_INDEX, `${this.path(index)} has ${detail}`)
       if (state.version < lane.version || state.version < lane.acknowledged || state.version > lane.acknowledged + lane.unknown) {
         throw fail(
           `version ${state.version}, which is impossible after ${lane.acknowledged} acknowledged and ${lane.unknown} unanswered writes`,

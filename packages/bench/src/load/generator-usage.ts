@@ -1,5 +1,5 @@
 /** The resources that the generator itself used during the measurement. */
-export interface GeneratorUsage {
+export interface LoadGeneratorUsage {
   readonly cpuS: number
   /** The share of one core. Above 0.85 the generator is the bottleneck, and the result says little about the server. */
   readonly utilisation: number
@@ -8,7 +8,7 @@ export interface GeneratorUsage {
 }
 
 /** The measured interval on the machine's monotonic clock, which other processes can read as well. */
-export interface Interval {
+export interface MeasuredInterval {
   readonly beginMs: number
   readonly endMs: number
 }
@@ -23,7 +23,7 @@ const TURN_MS = 1
  *     timer, 1 ms      poll the sockets      immediate
  *     turnMs = now --> replies? endGap() --> silentUntilMs = turnMs
  */
-export class UsageMeter {
+export class LoadGeneratorMeter {
   private readonly cpuAtBegin: NodeJS.CpuUsage
   private readonly beginMs: number
   private readonly timer: NodeJS.Timeout
@@ -53,7 +53,7 @@ export class UsageMeter {
     this.longestGapMs = Math.max(this.longestGapMs, this.silentUntilMs - lastReplyMs)
   }
 
-  end(): { usage: GeneratorUsage; interval: Interval; longestGapMs: number } {
+  end(): { usage: LoadGeneratorUsage; interval: MeasuredInterval; longestGapMs: number } {
     clearInterval(this.timer)
     const cpu = process.cpuUsage(this.cpuAtBegin)
     const endMs = monotonicMs()

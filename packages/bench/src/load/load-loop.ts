@@ -1,11 +1,11 @@
-import { type GeneratorUsage, type Interval, UsageMeter } from './generator-usage.ts'
+import { LoadGeneratorMeter, type LoadGeneratorUsage, type MeasuredInterval } from './generator-usage.ts'
 import { LatencyHistogram, type LatencySummary } from './histogram.ts'
 import type { ReplyFrame } from './reply-frame.ts'
 import type { Session, SessionHandler } from './session.ts'
 import type { Workload } from './workload.ts'
 
 /** The duration and the intensity of a load. */
-export interface LoopPlan {
+export interface LoadLoopOptions {
   /** Operations outstanding on each session. */
   readonly window: number
   /** Time before the measured interval. The generator verifies its operations, but does not count them. */
@@ -20,7 +20,7 @@ export interface LoopPlan {
 }
 
 /** The results of a loop. */
-export interface LoopOutcome {
+export interface LoadLoopResult {
   readonly operations: number
   readonly seconds: number
   readonly latencyUs: LatencySummary
@@ -32,8 +32,8 @@ export interface LoopOutcome {
   readonly notIssued: number
   /** The longest time within the interval in which no session received anything although the generator read its sockets. */
   readonly longestGapMs: number
-  readonly generator: GeneratorUsage
-  readonly interval: Interval
+  readonly generator: LoadGeneratorUsage
+  readonly interval: MeasuredInterval
 }
 
 const TICK_MS = 50
@@ -55,7 +55,7 @@ const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4))
 export class LoadLoop implements SessionHandler {
   private readonly sessions: readonly Session[]
   private readonly workload: Workload
-  private readonly plan: LoopPlan
+  private readonly plan: LoadLoopOptions
   private readonly requestsPerOperation: number
   private readonly histogram = new LatencyHistogram()
   private readonly reads = new LatencyHistogram()
@@ -84,15 +84,15 @@ export class LoadLoop implements SessionHandler {
   private operationsCompleted = 0
   private lastCompletedMs = 0
   private nextSession = 0
-  private meter: UsageMeter | null = null
-  private measured: ReturnType<UsageMeter['end']> | null = null
+  private meter: LoadGeneratorMeter | null = null
+  private measured: ReturnType<LoadGeneratorMeter['end']> | null = null
   private tick: NodeJS.Timeout | null = null
   private pumpTimer: NodeJS.Timeout | null = null
   private pumpImmediate: NodeJS.Immediate | null = null
-  private resolve: (outcome: LoopOutcome) => void = () => {}
+  private resolve: (outcome: LoadLoopResult) => void = () => {}
   private reject: (error: Error) => void = () => {}
 
-  constructor(sessions: readonly Session[], workload: Workload, plan: LoopPlan) {
+  constructor(sessions: readonly Session[], workload: Workload, plan: LoadLoopOptions) {
     this.sessions = sessions
     this.workload = workload
     this.plan = plan
@@ -104,7 +104,7 @@ export class LoadLoop implements SessionHandler {
   }
 
   /** Runs to the end. Rejects with the first violation or failure. */
-  run(): Promise<LoopOutcome> {
+  run(): Promise<LoadLoopResult> {
     return new Promise((resolve, reject) => {
       this.resolve = resolve
       this.reject = reject
@@ -253,7 +253,7 @@ export class LoadLoop implements SessionHandler {
 
   private observe(nowMs: number): void {
     if (this.meter === null && nowMs >= this.beginMs) {
-      this.meter = new UsageMeter()
+      this.meter = new LoadGeneratorMeter()
       this.lastReplyMs = nowMs
     }
     if (this.measured === null && this.meter !== null && nowMs >= this.endMs) {
@@ -296,7 +296,7 @@ export class LoadLoop implements SessionHandler {
     this.resolve(outcome)
   }
 
-  private outcome(): LoopOutcome {
+  private outcome(): LoadLoopResult {
     if (this.measured === null) throw new Error('the loop ended before the measured interval was complete')
     const rate = this.plan.ratePerS
     const due =

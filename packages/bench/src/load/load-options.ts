@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { integerAtLeast, numberAtLeast, numberOption, textOption, UsageError } from '../command-line.ts'
-import type { LoopPlan } from './load-loop.ts'
+import type { LoadLoopOptions } from './load-loop.ts'
 import type { ServerAddress } from './socket-transport.ts'
 
 /** The kinds of load, each with its operation. */
@@ -24,7 +24,7 @@ export const WORKLOADS = {
 export type WorkloadName = keyof typeof WORKLOADS
 
 /** The complete description of one load. */
-export interface LoadOptions extends LoopPlan {
+export interface LoadOptions extends LoadLoopOptions {
   /** The servers. The sessions use them in turn; the first one prepares and checks the run. */
   readonly servers: readonly ServerAddress[]
   readonly workload: WorkloadName
@@ -47,7 +47,7 @@ const DEFAULT_ROUNDS = 5
 const RAW_WORKLOADS: readonly WorkloadName[] = ['get', 'exists', 'set', 'mix']
 
 /** The text for `--help`. */
-export function loadUsage(): string {
+export function loadGeneratorHelpText(): string {
   const workloads = Object.entries(WORKLOADS).map(([name, operation]) => `  ${name.padEnd(14)} ${operation}`)
   return `usage: bench:load --workload NAME [options]
 

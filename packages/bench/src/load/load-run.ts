@@ -1,15 +1,15 @@
 import { ConnectChurn } from './connect-churn.ts'
 import { ControlSession } from './control-session.ts'
-import { LoadLoop, type LoopOutcome, type LoopPlan } from './load-loop.ts'
+import { LoadLoop, type LoadLoopOptions, type LoadLoopResult } from './load-loop.ts'
 import type { LoadOptions } from './load-options.ts'
 import { SessionGroup } from './session-group.ts'
 import type { Transport } from './transport.ts'
 import { WatchFanOut } from './watch-fan-out.ts'
-import type { Workload, WorkloadSetting } from './workload.ts'
+import type { Workload, WorkloadParameters } from './workload.ts'
 import { ChildrenWorkload } from './workloads/children-workload.ts'
 import { CreateWorkload } from './workloads/create-workload.ts'
-import { KeyedWorkload } from './workloads/keyed-workload.ts'
 import { MultiWorkload } from './workloads/multi-workload.ts'
+import { RandomKeyWorkload } from './workloads/random-key-workload.ts'
 import { SyncGetWorkload } from './workloads/sync-get-workload.ts'
 
 /** The result of a load. It exists only if every reply was right. */
@@ -22,7 +22,7 @@ export interface LoadReport {
   readonly ratePerS: number | null
   readonly root: string | null
   readonly throughputPerS: number
-  readonly outcome: LoopOutcome
+  readonly outcome: LoadLoopResult
   /** For each round of the watch workload, the time until all sessions were notified; null for other workloads. */
   readonly allToldMs: readonly number[] | null
 }
@@ -61,7 +61,7 @@ export async function runLoad(options: LoadOptions, transport: Transport): Promi
 
 async function runLoop(
   options: LoadOptions,
-  setting: WorkloadSetting,
+  setting: WorkloadParameters,
   control: ControlSession,
   group: SessionGroup,
   catchUp: () => Promise<void>,
@@ -79,7 +79,7 @@ async function runLoop(
 
 async function runWatch(
   options: LoadOptions,
-  setting: WorkloadSetting,
+  setting: WorkloadParameters,
   control: ControlSession,
   group: SessionGroup,
   catchUp: () => Promise<void>,
@@ -94,14 +94,14 @@ async function runWatch(
 }
 
 /** Syncs the other servers, which may lag, before their sessions read the prepared nodes. */
-async function letOthersCatchUp(options: LoadOptions, setting: WorkloadSetting, transport: Transport): Promise<void> {
+async function letOthersCatchUp(options: LoadOptions, setting: WorkloadParameters, transport: Transport): Promise<void> {
   const { sessionTimeoutMs } = options
   for (let server = 1; server < transport.serverCount; server++)
     await ControlSession.use(transport, { sessionTimeoutMs, server }, (control) => control.sync(setting.root))
 }
 
 /** Runs a `--raw` load, which skips setup and final checks because an echo server has no nodes. */
-async function runRaw(options: LoadOptions, transport: Transport): Promise<LoopOutcome> {
+async function runRaw(options: LoadOptions, transport: Transport): Promise<LoadLoopResult> {
   const group = new SessionGroup(transport, options.sessionTimeoutMs)
   try {
     await group.open(options.connections)
@@ -111,16 +111,16 @@ async function runRaw(options: LoadOptions, transport: Transport): Promise<LoopO
   }
 }
 
-function makeWorkload(options: LoadOptions, setting: WorkloadSetting): Workload {
+function makeWorkload(options: LoadOptions, setting: WorkloadParameters): Workload {
   switch (options.workload) {
     case 'get':
-      return new KeyedWorkload(setting, options.keyCount, { read: 'getData', readShare: 1 })
+      return new RandomKeyWorkload(setting, options.keyCount, { read: 'getData', readShare: 1 })
     case 'exists':
-      return new KeyedWorkload(setting, options.keyCount, { read: 'exists', readShare: 1 })
+      return new RandomKeyWorkload(setting, options.keyCount, { read: 'exists', readShare: 1 })
     case 'set':
-      return new KeyedWorkload(setting, options.keyCount, { read: 'getData', readShare: 0 })
+      return new RandomKeyWorkload(setting, options.keyCount, { read: 'getData', readShare: 0 })
     case 'mix':
-      return new KeyedWorkload(setting, options.keyCount, { read: 'getData', readShare: options.readShare })
+      return new RandomKeyWorkload(setting, options.keyCount, { read: 'getData', readShare: options.readShare })
     case 'create-delete':
     case 'ephemeral':
     case 'load':
@@ -136,7 +136,7 @@ function makeWorkload(options: LoadOptions, setting: WorkloadSetting): Workload 
   }
 }
 
-function settingOf(options: LoadOptions): WorkloadSetting {
+function settingOf(options: LoadOptions): WorkloadParameters {
   return {
     root: options.root ?? `/load-${process.pid}-${Date.now().toString(36)}`,
     connections: options.connections,
@@ -147,7 +147,7 @@ function settingOf(options: LoadOptions): WorkloadSetting {
   }
 }
 
-function planOf(options: LoadOptions): LoopPlan {
+function planOf(options: LoadOptions): LoadLoopOptions {
   return {
     window: options.window,
     warmupMs: options.warmupMs,
@@ -161,7 +161,7 @@ function planOf(options: LoadOptions): LoopPlan {
 function report(
   options: LoadOptions,
   root: string | null,
-  outcome: LoopOutcome,
+  outcome: LoadLoopResult,
   allToldMs: readonly number[] | null,
 ): LoadReport {
   return {

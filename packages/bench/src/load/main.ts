@@ -1,6 +1,6 @@
 import { asError } from '@tskeeper/protocol/basics'
 import { UsageError } from '../command-line.ts'
-import { loadUsage, parseLoadOptions } from './load-options.ts'
+import { loadGeneratorHelpText, parseLoadOptions } from './load-options.ts'
 import { formatLoadReport, runLoad } from './load-run.ts'
 import { SocketTransport } from './socket-transport.ts'
 import { Violation } from './violation.ts'
@@ -14,7 +14,7 @@ const EXIT_STALLED = 4
 async function main(): Promise<void> {
   const argv = process.argv.slice(2)
   if (argv.includes('--help')) {
-    console.log(loadUsage())
+    console.log(loadGeneratorHelpText())
     return
   }
   const options = parseLoadOptions(argv)
@@ -28,7 +28,7 @@ try {
 } catch (error) {
   const cause = asError(error)
   if (cause instanceof UsageError) {
-    console.error(`${cause.message}\n\n${loadUsage()}`)
+    console.error(`${cause.message}\n\n${loadGeneratorHelpText()}`)
     process.exit(EXIT_USAGE)
   }
   const violation = cause instanceof Violation ? cause.kind : null

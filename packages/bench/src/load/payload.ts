@@ -17,7 +17,7 @@ const POOL_BYTES = 65536
 const POOL_SEED = 1
 
 /** The origin of the data: the key, the writer, and the number of the writer's earlier writes. */
-export interface PayloadLabel {
+export interface PayloadHeader {
   key: number
   writer: number
   sequence: number
@@ -53,7 +53,7 @@ export class PayloadMaker {
   }
 
   /** A new payload, for requests outside the hot path. */
-  make(label: PayloadLabel): Buffer {
+  make(label: PayloadHeader): Buffer {
     const bytes = Buffer.alloc(this.sizeBytes)
     this.write(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, label.key, label.writer, label.sequence)
     return bytes
@@ -63,7 +63,7 @@ export class PayloadMaker {
    * Returns whether `bytes[at, at + sizeBytes)` is a complete payload of this run for this key. Writes its label into `label`; an
    * empty payload has none.
    */
-  check(bytes: Buffer, view: DataView, at: number, key: number, label: PayloadLabel): boolean {
+  check(bytes: Buffer, view: DataView, at: number, key: number, label: PayloadHeader): boolean {
     if (this.sizeBytes === 0) return true
     label.key = view.getInt32(at)
     label.writer = view.getInt32(at + 4)

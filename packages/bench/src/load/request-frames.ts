@@ -35,7 +35,7 @@ const ALL_PERMISSIONS = 31
 export const CreateFlags = { persistent: 0, ephemeral: 1 } as const
 
 /** A string in wire format: its length and its bytes. All paths of the generator are ASCII. */
-export function stringField(text: string): Buffer {
+export function encodeStringField(text: string): Buffer {
   const field = Buffer.alloc(4 + text.length)
   field.writeInt32BE(text.length, 0)
   field.write(text, 4, 'latin1')
@@ -43,17 +43,22 @@ export function stringField(text: string): Buffer {
 }
 
 /** A 32-bit number in wire format. */
-export function intField(value: number): Buffer {
+export function encodeIntField(value: number): Buffer {
   const field = Buffer.alloc(4)
   field.writeInt32BE(value, 0)
   return field
 }
 
 /** The access control list that allows everything to everyone. */
-const OPEN_ACL: Buffer = Buffer.concat([intField(1), intField(ALL_PERMISSIONS), stringField('world'), stringField('anyone')])
+const OPEN_ACL: Buffer = Buffer.concat([
+  encodeIntField(1),
+  encodeIntField(ALL_PERMISSIONS),
+  encodeStringField('world'),
+  encodeStringField('anyone'),
+])
 
 /** The credentials with which a client resumes a session on another connection. */
-export interface SessionTicket {
+export interface SessionResumeState {
   readonly sessionId: bigint
   readonly password: Buffer
   /** The newest zxid that the session has seen. A server that is behind it must refuse the session. */
@@ -61,7 +66,7 @@ export interface SessionTicket {
 }
 
 /** A connect request for a new session, or with a ticket for an existing one. */
-export function connectFrame(timeoutMs: number, ticket: SessionTicket | null = null): Buffer {
+export function connectFrame(timeoutMs: number, ticket: SessionResumeState | null = null): Buffer {
   const frame = Buffer.alloc(LENGTH_BYTES + 4 + 8 + 4 + 8 + 4 + PASSWORD_BYTES + 1)
   frame.writeInt32BE(frame.length - LENGTH_BYTES, 0)
   frame.writeBigInt64BE(BigInt(ticket?.lastZxid ?? 0), 8)
@@ -73,48 +78,60 @@ export function connectFrame(timeoutMs: number, ticket: SessionTicket | null = n
 }
 
 /** A request without a record: ping, closeSession. */
-export function bareFrame(type: number): Buffer {
+export function headerOnlyFrame(type: number): Buffer {
   return requestFrame(type, [], 0)
 }
 
 /** A request whose record is a path: sync, getAllChildrenNumber. */
-export function pathFrame(type: number, path: string): Buffer {
-  return requestFrame(type, [stringField(path)], 0)
+export function pathRequestFrame(type: number, path: string): Buffer {
+  return requestFrame(type, [encodeStringField(path)], 0)
 }
 
 /** exists, getData or getChildren, with or without leaving a watch. */
-export function readFrame(type: number, path: string, watch: boolean): Buffer {
-  return requestFrame(type, [stringField(path), Buffer.from([watch ? 1 : 0])], 0)
+export function readRequestFrame(type: number, path: string, watch: boolean): Buffer {
+  return requestFrame(type, [encodeStringField(path), Buffer.from([watch ? 1 : 0])], 0)
 }
 
 /** Renews one data watch on a new connection. `lastZxid` is the newest zxid that the session has seen. */
 export function setWatchFrame(path: string, lastZxid: number): Buffer {
   const zxid = Buffer.alloc(8)
   zxid.writeBigInt64BE(BigInt(lastZxid))
-  return requestFrame(RequestType.setWatches, [zxid, intField(1), stringField(path), intField(0), intField(0)], 0)
+  return requestFrame(
+    RequestType.setWatches,
+    [zxid, encodeIntField(1), encodeStringField(path), encodeIntField(0), encodeIntField(0)],
+    0,
+  )
 }
 
 /** A delete request that matches any node version. */
-export function deleteFrame(path: string): Buffer {
-  return requestFrame(RequestType.delete, [stringField(path), intField(NO_VERSION)], 0)
+export function deleteRequestFrame(path: string): Buffer {
+  return requestFrame(RequestType.delete, [encodeStringField(path), encodeIntField(NO_VERSION)], 0)
 }
 
 /** The bytes after the payload in a setData request: the version -1, which matches any. */
-export const SET_TAIL: Buffer = intField(NO_VERSION)
+export const SET_DATA_FRAME_SUFFIX: Buffer = encodeIntField(NO_VERSION)
 
-/** A setData request up to the payload. The sender appends the payload and `SET_TAIL`; the length includes them. */
-export function setPrefix(path: string, payloadBytes: number): Buffer {
-  return requestFrame(RequestType.setData, [stringField(path), intField(payloadBytes)], payloadBytes + SET_TAIL.length)
+/** A setData request up to the payload. The sender appends the payload and `SET_DATA_FRAME_SUFFIX`; the length includes them. */
+export function setDataFramePrefix(path: string, payloadBytes: number): Buffer {
+  return requestFrame(
+    RequestType.setData,
+    [encodeStringField(path), encodeIntField(payloadBytes)],
+    payloadBytes + SET_DATA_FRAME_SUFFIX.length,
+  )
 }
 
 /** The bytes after the payload in a create request: the ACL and the flags. */
-export function createTail(flags: number): Buffer {
-  return Buffer.concat([OPEN_ACL, intField(flags)])
+export function createRequestSuffix(flags: number): Buffer {
+  return Buffer.concat([OPEN_ACL, encodeIntField(flags)])
 }
 
-/** A create request up to the payload. The sender appends the payload and a `createTail`; the length includes them. */
-export function createPrefix(path: string, payloadBytes: number): Buffer {
-  return requestFrame(RequestType.create, [stringField(path), intField(payloadBytes)], payloadBytes + createTail(0).length)
+/** A create request up to the payload. The sender appends the payload and a `createRequestSuffix`; the length includes them. */
+export function createRequestPrefix(path: string, payloadBytes: number): Buffer {
+  return requestFrame(
+    RequestType.create,
+    [encodeStringField(path), encodeIntField(payloadBytes)],
+    payloadBytes + createRequestSuffix(0).length,
+  )
 }
 
 /** The header of each operation in a multi. With type -1 it ends the multi. */
@@ -127,7 +144,7 @@ export function multiHeader(type: number, isDone: boolean): Buffer {
 }
 
 /** The start of a multi request. The sender appends the `recordBytes` bytes of its operations. */
-export function multiPrefix(recordBytes: number): Buffer {
+export function multiRequestPrefix(recordBytes: number): Buffer {
   return requestFrame(RequestType.multi, [], recordBytes)
 }
 

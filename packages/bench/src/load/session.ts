@@ -1,8 +1,8 @@
 import { asError } from '@tskeeper/protocol/basics'
 import { OutputBuffer } from './output-buffer.ts'
 import { REPLY_HEADER_BYTES, ReplyFrame } from './reply-frame.ts'
-import { bareFrame, connectFrame, RequestType, type SessionTicket } from './request-frames.ts'
-import { type Channel, type ChannelReceiver, type Transport, ViewedBuffer } from './transport.ts'
+import { connectFrame, headerOnlyFrame, RequestType, type SessionResumeState } from './request-frames.ts'
+import { BufferWithDataView, type Channel, type ChannelReceiver, type Transport } from './transport.ts'
 import { Violation } from './violation.ts'
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024
@@ -28,8 +28,8 @@ export interface SessionHandler {
   onClosed(session: Session, error: Error | null): void
 }
 
-const PING: Buffer = bareFrame(RequestType.ping)
-const CLOSE: Buffer = bareFrame(RequestType.closeSession)
+const PING: Buffer = headerOnlyFrame(RequestType.ping)
+const CLOSE: Buffer = headerOnlyFrame(RequestType.closeSession)
 
 /**
  * One session on one connection, written for many requests a second: requests are encoded in place into
@@ -58,7 +58,7 @@ export class Session implements ChannelReceiver {
   private pingsOutstanding = 0
   private lastZxid: number
   private password: Buffer = Buffer.alloc(PASSWORD_BYTES)
-  private carry = new ViewedBuffer(64)
+  private carry = new BufferWithDataView(64)
   private carryLength = 0
   /** One function for all writes, so that no write creates a closure. */
   private readonly onWritten: () => void
@@ -70,7 +70,7 @@ export class Session implements ChannelReceiver {
     sessionTimeoutMs: number,
     handler: SessionHandler,
     server: number = Math.max(index, 0),
-    ticket: SessionTicket | null = null,
+    ticket: SessionResumeState | null = null,
   ) {
     this.index = index
     this.handler = handler
@@ -106,7 +106,7 @@ export class Session implements ChannelReceiver {
   }
 
   /** The credentials for resuming this session on another connection. Unanswered requests may or may not have been applied. */
-  get ticket(): SessionTicket {
+  get ticket(): SessionResumeState {
     return { sessionId: this.sessionId, password: this.password, lastZxid: this.lastZxid }
   }
 
@@ -143,7 +143,7 @@ export class Session implements ChannelReceiver {
     this.channel.write(full.bytes.subarray(0, full.position), this.onWritten)
   }
 
-  onBytes(input: ViewedBuffer, length: number): void {
+  onBytes(input: BufferWithDataView, length: number): void {
     if (this.isClosed) return
     try {
       this.handler.onBatchBegin(this)
@@ -170,7 +170,7 @@ export class Session implements ChannelReceiver {
     this.handler.onClosed(this, error)
   }
 
-  private readFrames(input: ViewedBuffer, length: number): void {
+  private readFrames(input: BufferWithDataView, length: number): void {
     let position = this.carryLength > 0 ? this.completeCarry(input, length) : 0
     while (length - position >= 4 && !this.isClosed) {
       const size = this.checkSize(input.view.getInt32(position))
@@ -182,7 +182,7 @@ export class Session implements ChannelReceiver {
   }
 
   /** Completes the frame that started in earlier chunks; returns the number of bytes that it used of this chunk. */
-  private completeCarry(input: ViewedBuffer, length: number): number {
+  private completeCarry(input: BufferWithDataView, length: number): number {
     let position = 0
     if (this.carryLength < 4) {
       position = Math.min(4 - this.carryLength, length)
@@ -200,10 +200,10 @@ export class Session implements ChannelReceiver {
   }
 
   /** Appends `input.bytes[start, end)` to the incomplete frame. */
-  private keep(input: ViewedBuffer, start: number, end: number): void {
+  private keep(input: BufferWithDataView, start: number, end: number): void {
     const needed = this.carryLength + end - start
     if (needed > this.carry.bytes.length) {
-      const larger = new ViewedBuffer(Math.max(needed, this.carry.bytes.length * 2))
+      const larger = new BufferWithDataView(Math.max(needed, this.carry.bytes.length * 2))
       this.carry.bytes.copy(larger.bytes, 0, 0, this.carryLength)
       this.carry = larger
     }

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { directHandle, writeDirectly } from '@tskeeper/server/internal/tools'
-import { type Channel, type ChannelReceiver, type Transport, ViewedBuffer } from './transport.ts'
+import { BufferWithDataView, type Channel, type ChannelReceiver, type Transport } from './transport.ts'
 
 const INPUT_BYTES = 262144
 
@@ -23,7 +23,7 @@ export interface LocalAddress {
 export class SocketTransport implements Transport {
   private readonly addresses: readonly ServerAddress[]
   private readonly nextSource: () => LocalAddress
-  private readonly input = new ViewedBuffer(INPUT_BYTES)
+  private readonly input = new BufferWithDataView(INPUT_BYTES)
 
   constructor(addresses: readonly ServerAddress[], nextSource: () => LocalAddress = () => ({})) {
     this.nextSource = nextSource
@@ -43,7 +43,7 @@ export class SocketTransport implements Transport {
 class SocketChannel implements Channel {
   private readonly socket: Socket
 
-  constructor(address: ServerAddress & LocalAddress, input: ViewedBuffer, receiver: ChannelReceiver) {
+  constructor(address: ServerAddress & LocalAddress, input: BufferWithDataView, receiver: ChannelReceiver) {
     let failure: Error | null = null
     this.socket = connect({
       ...address,

@@ -1,5 +1,5 @@
 /** A buffer with a `DataView` of the same bytes, so that each read need not create one. */
-export class ViewedBuffer {
+export class BufferWithDataView {
   readonly bytes: Buffer
   readonly view: DataView
 
@@ -12,7 +12,7 @@ export class ViewedBuffer {
 /** The events of a connection. */
 export interface ChannelReceiver {
   /** `input.bytes[0, length)` has arrived. All connections share the buffer, so it is valid during the call only. */
-  onBytes(input: ViewedBuffer, length: number): void
+  onBytes(input: BufferWithDataView, length: number): void
   /** The connection has closed; null after a normal close by the other side. */
   onClosed(error: Error | null): void
 }

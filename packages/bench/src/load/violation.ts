@@ -16,12 +16,12 @@ export type ViolationKind =
   | 'final state'
 
 /** The index of the control session, which prepares a run and checks its result. */
-export const CONTROL_SESSION = -1
+export const CONTROL_SESSION_INDEX = -1
 
 /** A reply that no correct server sends. It ends the run, because the figures of such a server mean nothing. */
 export class Violation extends Error {
   readonly kind: ViolationKind
-  /** The index of the session that saw it, or `CONTROL_SESSION`. */
+  /** The index of the session that saw it, or `CONTROL_SESSION_INDEX`. */
   readonly sessionIndex: number
 
   constructor(kind: ViolationKind, sessionIndex: number, detail: string) {

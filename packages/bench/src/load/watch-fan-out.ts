@@ -1,12 +1,12 @@
 import type { ControlSession } from './control-session.ts'
-import { UsageMeter } from './generator-usage.ts'
+import { LoadGeneratorMeter } from './generator-usage.ts'
 import { LatencyHistogram } from './histogram.ts'
-import type { LoopOutcome } from './load-loop.ts'
-import { type PayloadLabel, PayloadMaker } from './payload.ts'
+import type { LoadLoopResult } from './load-loop.ts'
+import { type PayloadHeader, PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
-import { RequestType, readFrame, stringField } from './request-frames.ts'
+import { encodeStringField, RequestType, readRequestFrame } from './request-frames.ts'
 import type { Session, SessionHandler } from './session.ts'
-import type { WorkloadSetting } from './workload.ts'
+import type { WorkloadParameters } from './workload.ts'
 
 const EVENT_DATA_CHANGED = 3
 const STATE_CONNECTED = 3
@@ -15,7 +15,7 @@ const KEY = 0
 const WARMUP_ROUNDS = 1
 
 /** The results of the rounds. */
-export interface FanOutOutcome extends LoopOutcome {
+export interface FanOutOutcome extends LoadLoopResult {
   /** For each round, the time from sending the set until the last notification. */
   readonly allToldMs: readonly number[]
 }
@@ -34,7 +34,7 @@ export class WatchFanOut implements SessionHandler {
   private readonly readFrame: Buffer
   private readonly eventPath: Buffer
   private readonly isArmed: Uint8Array
-  private readonly label: PayloadLabel = { key: KEY, writer: 0, sequence: 0 }
+  private readonly label: PayloadHeader = { key: KEY, writer: 0, sequence: 0 }
   private readonly histogram = new LatencyHistogram()
   /** The number of sets so far, which is the version that reads must show. */
   private version = 0
@@ -46,15 +46,21 @@ export class WatchFanOut implements SessionHandler {
   private resolve: () => void = () => {}
   private reject: (error: Error) => void = () => {}
 
-  constructor(sessions: readonly Session[], control: ControlSession, setting: WorkloadSetting, rounds: number, stallMs: number) {
+  constructor(
+    sessions: readonly Session[],
+    control: ControlSession,
+    setting: WorkloadParameters,
+    rounds: number,
+    stallMs: number,
+  ) {
     this.sessions = sessions
     this.control = control
     this.rounds = rounds
     this.stallMs = stallMs
     this.path = `${setting.root}/watched`
     this.payload = new PayloadMaker(setting.payloadBytes, setting.seed)
-    this.readFrame = readFrame(RequestType.getData, this.path, true)
-    this.eventPath = stringField(this.path)
+    this.readFrame = readRequestFrame(RequestType.getData, this.path, true)
+    this.eventPath = encodeStringField(this.path)
     this.isArmed = new Uint8Array(sessions.length)
   }
 
@@ -67,7 +73,7 @@ export class WatchFanOut implements SessionHandler {
     for (const session of this.sessions) session.handler = this
     await this.arm()
     for (let round = 0; round < WARMUP_ROUNDS; round++) await this.round(false)
-    const meter = new UsageMeter()
+    const meter = new LoadGeneratorMeter()
     const allToldMs: number[] = []
     for (let round = 0; round < this.rounds; round++) allToldMs.push(await this.round(true))
     const { usage, interval } = meter.end()

@@ -3,7 +3,7 @@ import type { ReplyFrame } from './reply-frame.ts'
 import type { Session } from './session.ts'
 
 /** The settings of a run that all workloads need. */
-export interface WorkloadSetting {
+export interface WorkloadParameters {
   /** The node that contains all nodes of the run. It exists before `prepare`. */
   readonly root: string
   readonly connections: number

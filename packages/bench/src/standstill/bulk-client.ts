@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { ByteWriter, Op, Xid } from '@tskeeper/protocol/server'
-import { HOST, sleep } from '../compare/loopback.ts'
+import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 
 export const SESSION_TIMEOUT_MS = 3_600_000
 /** The number of requests sent in one write. */
@@ -28,7 +28,7 @@ export class BulkClient {
   }
 
   static async open(port: number, timeoutMs: number = SESSION_TIMEOUT_MS): Promise<BulkClient> {
-    const socket = connect({ host: HOST, port, noDelay: true })
+    const socket = connect({ host: LOOPBACK_HOST, port, noDelay: true })
     // A connect request: all zeros except for its length, the timeout and the password's length.
     const request = Buffer.alloc(48)
     request.writeInt32BE(44, 0)

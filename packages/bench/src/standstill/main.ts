@@ -4,13 +4,13 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../command-line.ts'
-import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
+import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
-import { parseTarget } from '../compare/target.ts'
+import { fourLetterReply, LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 import { freePort } from '../harness/ports.ts'
 import { SESSION_TIMEOUT_MS } from './bulk-client.ts'
-import { runOperations } from './operations.ts'
+import { runStallScenarios } from './stall-scenarios.ts'
 
 const USAGE = `usage: bench:standstill [options]
 
@@ -65,7 +65,7 @@ const settings = readCommandLine(
     sessions: numberOption(values, 'sessions', Math.min(20_000, sessionsMax), { ...integerAtLeast(1), max: sessionsMax }),
     threads: numberOption(values, 'threads', 0, integerAtLeast(0)),
     isAudited: values.audit === true,
-    target: parseTarget(values.target ?? 'ours'),
+    target: parseBenchmarkTarget(values.target ?? 'ours'),
   }),
 )
 
@@ -77,9 +77,10 @@ async function startMembers(top: string, count: number): Promise<Member[]> {
     maxSessionTimeout: SESSION_TIMEOUT_MS,
     'audit.enable': String(settings.isAudited),
     'admin.enableServer': 'true',
-    'admin.serverAddress': HOST,
+    'admin.serverAddress': LOOPBACK_HOST,
   }
-  for (let id = 1; id <= count && count > 1; id++) config[`server.${id}`] = `${HOST}:${await freePort()}:${await freePort()}`
+  for (let id = 1; id <= count && count > 1; id++)
+    config[`server.${id}`] = `${LOOPBACK_HOST}:${await freePort()}:${await freePort()}`
   const members: Member[] = []
   for (let id = 1; id <= count; id++) {
     const directory = join(top, String(id))
@@ -135,7 +136,7 @@ const modes = await Promise.all(
 const asked = members[modes.indexOf(settings.at)]
 if (asked === undefined) throw new Error(`no server has the mode ${settings.at}; the modes are ${modes.join(', ')}`)
 console.log(['operation', ...modes.map((mode) => `standstill of ${mode} ms`), 'done after ms', 'MB'].join(' | '))
-await runOperations({
+await runStallScenarios({
   ...settings,
   port: asked.server.port,
   adminPort: asked.adminPort,

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { UsageError } from '../../src/command-line.ts'
+import { parseBenchmarkTarget, targetCommandLine } from '../../src/compare/benchmark-target.ts'
 import { COMPARE_USAGE, parseCompareOptions } from '../../src/compare/compare-options.ts'
-import { ensembleLifeCycleRowNames } from '../../src/compare/ensemble-life-cycle.ts'
-import { lifeCycleRowNames } from '../../src/compare/life-cycle.ts'
-import { ensembleRows, loadRows, ORDINARY_ROWS } from '../../src/compare/load-rows.ts'
-import { commandFor, parseTarget } from '../../src/compare/target.ts'
+import { ensembleLifeCycleRowNames } from '../../src/compare/failover-and-memory.ts'
+import { ensembleScenarios, standaloneScenarios, TYPICAL_SCENARIO_PATTERN } from '../../src/compare/load-scenarios.ts'
+import { lifeCycleRowNames } from '../../src/compare/startup-and-memory.ts'
 import { parseLoadOptions } from '../../src/load/load-options.ts'
 
 test('by default A is Apache, B is ours, and each row runs five times for five seconds', () => {
@@ -47,7 +47,7 @@ test('ensembles need at least three members, and their loads use all members wit
   })
   expect(parseCompareOptions(['--ensemble', '5', '--quick', '--nodes', '2000'])).toMatchObject({ ensembleSize: 5, nodes: 2000 })
   expect(() => parseCompareOptions(['--ensemble', '2'])).toThrow('--ensemble 2: a whole number from 3 to 9 is expected')
-  const rows = ensembleRows()
+  const rows = ensembleScenarios()
   for (const row of rows) {
     expect(parseLoadOptions(row.argv).payloadBytes).toBe(row.payloadBytes)
     expect(row.goals).toMatchObject({ p99: 0.5, throughput: expect.any(Number) })
@@ -57,31 +57,31 @@ test('ensembles need at least three members, and their loads use all members wit
 })
 
 test('a target is a known server or a command with a placeholder for its configuration', () => {
-  expect(commandFor(parseTarget('cmd:java -jar zk.jar {cfg} -v'), '/d/zoo.cfg')).toEqual([
+  expect(targetCommandLine(parseBenchmarkTarget('cmd:java -jar zk.jar {cfg} -v'), '/d/zoo.cfg')).toEqual([
     'java',
     '-jar',
     'zk.jar',
     '/d/zoo.cfg',
     '-v',
   ])
-  expect(commandFor(parseTarget('cmd:serve'), '/d/zoo.cfg')).toEqual(['serve', '/d/zoo.cfg'])
-  expect(commandFor(parseTarget('apache'), '/d/zoo.cfg')).toContain('-Xmx1g')
-  expect(() => parseTarget('etcd')).toThrow(UsageError)
-  expect(() => parseTarget('cmd:')).toThrow(UsageError)
+  expect(targetCommandLine(parseBenchmarkTarget('cmd:serve'), '/d/zoo.cfg')).toEqual(['serve', '/d/zoo.cfg'])
+  expect(targetCommandLine(parseBenchmarkTarget('apache'), '/d/zoo.cfg')).toContain('-Xmx1g')
+  expect(() => parseBenchmarkTarget('etcd')).toThrow(UsageError)
+  expect(() => parseBenchmarkTarget('cmd:')).toThrow(UsageError)
 })
 
 test('another checkout is a target that runs its own server', () => {
   const directory = join(tmpdir(), '0.7.0')
-  expect(parseTarget(`ours:${directory}`)).toEqual({
+  expect(parseBenchmarkTarget(`ours:${directory}`)).toEqual({
     name: '0.7.0',
     command: expect.arrayContaining([expect.stringContaining(directory)]),
   })
 })
 
 test('the nightly comparison selects waiting writers, readers and idle memory, on one server and on three', () => {
-  const selected = (names: string[]): string[] => names.filter((name) => ORDINARY_ROWS.test(name))
-  expect(selected(loadRows(false).map(({ name }) => name))).toEqual(['get 1x1', 'get 128x1', 'set 1x1', 'set 128x1'])
-  expect(selected(ensembleRows().map(({ name }) => name))).toEqual(['set 128x1', 'set 1x1', 'get 128x1'])
+  const selected = (names: string[]): string[] => names.filter((name) => TYPICAL_SCENARIO_PATTERN.test(name))
+  expect(selected(standaloneScenarios(false).map(({ name }) => name))).toEqual(['get 1x1', 'get 128x1', 'set 1x1', 'set 128x1'])
+  expect(selected(ensembleScenarios().map(({ name }) => name))).toEqual(['set 128x1', 'set 1x1', 'get 128x1'])
   expect(selected(lifeCycleRowNames(1000))).toEqual(['resident memory, idle'])
   expect(selected(ensembleLifeCycleRowNames(1000))).toEqual(['resident memory of all servers, idle'])
 })
@@ -90,16 +90,16 @@ test('a directory of jars is a target with the version of its server', () => {
   const directory = mkdtempSync(join(tmpdir(), 'jars-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, 'zookeeper-jute-3.9.0.jar'), '')
-  expect(() => parseTarget(`apache:${directory}`)).toThrow('a directory with zookeeper-VERSION.jar')
+  expect(() => parseBenchmarkTarget(`apache:${directory}`)).toThrow('a directory with zookeeper-VERSION.jar')
   writeFileSync(join(directory, 'zookeeper-3.10.0.jar'), '')
-  expect(parseTarget(`apache:${directory}`)).toEqual({
+  expect(parseBenchmarkTarget(`apache:${directory}`)).toEqual({
     name: 'Apache 3.10.0',
     command: expect.arrayContaining([join(directory, '*')]),
   })
 })
 
 test.each([true, false])('every row has a unique name and options that the generator accepts (quick: %s)', (isQuick) => {
-  const rows = loadRows(isQuick)
+  const rows = standaloneScenarios(isQuick)
   for (const row of rows) {
     const options = parseLoadOptions(row.argv)
     expect(options.payloadBytes).toBe(row.payloadBytes)

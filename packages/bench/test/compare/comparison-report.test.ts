@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { type Comparison, comparisonTables, failedLoadLines } from '../../src/compare/comparison-report.ts'
-import type { LoadPair } from '../../src/compare/load-comparison.ts'
-import { ensembleRows, loadRows } from '../../src/compare/load-rows.ts'
+import { type BenchmarkComparison, comparisonTables, failedLoadLines } from '../../src/compare/comparison-report.ts'
+import type { PairedLoadResult } from '../../src/compare/load-comparison.ts'
+import { ensembleScenarios, standaloneScenarios } from '../../src/compare/load-scenarios.ts'
 import type { LoadResult } from '../../src/compare/measured-load.ts'
 import { checkRegressions } from '../../src/compare/regression-check.ts'
 import type { LatencySummary } from '../../src/load/histogram.ts'
 
-const ROWS = loadRows(false)
+const ROWS = standaloneScenarios(false)
 
 function latency(p50: number, p99: number): LatencySummary {
   return { count: 1, min: 1, mean: p50, p50, p90: p50, p99, p999: p99, max: p99 }
@@ -33,7 +33,7 @@ function load(
   }
 }
 
-function comparison(pairs: LoadPair[], life: Comparison['life'] = []): Comparison {
+function comparison(pairs: PairedLoadResult[], life: BenchmarkComparison['life'] = []): BenchmarkComparison {
   const machine = {
     commit: '0123abcd',
     processor: 'P',
@@ -119,7 +119,7 @@ test('the report shows the latency of a single ensemble write next to the latenc
     disk: null,
     quorumDisk: latency(400, 1200),
   }
-  const text = comparisonTables({ ...comparison([pair]), ensembleSize: 3 }, ensembleRows())
+  const text = comparisonTables({ ...comparison([pair]), ensembleSize: 3 }, ensembleScenarios())
   expect(cells(text, 'set 1x1, p50', 'What')).toEqual(['set 1x1, p50 us', '400', '0.80', '0.40'])
   expect(cells(text, 'set 1x1, p99', 'What')).toEqual(['set 1x1, p99 us', '1200', '0.75', '0.60'])
 })
@@ -138,7 +138,7 @@ test('a fan-out is judged by the time until all watchers are notified', () => {
 })
 
 test('in the life cycle a pause is judged by its worst value, a ratio by its median', () => {
-  const life: Comparison['life'] = [
+  const life: BenchmarkComparison['life'] = [
     { name: 'gap', unit: 'ms', a: [100, 100], b: [10, 51], goal: { kind: 'absolute', most: 50 } },
     { name: 'start', unit: 's', a: [1, 1], b: [0.3, 0.5], goal: { kind: 'ratio', most: 0.4 } },
     { name: 'missing', unit: 'ms', a: [null], b: [null], goal: { kind: 'absolute', most: 50 } },
@@ -159,7 +159,7 @@ test('a failed load is reported and excluded from the figures', () => {
   expect(failedLoadLines(result)).toEqual(['get 1x1, B: VIOLATION'])
 })
 
-function setPair(a: LoadResult, b: LoadResult): LoadPair {
+function setPair(a: LoadResult, b: LoadResult): PairedLoadResult {
   return { name: 'set 1x1', a, b, echo: null, disk: null, quorumDisk: null }
 }
 

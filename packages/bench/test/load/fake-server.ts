@@ -1,4 +1,4 @@
-import { type Channel, type ChannelReceiver, type Transport, ViewedBuffer } from '../../src/load/transport.ts'
+import { BufferWithDataView, type Channel, type ChannelReceiver, type Transport } from '../../src/load/transport.ts'
 
 /** A reply frame, including its length prefix. A `cheat` can replace it with other bytes. */
 export interface FakeReply {
@@ -73,7 +73,7 @@ export class FakeServer implements Transport {
 class FakeChannel implements Channel {
   private readonly server: FakeServer
   private readonly receiver: ChannelReceiver
-  private readonly input = new ViewedBuffer(1 << 20)
+  private readonly input = new BufferWithDataView(1 << 20)
   private received: Buffer = Buffer.alloc(0)
   readonly number: number
   private sessionId = 0n

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { monotonicMs, UsageMeter } from '../../src/load/generator-usage.ts'
+import { LoadGeneratorMeter, monotonicMs } from '../../src/load/generator-usage.ts'
 
 /** Blocks the thread, as if another process had the CPU. */
 function block(ms: number): void {
@@ -12,7 +12,7 @@ function turns(): Promise<void> {
 }
 
 test('a gap in which the generator polled and found nothing is attributed to the server', async () => {
-  const meter = new UsageMeter()
+  const meter = new LoadGeneratorMeter()
   const lastReplyMs = performance.now()
   block(60)
   await turns()
@@ -21,7 +21,7 @@ test('a gap in which the generator polled and found nothing is attributed to the
 })
 
 test('a gap in which the generator did not poll is attributed to the generator', () => {
-  const meter = new UsageMeter()
+  const meter = new LoadGeneratorMeter()
   const lastReplyMs = performance.now()
   block(60)
   meter.endGap(lastReplyMs)
@@ -30,7 +30,7 @@ test('a gap in which the generator did not poll is attributed to the generator',
 
 test('the generator’s own stalls and its processor time are reported', async () => {
   const beginMs = monotonicMs()
-  const meter = new UsageMeter()
+  const meter = new LoadGeneratorMeter()
   await turns()
   block(60)
   await turns()

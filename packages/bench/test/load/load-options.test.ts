@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { UsageError } from '../../src/command-line.ts'
-import { loadUsage, parseLoadOptions, WORKLOADS } from '../../src/load/load-options.ts'
+import { loadGeneratorHelpText, parseLoadOptions, WORKLOADS } from '../../src/load/load-options.ts'
 
 test('the defaults match the usage text', () => {
   expect(parseLoadOptions(['--workload', 'get'])).toMatchObject({
@@ -78,5 +78,5 @@ test.each([
 })
 
 test('the usage names each workload', () => {
-  for (const name of Object.keys(WORKLOADS)) expect(loadUsage()).toContain(`  ${name} `)
+  for (const name of Object.keys(WORKLOADS)) expect(loadGeneratorHelpText()).toContain(`  ${name} `)
 })

@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type PayloadLabel, PayloadMaker } from '../../src/load/payload.ts'
+import { type PayloadHeader, PayloadMaker } from '../../src/load/payload.ts'
 
 function viewOf(bytes: Buffer): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-function check(maker: PayloadMaker, bytes: Buffer, key: number): PayloadLabel | null {
-  const label: PayloadLabel = { key: -1, writer: -1, sequence: -1 }
+function check(maker: PayloadMaker, bytes: Buffer, key: number): PayloadHeader | null {
+  const label: PayloadHeader = { key: -1, writer: -1, sequence: -1 }
   return maker.check(bytes, viewOf(bytes), 0, key, label) ? label : null
 }
 

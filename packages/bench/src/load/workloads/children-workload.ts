@@ -1,8 +1,8 @@
 import type { ControlSession } from '../control-session.ts'
 import type { ReplyFrame } from '../reply-frame.ts'
-import { RequestType, readFrame } from '../request-frames.ts'
+import { RequestType, readRequestFrame } from '../request-frames.ts'
 import type { Session } from '../session.ts'
-import type { Workload, WorkloadSetting } from '../workload.ts'
+import type { Workload, WorkloadParameters } from '../workload.ts'
 
 const NAME_DIGITS = 6
 const NAME_BYTES = 1 + NAME_DIGITS
@@ -19,10 +19,10 @@ export class ChildrenWorkload implements Workload {
   private readonly namedBy: Float64Array
   private replies = 0
 
-  constructor(setting: WorkloadSetting, childCount: number) {
+  constructor(setting: WorkloadParameters, childCount: number) {
     this.root = setting.root
     this.childCount = childCount
-    this.frame = readFrame(RequestType.getChildren, setting.root, false)
+    this.frame = readRequestFrame(RequestType.getChildren, setting.root, false)
     this.namedBy = new Float64Array(childCount)
   }
 

@@ -1,16 +1,23 @@
 import type { ControlSession } from '../control-session.ts'
 import { PayloadMaker } from '../payload.ts'
 import type { ReplyFrame } from '../reply-frame.ts'
-import { CreateFlags, createPrefix, createTail, deleteFrame, stringField, writeDigits } from '../request-frames.ts'
+import {
+  CreateFlags,
+  createRequestPrefix,
+  createRequestSuffix,
+  deleteRequestFrame,
+  encodeStringField,
+  writeDigits,
+} from '../request-frames.ts'
 import type { Session } from '../session.ts'
-import { CONTROL_SESSION, Violation } from '../violation.ts'
-import type { Workload, WorkloadSetting } from '../workload.ts'
+import { CONTROL_SESSION_INDEX, Violation } from '../violation.ts'
+import type { Workload, WorkloadParameters } from '../workload.ts'
 
 /**
  * `create-delete`: each session deletes a node directly after it has created it; both are operations. `ephemeral`: the nodes end
  * with their sessions. `load`: the nodes stay.
  */
-export type CreateMode = 'create-delete' | 'ephemeral' | 'load'
+export type CreateWorkloadMode = 'create-delete' | 'ephemeral' | 'load'
 
 const SEQUENCE_DIGITS = 10
 /** The number of loaded nodes that are read again at the end. */
@@ -19,7 +26,7 @@ const READ_BACK_NODES = 1000
 /** Creates nodes, each session in a directory of its own: `root/d000012/n0000000345`. */
 export class CreateWorkload implements Workload {
   readonly requestsPerOperation = 1
-  private readonly mode: CreateMode
+  private readonly mode: CreateWorkloadMode
   private readonly root: string
   private readonly connections: number
   private readonly payload: PayloadMaker
@@ -34,17 +41,17 @@ export class CreateWorkload implements Workload {
   private readonly nodeCount: Float64Array
   private readonly lastWriteZxid: Float64Array
 
-  constructor(setting: WorkloadSetting, mode: CreateMode) {
+  constructor(setting: WorkloadParameters, mode: CreateWorkloadMode) {
     this.mode = mode
     this.root = setting.root
     this.connections = setting.connections
     this.payload = new PayloadMaker(setting.payloadBytes, setting.seed)
-    this.tail = createTail(mode === 'ephemeral' ? CreateFlags.ephemeral : CreateFlags.persistent)
+    this.tail = createRequestSuffix(mode === 'ephemeral' ? CreateFlags.ephemeral : CreateFlags.persistent)
     for (let index = 0; index < setting.connections; index++) {
       const path = `${this.directory(index)}/n${'0'.repeat(SEQUENCE_DIGITS)}`
-      this.createPrefixes.push(createPrefix(path, setting.payloadBytes))
-      this.deleteFrames.push(deleteFrame(path))
-      this.paths.push(stringField(path))
+      this.createPrefixes.push(createRequestPrefix(path, setting.payloadBytes))
+      this.deleteFrames.push(deleteRequestFrame(path))
+      this.paths.push(encodeStringField(path))
     }
     this.issued = new Float64Array(setting.connections)
     this.slotOperation = new Float64Array(setting.connections * setting.window)
@@ -103,7 +110,7 @@ export class CreateWorkload implements Workload {
     if (found !== total)
       throw new Violation(
         'final state',
-        CONTROL_SESSION,
+        CONTROL_SESSION_INDEX,
         `found ${found} nodes below ${this.root}, but ${total} were acknowledged`,
       )
     if (this.mode === 'load') await this.readBack(control)
@@ -126,7 +133,7 @@ export class CreateWorkload implements Workload {
       const path = `${this.directory(session)}/n${String(sequence).padStart(SEQUENCE_DIGITS, '0')}`
       const { label } = await control.read(path, this.payload, session)
       if (label === null ? this.payload.sizeBytes > 0 : label.sequence !== sequence) {
-        throw new Violation('final state', CONTROL_SESSION, `${path} has the data of another node`)
+        throw new Violation('final state', CONTROL_SESSION_INDEX, `${path} has the data of another node`)
       }
     })
   }
@@ -135,7 +142,7 @@ export class CreateWorkload implements Workload {
     const state = await control.read(this.directory(index), this.payload, 0)
     if (state.childCount === expected) return
     const detail = `${this.directory(index)} has ${state.childCount} children, expected ${expected}`
-    throw new Violation('final state', CONTROL_SESSION, detail)
+    throw new Violation('final state', CONTROL_SESSION_INDEX, detail)
   }
 
   private directory(index: number): string {

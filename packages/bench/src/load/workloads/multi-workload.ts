@@ -1,10 +1,10 @@
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import type { ControlSession } from '../control-session.ts'
-import { KeyTable } from '../key-table.ts'
+import { KeyConsistencyChecker } from '../key-consistency-checker.ts'
 import { type ReplyFrame, STAT_BYTES } from '../reply-frame.ts'
-import { intField, multiHeader, multiPrefix, RequestType, stringField } from '../request-frames.ts'
+import { encodeIntField, encodeStringField, multiHeader, multiRequestPrefix, RequestType } from '../request-frames.ts'
 import type { Session } from '../session.ts'
-import type { Workload, WorkloadSetting } from '../workload.ts'
+import type { Workload, WorkloadParameters } from '../workload.ts'
 
 const HEADER_BYTES = 9
 const NO_TYPE = -1
@@ -13,7 +13,7 @@ const NO_TYPE = -1
 export class MultiWorkload implements Workload {
   readonly requestsPerOperation = 1
   private readonly size: number
-  private readonly keys: KeyTable
+  private readonly keys: KeyConsistencyChecker
   private readonly chooser: SeededRandom
   private readonly prefix: Buffer
   /** For each key, the encoded set operation up to its payload. */
@@ -24,16 +24,16 @@ export class MultiWorkload implements Workload {
   private readonly slotSequence: Int32Array
   private readonly slotVersion: Int32Array
 
-  constructor(setting: WorkloadSetting, keyCount: number, size: number) {
+  constructor(setting: WorkloadParameters, keyCount: number, size: number) {
     this.size = size
-    this.keys = new KeyTable(setting, Math.max(keyCount, size))
+    this.keys = new KeyConsistencyChecker(setting, Math.max(keyCount, size))
     this.chooser = new SeededRandom(setting.seed)
     const header = multiHeader(RequestType.setData, false)
     for (let key = 0; key < this.keys.count; key++) {
-      this.operations.push(Buffer.concat([header, stringField(this.keys.path(key)), intField(setting.payloadBytes)]))
+      this.operations.push(Buffer.concat([header, encodeStringField(this.keys.path(key)), encodeIntField(setting.payloadBytes)]))
     }
     const operationBytes = (this.operations[0] as Buffer).length + this.keys.setBytes
-    this.prefix = multiPrefix(size * operationBytes + this.end.length)
+    this.prefix = multiRequestPrefix(size * operationBytes + this.end.length)
     const slots = setting.connections * setting.window
     this.slotKey = new Int32Array(slots)
     this.slotSequence = new Int32Array(slots * size)

@@ -1,17 +1,17 @@
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import type { ControlSession } from '../control-session.ts'
-import { KeyTable } from '../key-table.ts'
+import { KeyConsistencyChecker } from '../key-consistency-checker.ts'
 import type { ReplyFrame } from '../reply-frame.ts'
-import { pathFrame, RequestType, readFrame, stringField } from '../request-frames.ts'
+import { encodeStringField, pathRequestFrame, RequestType, readRequestFrame } from '../request-frames.ts'
 import type { Session } from '../session.ts'
-import type { Workload, WorkloadSetting } from '../workload.ts'
+import type { Workload, WorkloadParameters } from '../workload.ts'
 
 const SYNC_PART = 0
 
 /** A read that must be up to date: sync and getData of the same node, sent together. Both count as one operation. */
 export class SyncGetWorkload implements Workload {
   readonly requestsPerOperation = 2
-  private readonly keys: KeyTable
+  private readonly keys: KeyConsistencyChecker
   private readonly chooser: SeededRandom
   private readonly syncFrames: Buffer[] = []
   private readonly readFrames: Buffer[] = []
@@ -19,13 +19,13 @@ export class SyncGetWorkload implements Workload {
   private readonly slotKey: Int32Array
   private readonly slotVersion: Int32Array
 
-  constructor(setting: WorkloadSetting, keyCount: number) {
-    this.keys = new KeyTable(setting, keyCount)
+  constructor(setting: WorkloadParameters, keyCount: number) {
+    this.keys = new KeyConsistencyChecker(setting, keyCount)
     this.chooser = new SeededRandom(setting.seed)
     for (let key = 0; key < keyCount; key++) {
-      this.syncFrames.push(pathFrame(RequestType.sync, this.keys.path(key)))
-      this.readFrames.push(readFrame(RequestType.getData, this.keys.path(key), false))
-      this.paths.push(stringField(this.keys.path(key)))
+      this.syncFrames.push(pathRequestFrame(RequestType.sync, this.keys.path(key)))
+      this.readFrames.push(readRequestFrame(RequestType.getData, this.keys.path(key), false))
+      this.paths.push(encodeStringField(this.keys.path(key)))
     }
     const slots = setting.connections * setting.window
     this.slotKey = new Int32Array(slots)

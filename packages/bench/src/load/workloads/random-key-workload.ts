@@ -1,13 +1,13 @@
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import type { ControlSession } from '../control-session.ts'
-import { KeyTable } from '../key-table.ts'
+import { KeyConsistencyChecker } from '../key-consistency-checker.ts'
 import { type ReplyFrame, STAT_BYTES } from '../reply-frame.ts'
-import { RequestType, readFrame, setPrefix } from '../request-frames.ts'
+import { RequestType, readRequestFrame, setDataFramePrefix } from '../request-frames.ts'
 import type { Session } from '../session.ts'
-import type { Workload, WorkloadSetting } from '../workload.ts'
+import type { Workload, WorkloadParameters } from '../workload.ts'
 
 /** The kind of reads and their share: 1 is only reads, 0 only sets. */
-export interface KeyedMix {
+export interface ReadWriteMix {
   readonly read: 'getData' | 'exists'
   readonly readShare: number
 }
@@ -16,10 +16,10 @@ const READ = 0
 const SET = 1
 
 /** getData, exists and setData on a set of keys, alone or mixed. Each operation uses a random key. */
-export class KeyedWorkload implements Workload {
+export class RandomKeyWorkload implements Workload {
   readonly requestsPerOperation = 1
-  private readonly keys: KeyTable
-  private readonly mix: KeyedMix
+  private readonly keys: KeyConsistencyChecker
+  private readonly mix: ReadWriteMix
   private readonly isRaw: boolean
   private readonly chooser: SeededRandom
   private readonly readFrames: Buffer[] = []
@@ -29,14 +29,14 @@ export class KeyedWorkload implements Workload {
   private readonly slotSequence: Int32Array
   private readonly slotVersion: Int32Array
 
-  constructor(setting: WorkloadSetting, keyCount: number, mix: KeyedMix) {
-    this.keys = new KeyTable(setting, setting.isRaw ? 1 : keyCount)
+  constructor(setting: WorkloadParameters, keyCount: number, mix: ReadWriteMix) {
+    this.keys = new KeyConsistencyChecker(setting, setting.isRaw ? 1 : keyCount)
     this.mix = mix
     this.isRaw = setting.isRaw
     this.chooser = new SeededRandom(setting.seed)
     for (let key = 0; key < this.keys.count; key++) {
-      this.readFrames.push(readFrame(RequestType[mix.read], this.keys.path(key), false))
-      this.setPrefixes.push(setPrefix(this.keys.path(key), setting.payloadBytes))
+      this.readFrames.push(readRequestFrame(RequestType[mix.read], this.keys.path(key), false))
+      this.setPrefixes.push(setDataFramePrefix(this.keys.path(key), setting.payloadBytes))
     }
     const slots = setting.connections * setting.window
     this.slotKind = new Uint8Array(slots)

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { measureAlternately, pickMetric } from './alternating-runs.ts'
+import type { BenchmarkTarget } from './benchmark-target.ts'
 import { flushPageCache } from './idle-machine.ts'
-import { sleep } from './loopback.ts'
 import { measureLoad } from './measured-load.ts'
-import { type ExtraConfig, type LoadedServer, MeasuredServer, stopAndClear } from './measured-server.ts'
-import type { Target } from './target.ts'
+import { type ExtraConfig, MeasuredServer, type ServerUnderLoad, stopAndDeleteData } from './measured-server.ts'
+import { sleep } from './server-probes.ts'
 
 /** The target value of a startup, memory or snapshot metric. */
 export interface LifeCycleGoal {
@@ -34,8 +34,8 @@ export interface LifeCyclePlan {
 }
 
 /** Long enough for the garbage collector to clean up after a start or a load. */
-export const SETTLE_MS = 3000
-export const NODE_BYTES = 100
+export const GC_SETTLE_MS = 3000
+export const BENCH_NODE_DATA_BYTES = 100
 const LOADED_ROOT = '/loaded'
 /** A node that certainly exists after the load. */
 const LOADED_NODE = `${LOADED_ROOT}/d000000/n0000000000`
@@ -50,7 +50,7 @@ const COMPLETE_SHARE = 0.9
 type Pair = readonly [MeasuredServer, MeasuredServer]
 
 /** Measures startup time, memory and snapshot pauses. Each server has its own data. */
-export async function compareLifeCycle(a: Target, b: Target, plan: LifeCyclePlan): Promise<LifeCycleRow[]> {
+export async function compareLifeCycle(a: BenchmarkTarget, b: BenchmarkTarget, plan: LifeCyclePlan): Promise<LifeCycleRow[]> {
   const servers: Pair = [
     await MeasuredServer.create(a, join(plan.directory, 'life-a')),
     await MeasuredServer.create(b, join(plan.directory, 'life-b')),
@@ -90,7 +90,7 @@ export async function compareLifeCycle(a: Target, b: Target, plan: LifeCyclePlan
       rows.push({ name: names.snapshot, unit: 'ms', ...gapMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    await stopAndClear(servers)
+    await stopAndDeleteData(servers)
   }
   return rows.filter((row) => isWanted(row.name))
 }
@@ -101,7 +101,7 @@ export function lifeCycleRowNames(nodes: number): string[] {
 }
 
 function rowNames(count: number) {
-  const nodes = `${count} znodes of ${NODE_BYTES} bytes`
+  const nodes = `${count} znodes of ${BENCH_NODE_DATA_BYTES} bytes`
   return {
     start: 'start to first served request, empty',
     idle: 'resident memory, idle',
@@ -144,8 +144,8 @@ async function loadNodes(
 }
 
 /** Returns the nodes created per second. `more` has further arguments for the load generator. */
-export async function createNodes(server: LoadedServer, count: number, more: readonly string[] = []): Promise<number> {
-  const load = ['--workload', 'load', '--operations', `${count}`, '--payload', `${NODE_BYTES}`, '--keep', ...more]
+export async function createNodes(server: ServerUnderLoad, count: number, more: readonly string[] = []): Promise<number> {
+  const load = ['--workload', 'load', '--operations', `${count}`, '--payload', `${BENCH_NODE_DATA_BYTES}`, '--keep', ...more]
   const result = await measureLoad(server, [...load, '--connections', `${LOAD_CONNECTIONS}`, '--window', '64', '--stall', '60'])
   if ('failed' in result) throw new Error(`loading ${server.name} failed: ${result.failed}`)
   return result.report.throughputPerS
@@ -160,7 +160,7 @@ async function measureRestart(server: MeasuredServer, plan: LifeCyclePlan): Prom
 }
 
 async function settledMb(server: MeasuredServer): Promise<number> {
-  await sleep(SETTLE_MS)
+  await sleep(GC_SETTLE_MS)
   return server.residentMb()
 }
 
@@ -183,11 +183,22 @@ async function measureUnderLoad(
   durationFactor: number,
 ): Promise<{ gapMs: number; snapshots: number; perS: number; rssMb: number }> {
   const config: ExtraConfig = { snapCount }
-  const argv = ['--workload', 'mix', '--read-share', '0.5', '--connections', '16', '--window', '4', '--payload', `${NODE_BYTES}`]
+  const argv = [
+    '--workload',
+    'mix',
+    '--read-share',
+    '0.5',
+    '--connections',
+    '16',
+    '--window',
+    '4',
+    '--payload',
+    `${BENCH_NODE_DATA_BYTES}`,
+  ]
   const durationS = plan.snapshotLoadS * durationFactor
   await server.start(config, LOADED_NODE)
   // A server may write a snapshot right after loading its data. Wait for it, so that it is not measured.
-  await sleep(SETTLE_MS)
+  await sleep(GC_SETTLE_MS)
   await flushPageCache()
   const before = server.snapshots()
   const result = await measureLoad(server, [...argv, '--duration', `${durationS}`, '--warmup', '0'])

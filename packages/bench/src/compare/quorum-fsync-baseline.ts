@@ -1,19 +1,23 @@
 import { closeSync, fdatasync, fsyncSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
-import { BLOCK_BYTES, fillWithZeros, PREALLOCATED_BYTES } from './disk-baseline.ts'
+import { BASELINE_WRITE_BYTES, fillWithZeros, PREALLOCATED_BYTES } from './disk-baseline.ts'
 
 /**
  * The time of one durable write to an ensemble whose members share this disk: 1 KiB goes to the log of each member, all logs sync
  * at once, and the next write starts when a majority is done. No ensemble that syncs before it acknowledges can answer sooner.
  */
-export async function measureQuorumBaseline(directory: string, members: number, durationMs: number): Promise<LatencySummary> {
+export async function measureQuorumFsyncBaseline(
+  directory: string,
+  members: number,
+  durationMs: number,
+): Promise<LatencySummary> {
   const logs = Array.from({ length: members }, (_, index) => new FloorLog(join(directory, `quorum-floor-${index}`)))
   const histogram = new LatencyHistogram()
   try {
     const endMs = performance.now() + durationMs
     let startedMs = performance.now()
-    for (let at = 0; startedMs < endMs && at + BLOCK_BYTES <= PREALLOCATED_BYTES; at += BLOCK_BYTES) {
+    for (let at = 0; startedMs < endMs && at + BASELINE_WRITE_BYTES <= PREALLOCATED_BYTES; at += BASELINE_WRITE_BYTES) {
       await majorityOf(logs.map((log) => log.append(at)))
       const doneMs = performance.now()
       histogram.record((doneMs - startedMs) * 1000)
@@ -26,7 +30,7 @@ export async function measureQuorumBaseline(directory: string, members: number, 
   return histogram.summary()
 }
 
-const BLOCK = Buffer.alloc(BLOCK_BYTES, 7)
+const BLOCK = Buffer.alloc(BASELINE_WRITE_BYTES, 7)
 
 class FloorLog {
   /** Resolves when the log has synced everything so far. A log that lags behind does one write after the other. */
@@ -47,7 +51,7 @@ class FloorLog {
   }
 
   private appendNow(at: number): Promise<void> {
-    writeSync(this.file, BLOCK, 0, BLOCK_BYTES, at)
+    writeSync(this.file, BLOCK, 0, BASELINE_WRITE_BYTES, at)
     return new Promise((resolve, reject) => fdatasync(this.file, (error) => (error === null ? resolve() : reject(error))))
   }
 

@@ -1,8 +1,8 @@
-import { HOST, sleep } from '../compare/loopback.ts'
-import { EtcdCluster, PUT, protobufField } from '../etcd/etcd-cluster.ts'
+import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
+import { ETCD_PUT_METHOD, EtcdCluster, protobufField } from '../etcd/etcd-cluster.ts'
 import { GrpcConnection } from '../etcd/grpc-connection.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
-import { type Cluster, MEMBERS, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
+import { FAILOVER_MEMBER_COUNT, type FailoverCluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
 
 const TIMEOUT_MS = 60000
 const POLL_INTERVAL_MS = 20
@@ -21,7 +21,7 @@ interface Status {
 }
 
 /** An etcd cluster, controlled through its JSON gateway. */
-export class EtcdMembers implements Cluster {
+export class EtcdFailoverCluster implements FailoverCluster {
   readonly name: string
   private readonly options: EtcdOptions
   private readonly cluster = new EtcdCluster()
@@ -32,7 +32,7 @@ export class EtcdMembers implements Cluster {
   }
 
   start(): Promise<void> {
-    return this.cluster.start(this.options.program, this.options.directory, MEMBERS)
+    return this.cluster.start(this.options.program, this.options.directory, FAILOVER_MEMBER_COUNT)
   }
 
   async leader(): Promise<number> {
@@ -73,7 +73,7 @@ export class EtcdMembers implements Cluster {
         return link?.isOpen === true
       },
       connect: async (member) => {
-        link = await GrpcConnection.open(this.cluster.ports[member] as number, PUT).catch(() => null)
+        link = await GrpcConnection.open(this.cluster.ports[member] as number, ETCD_PUT_METHOD).catch(() => null)
       },
       write: () =>
         new Promise((resolve) => {
@@ -92,7 +92,7 @@ export class EtcdMembers implements Cluster {
   }
 
   private async post(member: number, path: string, body: object): Promise<string> {
-    const url = `http://${HOST}:${this.cluster.ports[member]}/v3/${path}`
+    const url = `http://${LOOPBACK_HOST}:${this.cluster.ports[member]}/v3/${path}`
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) })
     const text = await response.text()
     if (!response.ok) throw new Error(`etcd's ${path} failed: ${text}`)

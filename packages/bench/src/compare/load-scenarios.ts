@@ -1,5 +1,5 @@
 /** The goals of a row, as ratios of our server to the other one in the same run. */
-export interface RowGoals {
+export interface PerformanceGoals {
   /** The minimum throughput ratio. */
   readonly throughput: number | null
   /** The maximum ratio of p99 latencies. */
@@ -13,7 +13,7 @@ export interface RowGoals {
 }
 
 /** One line of the comparison: a load and its goals. */
-export interface LoadRow {
+export interface LoadScenario {
   readonly name: string
   readonly argv: readonly string[]
   /** The load ends after a number of operations instead of an interval. */
@@ -25,13 +25,13 @@ export interface LoadRow {
   readonly hasQuorumFloor: boolean
   /** The batch size for the raw disk measurement, equal to the number of writes in flight; 0 skips that measurement. */
   readonly batchWrites: number
-  readonly goals: RowGoals
+  readonly goals: PerformanceGoals
 }
 
 /** Selects the rows that an ordinary program notices: clients that wait for each reply, and idle memory. */
-export const ORDINARY_ROWS: RegExp = /^[gs]et (1|128)x1$|, idle$/
+export const TYPICAL_SCENARIO_PATTERN: RegExp = /^[gs]et (1|128)x1$|, idle$/
 
-const NO_GOALS: RowGoals = { throughput: null, p99: 1, allTold: null, echoShare: null, floorRatio: null }
+const NO_GOALS: PerformanceGoals = { throughput: null, p99: 1, allTold: null, echoShare: null, floorRatio: null }
 const P99_PIPELINED = 0.5
 const P99_ENSEMBLE = 0.5
 const WATCHERS = 10000
@@ -42,8 +42,8 @@ function row(
   name: string,
   workload: string,
   shape: { connections: number; window?: number; payload?: number },
-  goals: Partial<RowGoals>,
-): LoadRow {
+  goals: Partial<PerformanceGoals>,
+): LoadScenario {
   const window = shape.window ?? 1
   const payloadBytes = shape.payload ?? 1024
   const argv = ['--workload', ...workload.split(' '), '--connections', `${shape.connections}`, '--window', `${window}`]
@@ -61,18 +61,18 @@ function row(
 }
 
 /** A setData workload that is also compared with an echo server, and with a disk that fsyncs all writes in flight as one batch. */
-function batchedSets(connections: number, window: number, throughput: number): LoadRow {
+function batchedSets(connections: number, window: number, throughput: number): LoadScenario {
   const sets = row(`set ${connections}x${window}`, 'set', { connections, window }, { throughput })
   return { ...sets, hasEcho: true, batchWrites: connections * window }
 }
 
 /** The row without goals, and so without the measurements of the echo server and the disk. */
-export function withoutGoals(row: LoadRow): LoadRow {
+export function withoutPerformanceGoals(row: LoadScenario): LoadScenario {
   return { ...row, hasEcho: false, hasQuorumFloor: false, batchWrites: 0, goals: NO_GOALS }
 }
 
 /** The workloads for ensembles. Sessions are spread over all members. */
-export function ensembleRows(): LoadRow[] {
+export function ensembleScenarios(): LoadScenario[] {
   const rows = [
     batchedSets(64, 32, 3.5),
     batchedSets(128, 1, 2.5),
@@ -92,7 +92,7 @@ export function ensembleRows(): LoadRow[] {
  * The loads for single servers. Names end with connections x outstanding operations on each connection; data is 1 KiB unless the
  * name says otherwise.
  */
-export function loadRows(isQuick: boolean): LoadRow[] {
+export function standaloneScenarios(isQuick: boolean): LoadScenario[] {
   const watchers = isQuick ? WATCHERS_QUICK : WATCHERS
   return [
     row('get 1x1', 'get', { connections: 1 }, { throughput: 1.3 }),

@@ -1,10 +1,10 @@
 import type { ControlSession } from './control-session.ts'
-import { type PayloadLabel, PayloadMaker } from './payload.ts'
+import { type PayloadHeader, PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
-import { SET_TAIL } from './request-frames.ts'
+import { SET_DATA_FRAME_SUFFIX } from './request-frames.ts'
 import type { Session } from './session.ts'
-import { CONTROL_SESSION, Violation } from './violation.ts'
-import type { WorkloadSetting } from './workload.ts'
+import { CONTROL_SESSION_INDEX, Violation } from './violation.ts'
+import type { WorkloadParameters } from './workload.ts'
 
 /** Writer 0 is the control session, which creates the keys. Writer i + 1 is session i. */
 const FIRST_SESSION_WRITER = 1
@@ -18,7 +18,7 @@ const FIRST_SESSION_WRITER = 1
  * - the acknowledged version of a key has the data and the mzxid of the acknowledged write;
  * - a set gets a higher version than all sets that were acknowledged before it was sent, and its mzxid is the zxid of its reply.
  */
-export class KeyTable {
+export class KeyConsistencyChecker {
   readonly count: number
   readonly payload: PayloadMaker
   private readonly root: string
@@ -34,9 +34,9 @@ export class KeyTable {
   private readonly sentCount: Int32Array
   /** The newest mzxid of each key that each session has seen. */
   private readonly seenMzxid: Float64Array
-  private readonly label: PayloadLabel = { key: 0, writer: 0, sequence: 0 }
+  private readonly label: PayloadHeader = { key: 0, writer: 0, sequence: 0 }
 
-  constructor(setting: WorkloadSetting, count: number) {
+  constructor(setting: WorkloadParameters, count: number) {
     this.count = count
     this.payload = new PayloadMaker(setting.payloadBytes, setting.seed)
     this.root = setting.root
@@ -79,13 +79,13 @@ export class KeyTable {
     this.sentCount[writer] = sequence + 1
     const output = session.output
     this.payload.write(output.bytes, output.view, at, key, writer, sequence)
-    output.bytes.set(SET_TAIL, at + this.payload.sizeBytes)
+    output.bytes.set(SET_DATA_FRAME_SUFFIX, at + this.payload.sizeBytes)
     return sequence
   }
 
   /** The number of bytes that `writeSet` writes. */
   get setBytes(): number {
-    return this.payload.sizeBytes + SET_TAIL.length
+    return this.payload.sizeBytes + SET_DATA_FRAME_SUFFIX.length
   }
 
   /** Checks a getData reply. */
@@ -152,7 +152,8 @@ export class KeyTable {
     await control.sync(this.root)
     await control.all(this.count, async (key) => {
       const state = await control.read(this.path(key), this.payload, key)
-      const fail = (detail: string): Violation => new Violation('final state', CONTROL_SESSION, `${this.path(key)} has ${detail}`)
+      const fail = (detail: string): Violation =>
+        new Violation('final state', CONTROL_SESSION_INDEX, `${this.path(key)} has ${detail}`)
       if (state.version !== this.setCount[key])
         throw fail(`version ${state.version}, but ${this.setCount[key]} sets were acknowledged`)
       if (state.mzxid !== this.mzxid[key]) throw fail(`mzxid ${state.mzxid}, but ${this.mzxid[key]} was acknowledged`)
@@ -176,7 +177,7 @@ export class KeyTable {
     }
   }
 
-  private verifyLabel(reply: ReplyFrame, stat: number, key: number, label: PayloadLabel): void {
+  private verifyLabel(reply: ReplyFrame, stat: number, key: number, label: PayloadHeader): void {
     const sent = this.sentCount[label.writer] ?? 0
     if (label.sequence < 0 || label.sequence >= sent) {
       throw reply.violation(

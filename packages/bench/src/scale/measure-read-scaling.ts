@@ -1,11 +1,11 @@
 import { join } from 'node:path'
+import type { BenchmarkTarget } from '../compare/benchmark-target.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { type MeasuredLoad, measureLoad } from '../compare/measured-load.ts'
-import type { Target } from '../compare/target.ts'
 import { CpuQuota } from './cpu-quota.ts'
 
-export interface ScaleOptions {
-  readonly target: Target
+export interface ReadScalingOptions {
+  readonly target: BenchmarkTarget
   /** Ensembles of these sizes, one after the other. */
   readonly sizes: readonly number[]
   /** Each server's share of one processor. */
@@ -15,7 +15,7 @@ export interface ScaleOptions {
 }
 
 /** The results of one ensemble. */
-export interface ScaleRow {
+export interface ReadScalingResult {
   readonly servers: number
   readonly readsPerS: number
   /** The median latency of a read. */
@@ -40,13 +40,13 @@ const PRIMING_READS_PER_SERVER = 750_000
 const WARMUP_S = 0.5
 
 /** Loads ensembles of increasing size with reads only. Each server has the same small share of a processor. */
-export async function measureScale(options: ScaleOptions): Promise<ScaleRow[]> {
-  const rows: ScaleRow[] = []
+export async function measureReadScaling(options: ReadScalingOptions): Promise<ReadScalingResult[]> {
+  const rows: ReadScalingResult[] = []
   for (const size of options.sizes) rows.push(await measureSize(size, options))
   return rows
 }
 
-async function measureSize(size: number, options: ScaleOptions): Promise<ScaleRow> {
+async function measureSize(size: number, options: ReadScalingOptions): Promise<ReadScalingResult> {
   const ensemble = await MeasuredEnsemble.create(options.target, join(options.directory, `of-${size}`), size)
   const shares: CpuQuota[] = []
   try {

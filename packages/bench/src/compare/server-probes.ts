@@ -3,26 +3,26 @@ import { ControlSession } from '../load/control-session.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 
 /** The address of all measured servers. */
-export const HOST = '127.0.0.1'
+export const LOOPBACK_HOST = '127.0.0.1'
 
 /** The timeout of one connection attempt. It is short because a starting server leaves some connections unanswered. */
 const ATTEMPT_TIMEOUT_MS = 300
 const SESSION_TIMEOUT_MS = 30000
 
 /** Opens a session and reads a node in it. Returns the time of the answer, or null without one. */
-export function tryRead(port: number, path: string): Promise<number | null> {
-  return tryRequest(port, { sessionTimeoutMs: SESSION_TIMEOUT_MS, timeoutMs: ATTEMPT_TIMEOUT_MS }, (control) =>
+export function probeWithRead(port: number, path: string): Promise<number | null> {
+  return probeWithRequest(port, { sessionTimeoutMs: SESSION_TIMEOUT_MS, timeoutMs: ATTEMPT_TIMEOUT_MS }, (control) =>
     control.exists(path),
   )
 }
 
 /** Opens a session and runs `request` in it. Returns the time of the answer, or null without one. */
-export async function tryRequest(
+export async function probeWithRequest(
   port: number,
   { sessionTimeoutMs, timeoutMs }: { readonly sessionTimeoutMs: number; readonly timeoutMs: number },
   request: (control: ControlSession) => Promise<void>,
 ): Promise<number | null> {
-  const control = new ControlSession(new SocketTransport([{ host: HOST, port }]), sessionTimeoutMs)
+  const control = new ControlSession(new SocketTransport([{ host: LOOPBACK_HOST, port }]), sessionTimeoutMs)
   let timer: NodeJS.Timeout | null = null
   try {
     const timeout = new Promise<never>((_resolve, reject) => {
@@ -49,7 +49,7 @@ export async function tryRequest(
 export function fourLetterReply(port: number, word: string): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
-    const socket = connect({ host: HOST, port }, () => socket.write(word))
+    const socket = connect({ host: LOOPBACK_HOST, port }, () => socket.write(word))
     socket.setTimeout(ATTEMPT_TIMEOUT_MS, () => socket.destroy())
     socket.setEncoding('latin1').on('data', (chunk: string) => {
       text += chunk

@@ -4,14 +4,14 @@ import { UsageError } from '../command-line.ts'
 import { APACHE_JAR, apacheCommand, tskeeperCommand } from '../harness/server-setup.ts'
 
 /** A kind of server: its name in the tables, and the command that runs it in the foreground. */
-export interface Target {
+export interface BenchmarkTarget {
   readonly name: string
   /** Program and arguments; `{cfg}` stands for the path of the configuration. */
   readonly command: readonly string[]
 }
 
 /** Parses `ours`, `ours:DIRECTORY`, `apache`, `apache:DIRECTORY` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
-export function parseTarget(text: string): Target {
+export function parseBenchmarkTarget(text: string): BenchmarkTarget {
   if (text === 'ours') return { name: 'tskeeper', command: [...tskeeperCommand(), '{cfg}'] }
   if (text.startsWith('ours:')) return otherCheckout(resolve(text.slice('ours:'.length)))
   if (text === 'apache') return apache('Apache', APACHE_JAR)
@@ -27,16 +27,16 @@ export function parseTarget(text: string): Target {
   return { name: words[0] as string, command: words.includes('{cfg}') ? words : [...words, '{cfg}'] }
 }
 
-function otherCheckout(directory: string): Target {
+function otherCheckout(directory: string): BenchmarkTarget {
   return { name: basename(directory), command: [...tskeeperCommand(directory), '{cfg}'] }
 }
 
-function apache(name: string, classPath: string): Target {
+function apache(name: string, classPath: string): BenchmarkTarget {
   return { name, command: [...apacheCommand(classPath, ['-Xms1g', '-Xmx1g']), '{cfg}'] }
 }
 
 /** The release whose jars are in `directory`. Its name in the tables includes the version. */
-function apacheRelease(directory: string): Target {
+function apacheRelease(directory: string): BenchmarkTarget {
   const files = existsSync(directory) ? readdirSync(directory) : []
   const version = files.map((file) => /^zookeeper-(\d[\d.]*)\.jar$/.exec(file)?.[1]).find((found) => found !== undefined)
   if (version === undefined) {
@@ -46,12 +46,12 @@ function apacheRelease(directory: string): Target {
 }
 
 /** The target with another size of the Java heap. A target that is not Apache's server stays as it is. */
-export function withHeap(target: Target, megabytes: number): Target {
+export function withJavaHeap(target: BenchmarkTarget, megabytes: number): BenchmarkTarget {
   return { ...target, command: target.command.map((word) => word.replace(/^(-Xm[sx])1g$/, `$1${megabytes}m`)) }
 }
 
 /** Checks before the measurement that the target's files exist. */
-export function checkTarget(target: Target): void {
+export function checkTargetInstalled(target: BenchmarkTarget): void {
   if (target.command.includes(APACHE_JAR) && !existsSync(APACHE_JAR)) {
     throw new UsageError(`${APACHE_JAR} is not there: install Debian's packages libzookeeper-java and default-jre-headless`)
   }
@@ -60,6 +60,6 @@ export function checkTarget(target: Target): void {
 }
 
 /** The command with the path of the configuration. */
-export function commandFor(target: Target, configPath: string): string[] {
+export function targetCommandLine(target: BenchmarkTarget, configPath: string): string[] {
   return target.command.map((word) => (word === '{cfg}' ? configPath : word))
 }

@@ -13,7 +13,7 @@ import {
   writeCreateRequest,
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
-import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
+import { fourLetterReply, LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 import { BulkClient } from './bulk-client.ts'
 
 export interface BenchmarkContext {
@@ -44,7 +44,7 @@ const SILENT_TIMEOUT_MS = 20_000
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
 
-export async function runOperations(stage: BenchmarkContext): Promise<void> {
+export async function runStallScenarios(stage: BenchmarkContext): Promise<void> {
   const { port, ephemerals, watches, measure } = stage
   const owner = await BulkClient.open(port)
   const watcher = await BulkClient.open(port)
@@ -156,12 +156,12 @@ async function multi(client: BulkClient, ops: readonly MultiPart[], count = 1, f
 async function runListings({ port, adminPort, measure }: BenchmarkContext): Promise<void> {
   for (const word of WORDS) {
     await measure(word, () => {
-      const socket = connect({ host: HOST, port }).resume()
+      const socket = connect({ host: LOOPBACK_HOST, port }).resume()
       socket.write(word)
       return once(socket, 'close')
     })
   }
-  const address = `http://${HOST}:${adminPort}/commands`
+  const address = `http://${LOOPBACK_HOST}:${adminPort}/commands`
   for (const [, name = ''] of (await (await fetch(address)).text()).matchAll(/>(\w+)<\/a>/g)) {
     if (COMMANDS_LEFT_OUT.test(name)) continue
     await measure(`/commands/${name}`, async () => {

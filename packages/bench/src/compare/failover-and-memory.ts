@@ -2,11 +2,11 @@ import { ControlSession } from '../load/control-session.ts'
 import { FailoverLoad, type FailoverOutcome } from '../load/failover-load.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 import { measureAlternately, type PairedResults, pickMetric } from './alternating-runs.ts'
-import { createNodes, type LifeCycleRow, NODE_BYTES, SETTLE_MS } from './life-cycle.ts'
 import { warmUp } from './load-comparison.ts'
-import { HOST, sleep, tryRequest } from './loopback.ts'
 import type { MeasuredEnsemble } from './measured-ensemble.ts'
-import { type MeasuredServer, stopAndClear } from './measured-server.ts'
+import { type MeasuredServer, stopAndDeleteData } from './measured-server.ts'
+import { LOOPBACK_HOST, probeWithRequest, sleep } from './server-probes.ts'
+import { BENCH_NODE_DATA_BYTES, createNodes, GC_SETTLE_MS, type LifeCycleRow } from './startup-and-memory.ts'
 
 /** The parameters of the measurement. */
 export interface EnsembleLifeCyclePlan {
@@ -39,7 +39,7 @@ function rowNames(nodes: number) {
     loadedFollower: 'follower killed under load: longest time without a write',
     idle: 'resident memory of all servers, idle',
     idleOnce: 'the same, shared pages counted once',
-    loaded: `resident memory of all servers, ${nodes} znodes of ${NODE_BYTES} bytes`,
+    loaded: `resident memory of all servers, ${nodes} znodes of ${BENCH_NODE_DATA_BYTES} bytes`,
   }
 }
 
@@ -77,7 +77,7 @@ export async function compareEnsembleLifeCycle(ensembles: Pair, plan: EnsembleLi
       rows.push({ name: names.loadedFollower, unit: 'ms', ...loadedFollowerMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    await stopAndClear(ensembles)
+    await stopAndDeleteData(ensembles)
   }
   return rows.filter((row) => isWanted(row.name))
 }
@@ -91,11 +91,11 @@ interface MemoryFigures {
 
 async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<MemoryFigures> {
   await ensemble.startEmpty()
-  await sleep(SETTLE_MS)
+  await sleep(GC_SETTLE_MS)
   const idleMb = ensemble.residentMb()
   const idleOnceMb = ensemble.proportionalMb()
   await createNodes(ensemble, plan.nodes)
-  await sleep(SETTLE_MS)
+  await sleep(GC_SETTLE_MS)
   const loadedMb = ensemble.residentMb()
   await ensemble.stop()
   plan.log(`  memory: ${ensemble.name} ${idleMb.toFixed(0)} MB idle, ${loadedMb.toFixed(0)} MB with ${plan.nodes} znodes`)
@@ -104,7 +104,7 @@ async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifeCycle
 
 async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<number> {
   const victim = await ensemble.leader()
-  const { writtenMs: elapsedMs } = await firstWriteAfterKill(ensemble, victim)
+  const { writtenMs: elapsedMs } = await measureFirstWriteAfterKill(ensemble, victim)
   plan.log(`  leader killed: ${ensemble.name}, first write after ${elapsedMs.toFixed(0)} ms`)
   await ensemble.revive(victim)
   return elapsedMs
@@ -114,7 +114,7 @@ async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifeCycl
  * Kills a member. Returns the milliseconds until a survivor acknowledges a write of a new session, and until the process is gone.
  * The kernel closes a killed process's sockets only after freeing its memory.
  */
-export async function firstWriteAfterKill(
+export async function measureFirstWriteAfterKill(
   ensemble: MeasuredEnsemble,
   victim: MeasuredServer,
 ): Promise<Record<'writtenMs' | 'goneMs', number>> {
@@ -136,7 +136,7 @@ export async function firstWriteAfterKill(
 /** Retries opening a session and writing until it succeeds. Returns the time of the acknowledgement. */
 async function firstWriteMs(member: MeasuredServer, deadlineMs: number, race: { isOver: boolean }): Promise<number> {
   while (performance.now() < deadlineMs && !race.isOver) {
-    const writtenMs = await tryRequest(member.port, PROBE_TIMEOUTS, (control) => control.set(PROBE_PATH, Buffer.alloc(0)))
+    const writtenMs = await probeWithRequest(member.port, PROBE_TIMEOUTS, (control) => control.set(PROBE_PATH, Buffer.alloc(0)))
     if (writtenMs !== null) return writtenMs
     await sleep(PROBE_INTERVAL_MS)
   }
@@ -156,7 +156,7 @@ async function killUnderLoad(
   const victim = role === 'leader' ? leader : (ensemble.members.find((member) => member !== leader) as MeasuredServer)
   const survivors = ensemble.members.filter((member) => member !== victim)
   const servers = role === 'leader' ? [...survivors, victim] : survivors
-  const load = new FailoverLoad(new SocketTransport(servers.map((server) => ({ host: HOST, port: server.port }))), {
+  const load = new FailoverLoad(new SocketTransport(servers.map((server) => ({ host: LOOPBACK_HOST, port: server.port }))), {
     ...FAILOVER_LOAD,
     resumesSessions: role === 'leader',
     root: `/failover-${Date.now().toString(36)}`,
@@ -184,6 +184,6 @@ function outcomeText(outcome: FailoverOutcome): string {
 }
 
 export function withControlSession(member: MeasuredServer, task: (control: ControlSession) => Promise<void>): Promise<void> {
-  const transport = new SocketTransport([{ host: HOST, port: member.port }])
+  const transport = new SocketTransport([{ host: LOOPBACK_HOST, port: member.port }])
   return ControlSession.use(transport, { sessionTimeoutMs: SESSION_TIMEOUT_MS }, task)
 }
