@@ -10,7 +10,7 @@ import type { Properties } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
-import { TemporaryAccess } from '../../packages/cli/src/subtree/temporary-access.ts'
+import { TemporaryAclGrants } from '../../packages/cli/src/subtree/temporary-acl-grants.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { RECIPE_TABLE } from '../../packages/recipes/test/table/recipe-table.ts'
 import { ADMIN } from './admin-properties.ts'
@@ -167,7 +167,7 @@ test('no node inherits a temporary entry, whether the command or another client 
   await stage.shell.ask('import nodes.jsonl /app/to')
   expect(await stage.acls('/app/to')).toEqual({ '': 'world:anyone:cr', '/plain': 'world:anyone:cr' })
 
-  const access = await TemporaryAccess.prepare(stage.root, {})
+  const access = await TemporaryAclGrants.prepare(stage.root, {})
   await access.openExisting('/app', aclOf(APP))
   expect((await stage.root.getAcl('/app')).acl).toHaveLength(3)
   await stage.shell.enter('create /app/meanwhile')

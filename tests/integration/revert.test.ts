@@ -9,7 +9,7 @@ import { CHECK_STAT_PROBE_VERSION, EXPECTED_STAT } from '@tskeeper/protocol'
 import { NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, test, vi } from 'vitest'
 import { applyRevert } from '../../packages/cli/src/revert/apply-revert.ts'
-import { pastNodes, planRevert, type RevertPlan } from '../../packages/cli/src/revert/revert-plan.ts'
+import { planRevert, type RevertPlan, walkPastSubtree } from '../../packages/cli/src/revert/revert-plan.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import type { PlanOutcome } from '../../packages/cli/src/subtree/apply-plan.ts'
 import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
@@ -32,7 +32,7 @@ async function treeOf(client: ZooKeeper, root = '/app'): Promise<Record<string, 
 async function planTo(server: ServerFixture, client: ZooKeeper, zxid: bigint): Promise<RevertPlan> {
   const source = openHistory(new NodeDisk(), server.dataFolder, null)
   const tree = await PastTree.open(source, { zxid: Number(zxid) })
-  return planRevert(new Map(pastNodes(tree, '/app')), await readLiveSubtree(client, '/app', {}))
+  return planRevert(new Map(walkPastSubtree(tree, '/app')), await readLiveSubtree(client, '/app', {}))
 }
 
 test('revert shows its changes, applies them, and finds nothing to do on a second run', async () => {

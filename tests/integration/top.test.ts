@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
-import { type TopOutput, topLines } from '../../packages/cli/src/status/top-text.ts'
+import { formatTopOutput, type TopOutput } from '../../packages/cli/src/status/top-text.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { generateDigest } from '../../packages/server/src/security/auth/digest-provider.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
@@ -68,7 +68,7 @@ test('top finds noisy clients and a growing subtree at other members, and names 
     visitBriefly,
   )
 
-  const onScreen = topLines(view, { rows: 20, columns: 80 })
+  const onScreen = formatTopOutput(view, { rows: 20, columns: 80 })
   expect(onScreen.length).toBeLessThan(20)
   expect(onScreen.filter((line) => line.length >= 80)).toEqual([])
   expect(onScreen.join()).toContain(view.clients[0]?.busiest_session?.id)

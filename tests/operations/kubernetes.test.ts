@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { readLocalConfig } from '../../packages/cli/src/connect/local-config.ts'
-import { configPath, writeConfiguration, writeInitialMembership } from '../../packages/cli/src/pod/pod-files.ts'
-import { memberLine, readPodSettings } from '../../packages/cli/src/pod/pod-settings.ts'
+import { podConfigPath, writeInitialMembership, writePodConfig } from '../../packages/cli/src/pod/pod-files.ts'
+import { podServerLine, readPodSettings } from '../../packages/cli/src/pod/pod-settings.ts'
 import { MANIFESTS, plainManifests } from '../../scripts/generate-kubernetes-manifests.ts'
 import { MONITORING_FOLDER } from '../support/monitoring-files.ts'
 import { renderChart } from './helm.ts'
@@ -258,7 +258,7 @@ test.each([[[]], [EVERYTHING]])('a pod understands its variables, and has the na
   const pod = readPodSettings({ variables: { ...Object.fromEntries(given), ...ofKubernetes } })
   expect(given).toContainEqual(['ZOO_LOG_DIR', expect.stringMatching(/^\/data\//)])
   expect(pod.set).toBe(set.metadata.name)
-  expect(memberLine(pod, 2)).toContain(
+  expect(podServerLine(pod, 2)).toContain(
     `server.2=tskeeper-1.${set.spec.serviceName}.default.svc.cluster.local:2888:3888:participant;`,
   )
   expect(rendered.some(({ kind, metadata }) => kind === 'Service' && metadata.name === set.spec.serviceName)).toBe(true)
@@ -282,12 +282,12 @@ test('a server starts with the settings of the chart, without a warning', () => 
       TSKEEPER_PASSWORD_FILE: join(folder, 'password'),
     }
     const pod = readPodSettings({ variables })
-    writeConfiguration(
+    writePodConfig(
       pod,
-      writeInitialMembership(pod, { lines: [1, 2, 3].map((id) => memberLine(pod, id)), hasData: false }),
+      writeInitialMembership(pod, { lines: [1, 2, 3].map((id) => podServerLine(pod, id)), hasData: false }),
       'secret',
     )
-    const { info } = readLocalConfig(configPath(pod), { variables: {}, workingDirectory: folder })
+    const { info } = readLocalConfig(podConfigPath(pod), { variables: {}, workingDirectory: folder })
     expect(info).toMatchObject({ error: null, warnings: [], myId: 1 })
   } finally {
     rmSync(folder, { recursive: true, force: true })

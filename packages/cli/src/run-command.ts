@@ -2,10 +2,10 @@
 // others.
 
 import { nearestName } from '@tskeeper/protocol/basics'
-import { CommandError, EXIT_NOT_FOUND } from './command/command-error.ts'
-import { type Environment, withGuardedOutput } from './command/environment.ts'
-import { withoutSecrets } from './command/secrets.ts'
-import type { Completions } from './tools/completion.ts'
+import { CommandError, EXIT_COMMAND_NOT_FOUND } from './command/command-error.ts'
+import { type Environment, withNonThrowingOutput } from './command/environment.ts'
+import { withoutSecrets } from './command/redact-secrets.ts'
+import type { CommandCompletionInfo } from './tools/completion.ts'
 
 /** Runs a command and returns the exit code of the process. */
 type Run = (args: readonly string[], environment: Environment) => Promise<number>
@@ -209,7 +209,7 @@ const LISTED = Object.values(COMMAND_GROUPS)
 
 /** Runs the command named by the first argument with the remaining arguments. */
 export async function runCommand(argv: readonly string[], environment: Environment): Promise<number> {
-  const guarded = withGuardedOutput(environment)
+  const guarded = withNonThrowingOutput(environment)
   const exitCode = await dispatch(argv, guarded)
   const failure = guarded.outFailure()
   if (failure === null) return exitCode
@@ -238,8 +238,8 @@ async function dispatch(argv: readonly string[], environment: Environment): Prom
 }
 
 /** The commands of `tskeeper --help`, with the texts that name their options. */
-async function completions(environment: Environment): Promise<Completions[]> {
-  const found: Completions[] = []
+async function completions(environment: Environment): Promise<CommandCompletionInfo[]> {
+  const found: CommandCompletionInfo[] = []
   for (const { name, usage, load } of LISTED) {
     const [, second = ''] = usage.split(' ')
     let help = usage
@@ -258,7 +258,7 @@ function refuse(name: string, environment: Environment): number {
   environment.error(
     `There is no command ${withoutSecrets(name)}.${meant === null ? '' : ` Did you mean ${meant}?`} See tskeeper --help.\n`,
   )
-  return EXIT_NOT_FOUND
+  return EXIT_COMMAND_NOT_FOUND
 }
 
 const VARIABLES_HELP =

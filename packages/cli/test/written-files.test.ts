@@ -10,7 +10,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WatchedFiles } from '../../../tests/support/watched-files.ts'
 import { makeWorkDirectory } from '../src/backup/work-directory.ts'
 import { planMember, writeMemberFolder } from '../src/member/new-member.ts'
-import { readPassword, writeConfiguration } from '../src/pod/pod-files.ts'
+import { readOrCreatePassword, writePodConfig } from '../src/pod/pod-files.ts'
 import { readPodSettings } from '../src/pod/pod-settings.ts'
 import { runCommand } from '../src/run-command.ts'
 import { writeExport } from '../src/shell/subtree/export-file.ts'
@@ -61,7 +61,7 @@ const WRITERS: Readonly<Record<string, Writer>> = {
       const names = { POD_NAME: 'zk-0', POD_NAMESPACE: 'n', TSKEEPER_POD_DOMAIN: 'd', KUBERNETES_SERVICE_HOST: '127.0.0.1' }
       const paths = { ZOO_DATA_DIR: directory, TSKEEPER_SETTINGS: at('zoo.cfg'), TSKEEPER_PASSWORD_FILE: at('none') }
       const pod = readPodSettings({ variables: { ...names, ...paths } })
-      writeConfiguration(pod, 'members', readPassword(pod))
+      writePodConfig(pod, 'members', readOrCreatePassword(pod))
     },
     secrets: { 'conf/password': 0o600, 'conf/zoo.cfg': 0o600 },
   },

@@ -14,10 +14,10 @@ import {
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { readAdminResponse, streamAdminCommand, withProgress } from '../connect/admin-client.ts'
+import { readAdminResponse, streamAdminCommand, withTransferProgress } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
-import { digestMismatchText } from '../survey/digests.ts'
+import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS, PERMISSION_ADVICE } from '../connect/options.ts'
+import { digestMismatchText } from '../survey/digest-comparison.ts'
 import { capitalize, notServingReason } from '../survey/ensemble-info.ts'
 import {
   countsTowardQuorum,
@@ -30,11 +30,11 @@ import {
   backupPath,
   backupsBefore,
   LocalDiskError,
-  PartialBackup,
   removeAbandonedBackups,
   rotateBackups,
+  TemporaryBackupFile,
 } from './backup-files.ts'
-import { pluralize } from './restore-text.ts'
+import { pluralize } from './restore-summary.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 /** The timeout for the start of the response. It is long, because the member first writes the whole snapshot. */
@@ -52,7 +52,7 @@ const SYNTAX = {
   options: {
     keep: { value: 'COUNT', help: "afterwards remove the directory's older backups, so that this many remain" },
     json: { help: 'print the result as JSON' },
-    ...SERVER_OPTIONS,
+    ...ENSEMBLE_CONNECT_OPTIONS,
   },
 } as const
 
@@ -122,7 +122,7 @@ async function takeBackup(
     else if (admin === null) failures.push(adminUnavailableReason(info))
     else {
       try {
-        using file = new PartialBackup(path)
+        using file = new TemporaryBackupFile(path)
         await download(admin, connector, file, environment)
         environment.progress?.('Checking the backup')
         const backup = await check(file.path, admin)
@@ -146,7 +146,7 @@ async function takeBackup(
 async function keepIfReplaced(
   backup: Backup,
   path: string,
-  file: PartialBackup,
+  file: TemporaryBackupFile,
   environment: Environment,
 ): Promise<string | undefined> {
   for (const earlier of backupsBefore(path)) {
@@ -195,7 +195,7 @@ function rankOf(member: EnsembleMemberStatus): number {
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2
 }
 
-async function download(admin: URL, connector: Connector, file: PartialBackup, environment: Environment): Promise<void> {
+async function download(admin: URL, connector: Connector, file: TemporaryBackupFile, environment: Environment): Promise<void> {
   const { host } = admin
   const silence = new AbortController()
   let timer = setTimeout(() => silence.abort(), SNAPSHOT_TIMEOUT_MS)
@@ -210,7 +210,7 @@ async function download(admin: URL, connector: Connector, file: PartialBackup, e
     clearTimeout(timer)
     timer = setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS)
     const transfer = { label: `Receiving from ${host}`, sizeBytes: Number(response.headers['content-length']) }
-    for await (const chunk of withProgress(response, transfer, environment)) {
+    for await (const chunk of withTransferProgress(response, transfer, environment)) {
       file.append(chunk)
       timer.refresh()
     }

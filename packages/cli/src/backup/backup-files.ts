@@ -20,7 +20,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
-import { beforeStopSignal } from './work-directory.ts'
+import { registerSignalCleanup } from './work-directory.ts'
 
 /** Matches the timestamped backup names, which sort chronologically. Rotation touches no other file. */
 const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
@@ -58,7 +58,7 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
 }
 
 /** The temporary file of a backup download. It is removed on disposal, SIGINT, SIGTERM and SIGHUP. */
-export class PartialBackup implements Disposable {
+export class TemporaryBackupFile implements Disposable {
   readonly path: string
   private readonly target: string
   private readonly descriptor: number
@@ -72,7 +72,7 @@ export class PartialBackup implements Disposable {
       rmSync(this.path, { force: true })
       return openSync(this.path, 'wx', 0o600)
     })
-    this.guard = beforeStopSignal(() => this[Symbol.dispose]())
+    this.guard = registerSignalCleanup(() => this[Symbol.dispose]())
   }
 
   append(bytes: Uint8Array): void {

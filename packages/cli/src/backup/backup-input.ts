@@ -40,7 +40,7 @@ export async function spoolToFile(pipe: string, directory: string): Promise<stri
 }
 
 /** Throws a `CommandError` that names the format of an archive, an encrypted file or the like, instead of reporting corruption. */
-export async function refuseOtherFormat(path: string, name: string): Promise<void> {
+export async function rejectNonSnapshotFormat(path: string, name: string): Promise<void> {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
   const head = decompressHead(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
   for (const [text, pattern] of Object.entries(WRAPPERS))

@@ -6,13 +6,13 @@ import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import {
+  fillUnknownMemberStatuses,
   type MemberRestoreStatus,
   queryRestoreStatus,
   type RestoreStatus,
   restoredDigestAt,
-  withSelfReports,
 } from './restore-status.ts'
-import { pluralize } from './restore-text.ts'
+import { pluralize } from './restore-summary.ts'
 
 const ATTEMPTS = 40
 const PAUSE_MS = 250
@@ -23,7 +23,7 @@ export interface MemberComparison {
 }
 
 /** `before` is the state before the restore. The comparison waits for the members that were up then. */
-export async function memberComparisonOf(
+export async function pollMemberComparison(
   given: RestoreArguments,
   server: URL,
   before: RestoreStatus,
@@ -34,7 +34,11 @@ export async function memberComparisonOf(
   let previousZxid = 0
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await withSelfReports(await queryRestoreStatus(server, given.connector), given.servers, given.connector)
+    const forecast = await fillUnknownMemberStatuses(
+      await queryRestoreStatus(server, given.connector),
+      given.servers,
+      given.connector,
+    )
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid

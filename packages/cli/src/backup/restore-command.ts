@@ -16,14 +16,14 @@ import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { historyPointText, missingTransactionsText } from '../history/gap-warnings.ts'
-import { checkDefaultServer } from '../survey/find-ensemble.ts'
+import { verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
-import { isPipe, refuseOtherFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
-import { memberComparisonOf } from './compare-members.ts'
+import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { pollMemberComparison } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
-import { queryRestoreStatus, type RestoreStatus, skipsEpochsOnRestore, withSelfReports } from './restore-status.ts'
-import { backupText, replacedDataText } from './restore-text.ts'
+import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, skipsEpochsOnRestore } from './restore-status.ts'
+import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
 import { predictSessionImpact } from './session-impact.ts'
 import { uploadBackup } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
@@ -64,7 +64,7 @@ async function readBackup(
   const name = backup === '-' ? 'The backup on stdin' : backup
   const source = isPiped ? await spoolToFile(backup, workDirectory) : backup
   for (const path of [source, logs]) if (path !== null && !existsSync(path)) throw new CommandError(`There is nothing at ${path}`)
-  await refuseOtherFormat(source, name)
+  await rejectNonSnapshotFormat(source, name)
   try {
     const opened = await openBackup(source, logs, workDirectory, moment, isPiped)
     const warning = statSync(source).isFile() ? await trailingBytesWarning(source) : null
@@ -87,7 +87,7 @@ async function restore(
   environment: Environment,
 ): Promise<'restored' | 'declined' | 'members differ'> {
   const { connector, isAgreed } = given
-  environment.out(backupText(backup, Date.now()))
+  environment.out(backupSummaryText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${historyPointText(backup.moment)}\n`)
   if (backup.moment?.missing) environment.error(missingTransactionsText(backup.moment))
   if (!backup.isExact) environment.error(INEXACT)
@@ -97,7 +97,7 @@ async function restore(
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
   const sessions = predictSessionImpact(forecast, backup, given.ending)
-  environment.out(replacedDataText(forecast, sessions))
+  environment.out(restoreImpactText(forecast, sessions))
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   if (!skipsEpochsOnRestore(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid))
@@ -115,7 +115,7 @@ async function restore(
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
   await uploadBackup(given, backup, { server, forecast }, environment)
   environment.progress?.('Comparing the members')
-  const { text, isEqual } = await memberComparisonOf(given, server, forecast, environment).catch((error: unknown) => {
+  const { text, isEqual } = await pollMemberComparison(given, server, forecast, environment).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     // A failed comparison is only a warning, because the restored root's ACL may deny the caller access.
     environment.error(`Warning: after the restore, ${error.message}\n`)
@@ -134,7 +134,7 @@ async function chooseServer(
   const found: { readonly server: URL; readonly forecast: RestoreStatus }[] = []
   for (const server of servers) {
     try {
-      if (isDefault) await checkDefaultServer(server, connector, 'restore BACKUP')
+      if (isDefault) await verifyDefaultAdminPort(server, connector, 'restore BACKUP')
       found.push({ server, forecast: await queryRestoreStatus(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
@@ -150,7 +150,7 @@ async function chooseServer(
   for (const { message } of failures) environment.error(`${message}\n`)
   return {
     ...chosen,
-    forecast: await withSelfReports(
+    forecast: await fillUnknownMemberStatuses(
       chosen.forecast,
       found.map(({ server }) => server),
       connector,

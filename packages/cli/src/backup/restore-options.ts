@@ -4,9 +4,9 @@ import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { SERVER_OPTIONS } from '../connect/options.ts'
-import { type AdminTarget, adminTarget } from '../survey/find-ensemble.ts'
-import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
+import { type AdminTarget, resolveAdminTarget } from '../survey/find-ensemble.ts'
+import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 
 export interface RestoreArguments extends AdminTarget {
   /** A path, or `-` for stdin. */
@@ -28,11 +28,11 @@ const SYNTAX = {
   description:
     'Replaces the data of a whole ensemble, or of a standalone server, with a backup. The digests of all named members are compared at the end.\n' +
     'BACKUP is a snapshot file, which may be compressed with gzip or snappy, or a directory with snapshots and logs: ' +
-    `a dataDir, a copy of one, or a set-aside folder. With -, a backup is read from stdin, which needs --yes.\nHOST:PORT is the client port of a member (default: TSKEEPER_SERVER, or else the admin port localhost:8080).\nMOMENT is ${MOMENT_HELP}.`,
+    `a dataDir, a copy of one, or a set-aside folder. With -, a backup is read from stdin, which needs --yes.\nHOST:PORT is the client port of a member (default: TSKEEPER_SERVER, or else the admin port localhost:8080).\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     at: { value: 'MOMENT', help: "restore a directory's state at this moment (default: its latest state)" },
-    ...SERVER_OPTIONS,
-    server: { ...SERVER_OPTIONS.admin, help: 'an alias of --admin in this command' },
+    ...ENSEMBLE_CONNECT_OPTIONS,
+    server: { ...ENSEMBLE_CONNECT_OPTIONS.admin, help: 'an alias of --admin in this command' },
     logs: { value: 'DIRECTORY', help: 'the dataLogDir of a directory, or the logs that continue a file' },
     'end-sessions': { help: 'close all sessions in the backup (default: those whose ephemeral nodes have changed since)' },
     'keep-sessions': { help: 'keep all sessions, although clients may then rely on locks that they no longer hold' },
@@ -65,9 +65,9 @@ export async function readRestoreArguments(args: readonly string[], environment:
   const target = { ...values, server: more, admin: admins.length === 0 ? undefined : admins }
   return {
     backup: backup === '-' ? backup : resolve(workingDirectory, backup),
-    moment: values.at === undefined ? null : parseMoment('--at', values.at, Date.now()),
+    moment: values.at === undefined ? null : parsePointInTime('--at', values.at, Date.now()),
     logs: values.logs === undefined ? null : resolve(workingDirectory, values.logs),
-    ...(await adminTarget(target, environment, values.server === undefined ? '--admin' : '--server')),
+    ...(await resolveAdminTarget(target, environment, values.server === undefined ? '--admin' : '--server')),
     ending: values['end-sessions'] ? 'all' : values['keep-sessions'] ? 'none' : 'changed',
     skippedEpochs: skip === undefined ? null : Number(skip),
     isAgreed: values.yes === true,

@@ -56,7 +56,7 @@ export async function queryRestoreStatus(server: URL, caller: AdminConnector, ha
 }
 
 /** Fills in member statuses by querying each of `servers` directly, because a server cannot query other members' TLS ports. */
-export async function withSelfReports(
+export async function fillUnknownMemberStatuses(
   forecast: RestoreStatus,
   servers: readonly URL[],
   caller: AdminConnector,

@@ -4,7 +4,7 @@ import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import type { RestoreStatus } from './restore-status.ts'
-import { pluralize } from './restore-text.ts'
+import { pluralize } from './restore-summary.ts'
 
 const EARLIER_RELEASE = /^tskeeper 0\.[0-4]\./
 const RISK = 'a released lock can return and never become free, and a holder can lose its lock unawares'

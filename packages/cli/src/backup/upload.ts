@@ -4,10 +4,10 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminResponse, sendAdminCommand, withProgress } from '../connect/admin-client.ts'
+import { type AdminResponse, sendAdminCommand, withTransferProgress } from '../connect/admin-client.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { queryRestoreStatus, type RestoreStatus } from './restore-status.ts'
-import { beforeStopSignal } from './work-directory.ts'
+import { registerSignalCleanup } from './work-directory.ts'
 
 const POLL_COUNT = 20
 const POLL_INTERVAL_MS = 500
@@ -27,13 +27,13 @@ export async function uploadBackup(
   let sentBytes = 0
   async function* chunks(): AsyncGenerator<Uint8Array> {
     const transfer = { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }
-    for await (const chunk of withProgress(backup.read(), transfer, environment)) {
+    for await (const chunk of withTransferProgress(backup.read(), transfer, environment)) {
       sentBytes += chunk.length
       yield chunk
     }
   }
   const isSent = (): boolean => sentBytes === backup.sizeBytes
-  using _ = beforeStopSignal(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
+  using _ = registerSignalCleanup(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
   const skip = given.skippedEpochs === null ? '' : `&skip_epochs=${given.skippedEpochs}`
   const command = `restore?anew=true&end_sessions=${given.ending}${skip}`
   const reply = await sendAdminCommand(server, command, given.connector, chunks()).catch((failure: unknown): AdminResponse => {

@@ -8,10 +8,10 @@ import { type Verification, verify } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { withoutSecrets } from '../command/secrets.ts'
-import { readFlags } from '../init/server-settings.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
+import { readSystemPropertyFlags } from '../init/server-settings.ts'
 import { timeText } from '../text/time-arguments.ts'
-import { isPipe, refuseOtherFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 const EXIT_FINDING = 1
@@ -50,9 +50,9 @@ export async function runVerify(args: readonly string[], environment: Environmen
     const named = path === '-' ? path : resolve(workingDirectory, path)
     using work = isPipe(named) ? makeWorkDirectory('verify') : null
     const source = work === null ? named : await spoolToFile(named, work.path)
-    await refuseOtherFormat(source, path === '-' ? 'The backup on stdin' : path)
+    await rejectNonSnapshotFormat(source, path === '-' ? 'The backup on stdin' : path)
     const configPath = config === undefined ? null : resolve(workingDirectory, config)
-    const flags = configPath === null ? null : readFlags(configPath, variables)
+    const flags = configPath === null ? null : readSystemPropertyFlags(configPath, variables)
     notes = [flags?.problem, flags?.sourceNote, flags?.debianNote].flatMap((text) => text ?? [])
     if (flags?.problem) notes.push('Without those flags, the authentication settings were not checked.')
     const result = await verify({

@@ -10,7 +10,7 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const lastActions = new Set<() => void>()
 
 /** Runs `action` if one of the usual signals ends the process before the result is disposed of. The newest action runs first. */
-export function beforeStopSignal(action: () => void): Disposable {
+export function registerSignalCleanup(action: () => void): Disposable {
   if (lastActions.size === 0) for (const signal of STOP_SIGNALS) process.on(signal, stop)
   lastActions.add(action)
   return {
@@ -36,7 +36,7 @@ export function makeWorkDirectory(command: string): Disposable & { readonly path
     throw new CommandError(`Cannot create a temporary directory: ${messageOf(error)}. Name another place in TMPDIR`)
   }
   const remove = (): void => rmSync(path, { recursive: true, force: true })
-  const guard = beforeStopSignal(remove)
+  const guard = registerSignalCleanup(remove)
   return {
     path,
     [Symbol.dispose](): void {

@@ -10,7 +10,7 @@ const SAVED_PREFIX = 'TSKEEPER_CALLER_'
 const ALWAYS_MARKED_MAX = 15
 
 /** Restores the environment as it was before bin/tskeeper changed it, but keeps `--config`. Other launchers change nothing. */
-export function callersVariables(variables: Environment['variables']): Environment['variables'] {
+export function callerEnvVariables(variables: Environment['variables']): Environment['variables'] {
   const parts: string[] = []
   for (let part = variables[`${SAVED_PREFIX}1`]; part !== undefined; part = variables[SAVED_PREFIX + (parts.length + 1)])
     parts.push(part)
@@ -30,7 +30,7 @@ export function callersVariables(variables: Environment['variables']): Environme
  * and pipes of which it has both ends. A caller may pass both ends, too, as make does, but then it has the pipe itself. Node
  * may also have opened the terminal and /dev/null, after the rest. A caller's descriptor that high is not marked, and passes anyway.
  */
-export function callersDescriptors(): number[] {
+export function inheritedFileDescriptors(): number[] {
   const open = descriptorsOf('self')
   const ofParent = new Set(descriptorsOf(`${process.ppid}`).map(({ target }) => target))
   const isAnonymous = ({ target }: Descriptor): boolean => target.startsWith('anon_inode:')

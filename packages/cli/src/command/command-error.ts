@@ -1,4 +1,4 @@
-import { withoutSecrets } from './secrets.ts'
+import { withoutSecrets } from './redact-secrets.ts'
 
 /** An expected failure. The user sees its message, without a stack trace. */
 export class CommandError extends Error {
@@ -9,7 +9,7 @@ export class CommandError extends Error {
 }
 
 /** The exit code for an unknown command, as in POSIX shells. */
-export const EXIT_NOT_FOUND = 127
+export const EXIT_COMMAND_NOT_FOUND = 127
 
 /** The exit code of Apache's snapshot tools for invalid arguments. */
 export const EXIT_INVALID_INVOCATION = 2

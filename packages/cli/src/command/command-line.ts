@@ -7,7 +7,7 @@ import type { Environment } from './environment.ts'
 
 const HELP_WIDTH = 120
 
-export interface Option {
+export interface CommandOptionSpec {
   /** The placeholder for the option's value in the help. An option without one is a flag. */
   readonly value?: string
   readonly short?: string
@@ -24,7 +24,7 @@ export interface CommandSyntax {
   /** The positional arguments, as shown in the usage line. If this is unset, the command accepts no positional arguments. */
   readonly operands?: string
   readonly description: string
-  readonly options: Readonly<Record<string, Option>>
+  readonly options: Readonly<Record<string, CommandOptionSpec>>
   /**
    * Only words with two dashes are options. Words with one dash are positional, which leaves them for the shell's option parser.
    * A value may start with a dash.
@@ -44,7 +44,7 @@ export interface CommandLine<S extends CommandSyntax> {
 }
 
 /** An environment that captures a command's syntax during `--help`. The manual's generator uses it. */
-export interface SyntaxCollector extends Environment {
+export interface SyntaxCapturingEnvironment extends Environment {
   takeSyntax?(syntax: CommandSyntax): void
 }
 
@@ -52,7 +52,7 @@ export interface SyntaxCollector extends Environment {
 export function readCommandLine<S extends CommandSyntax>(
   syntax: S,
   args: readonly string[],
-  environment: SyntaxCollector,
+  environment: SyntaxCapturingEnvironment,
 ): CommandLine<S> | null {
   const { values, positionals } = parse(syntax, args)
   if (values['help'] === true) {
@@ -125,11 +125,11 @@ export function helpText({ command, operands, description, options }: CommandSyn
   ].join('\n')
 }
 
-function longForm(name: string, { value }: Option): string {
+function longForm(name: string, { value }: CommandOptionSpec): string {
   return value === undefined ? `--${name}` : `--${name} ${value}`
 }
 
-export function optionLabel(name: string, option: Option): string {
+export function optionLabel(name: string, option: CommandOptionSpec): string {
   return option.short === undefined ? longForm(name, option) : `-${option.short}, ${longForm(name, option)}`
 }
 

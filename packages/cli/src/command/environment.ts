@@ -23,10 +23,10 @@ export interface Environment {
 }
 
 /** An environment whose output never throws. */
-export type GuardedEnvironment = Environment & Required<Pick<Environment, 'outFailure'>>
+export type NonThrowingEnvironment = Environment & Required<Pick<Environment, 'outFailure'>>
 
 /** Makes output never throw, so that a lost terminal or a full disk cannot abort a command between two changes. All commands use it. */
-export function withGuardedOutput(environment: Environment): GuardedEnvironment {
+export function withNonThrowingOutput(environment: Environment): NonThrowingEnvironment {
   let failure: NodeJS.ErrnoException | null = null
   return {
     ...environment,

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, sep } from 'node:path'
 import type { Environment } from './environment.ts'
-import { directoryAbove, programArguments } from './program-paths.ts'
+import { moduleAncestorDirectory, relaunchArguments } from './program-paths.ts'
 
 /** The files that a launcher command uses. */
 export interface LaunchSettings {
@@ -64,7 +64,7 @@ function announceJmx(environment: Environment): void {
 }
 
 /** The output file of a background server. */
-export function outputFile(settings: LaunchSettings, environment: Environment): string {
+export function serverOutputPath(settings: LaunchSettings, environment: Environment): string {
   const { variables } = environment
   return `${settings.logDirectory}/zookeeper-${variables['USER'] ?? ''}-server-${variables['HOSTNAME'] ?? hostname()}.out`
 }
@@ -72,7 +72,7 @@ export function outputFile(settings: LaunchSettings, environment: Environment): 
 /** The command line of a server: the program, Node's options, and the arguments. */
 export function serverCommandLine(settings: LaunchSettings, environment: Environment): [program: string, ...args: string[]] {
   const properties = isAutocreateDisabled(environment) ? ['-Dzookeeper.datadir.autocreate=false'] : []
-  return [process.execPath, ...programArguments(nodeFlags(environment.variables)), 'serve', ...properties, settings.configPath]
+  return [process.execPath, ...relaunchArguments(nodeFlags(environment.variables)), 'serve', ...properties, settings.configPath]
 }
 
 /** Node's options: NODE_FLAGS, and the heap size in MB from ZK_SERVER_HEAP. */
@@ -93,7 +93,7 @@ export function isAutocreateDisabled(environment: Pick<Environment, 'variables'>
 function installationPrefix(variables: Environment['variables']): string {
   const binDirectory = nonEmptyOrNull(variables['ZOOBINDIR'])
   if (binDirectory !== null) return `${binDirectory}/..`
-  const root = directoryAbove(4)
+  const root = moduleAncestorDirectory(4)
   return root !== null && existsSync(join(root, 'bin', 'zkServer.sh')) ? root.replace(/\/$/, '') : '.'
 }
 

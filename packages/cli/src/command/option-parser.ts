@@ -24,7 +24,7 @@ export interface ParsedArguments {
   readonly options: ReadonlyMap<string, string>
 }
 
-const FOREIGN = 'org.apache.commons.cli.'
+const COMMONS_CLI_PREFIX = 'org.apache.commons.cli.'
 const NEGATIVE_NUMBER = /^-\d+(\.\d+)?$/
 
 /** Parses a command's arguments. For an invalid option, throws the same message as Apache's shell. */
@@ -160,5 +160,5 @@ class OptionParser {
 
 /** Creates an option error whose message includes the Java exception's name, because scripts match that name. */
 export function parserError(name: string, message: string): ShellError {
-  return new ShellError(`${FOREIGN}${name}: ${message}`)
+  return new ShellError(`${COMMONS_CLI_PREFIX}${name}: ${message}`)
 }

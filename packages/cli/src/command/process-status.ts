@@ -36,7 +36,7 @@ export function processIds(): string[] {
 }
 
 /** The children of a process, their children, and so on. */
-export function descendantsOf(pid: number): number[] {
+export function descendantPids(pid: number): number[] {
   const all = processIds().flatMap((each) => readProcessStatus(each) ?? [])
   const found = new Set([pid])
   for (const parent of found) for (const each of all) if (each.parentId === parent) found.add(Number(each.pid))

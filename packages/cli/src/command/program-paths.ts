@@ -13,7 +13,7 @@ function isExecutable(): boolean {
 }
 
 /** The arguments between `process.execPath` and this program's own arguments. */
-export function programArguments(nodeFlags: readonly string[]): readonly string[] {
+export function relaunchArguments(nodeFlags: readonly string[]): readonly string[] {
   if (!isExecutable()) return [...nodeFlags, programFile()]
   return nodeFlags.length === 0 ? [] : [`--node-options=${nodeFlags.join(' ')}`]
 }
@@ -24,14 +24,14 @@ export function programDirectory(): string {
 }
 
 /** An ancestor directory of this module. Null for a single executable, which can be installed anywhere. */
-export function directoryAbove(levels: number): string | null {
+export function moduleAncestorDirectory(levels: number): string | null {
   return isExecutable() ? null : fileURLToPath(new URL('../'.repeat(levels), import.meta.url))
 }
 
 /** The directory of the manual. Null for `@tskeeper/cli`, the single file and the executable, which come without it. */
 export function manualDirectory(): string | null {
   // The root of the installation is one level up in the archive, and four in the sources and the npm package.
-  const roots = [1, 4].flatMap((levels) => directoryAbove(levels) ?? [])
+  const roots = [1, 4].flatMap((levels) => moduleAncestorDirectory(levels) ?? [])
   return roots.map((root) => join(root, 'docs')).find((docs) => existsSync(join(docs, 'using', 'divergence.md'))) ?? null
 }
 

@@ -1,4 +1,4 @@
-import { withoutSecrets } from './secrets.ts'
+import { withoutSecrets } from './redact-secrets.ts'
 
 /** The optional details of a `ShellError`. */
 export interface ShellErrorDetails {

@@ -10,7 +10,7 @@ import type { Environment } from '../command/environment.ts'
 const CONNECT_TIMEOUT_MS = 10_000
 const MIB = 1024 * 1024
 /** The default of `admin.commandURL`. */
-export const COMMANDS_PREFIX = '/commands'
+export const ADMIN_COMMANDS_PATH = '/commands'
 
 /** The body of a `POST`, which may be empty; null for a `GET`. */
 type Body = AsyncIterable<Uint8Array> | readonly Uint8Array[] | null
@@ -41,14 +41,14 @@ export interface AdminResponse {
 }
 
 /** Parses `host:port`, or a URL whose path is the server's `admin.commandURL`. `option` names the source in error messages. */
-export function adminAddress(text: string, option: string): URL {
+export function parseAdminUrl(text: string, option: string): URL {
   const isUrl = text.includes('://')
   const url = URL.parse(isUrl ? text : `http://${text}`)
   const isComplete = url !== null && url.hostname !== '' && (url.protocol === 'http:' || url.protocol === 'https:')
   if (!isComplete || (!isUrl && !/:\d+$/.test(text))) {
     throw new CommandError(`${option} must be the host and the admin port of a member, as in zk1.example.org:8080, not ${text}`)
   }
-  if (url.pathname === '/') url.pathname = COMMANDS_PREFIX
+  if (url.pathname === '/') url.pathname = ADMIN_COMMANDS_PATH
   return url
 }
 
@@ -74,13 +74,13 @@ export async function streamAdminCommand(
   url.search = command.split('?')[1] ?? ''
   const headers = body === null ? {} : { 'content-type': 'application/octet-stream' }
   const options = { method: body === null ? 'GET' : 'POST', headers, ...(signal === undefined ? {} : { signal }) }
-  return exchange(await openRequest(url, caller, options), body).catch((error: unknown) => {
+  return exchange(await openAdminRequest(url, caller, options), body).catch((error: unknown) => {
     throw noResponseError(server, error)
   })
 }
 
 /** Opens an HTTP request, which the caller must `end()`. All admin requests use this. Throws a `CommandError` if TLS fails. */
-export async function openRequest(
+export async function openAdminRequest(
   url: URL,
   caller: AdminConnector,
   options: Pick<RequestOptions, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
@@ -172,7 +172,7 @@ function reasonOf(error: Error): string {
 }
 
 /** Passes on the chunks of a transfer, and shows its progress. `sizeBytes` is NaN if it is unknown. */
-export async function* withProgress(
+export async function* withTransferProgress(
   chunks: AsyncIterable<Uint8Array>,
   { label, sizeBytes }: { readonly label: string; readonly sizeBytes: number },
   environment: Pick<Environment, 'progress'>,

@@ -9,10 +9,10 @@ import { addressText, messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminConnector, adminAddress, hostPortOf, type SecureConnection } from './admin-client.ts'
+import { type AdminConnector, hostPortOf, parseAdminUrl, type SecureConnection } from './admin-client.ts'
 import { sendFourLetterWord } from './four-letter-client.ts'
 import type { HostPort } from './member-endpoints.ts'
-import { type ConnectTarget, loginsOf } from './options.ts'
+import { type ConnectTarget, readAuthArguments } from './options.ts'
 import { ConnectSettings } from './settings.ts'
 import { connectTls, sendFourLetterWordOverTls, TlsError, tlsRefusalAdvice } from './tls-connection.ts'
 
@@ -44,7 +44,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
   private constructor(target: ConnectTarget, environment: Environment) {
     super({ ...target, server: undefined }, environment)
     this.target = target
-    const { logins, source } = loginsOf(target.auth ?? [], environment.variables)
+    const { logins, source } = readAuthArguments(target.auth ?? [], environment.variables)
     // Convert `digest:user:password`, which sessions also accept, to `digest user:password`. The same applies to `sasl`.
     this.login = logins.at(-1)?.replace(/^(digest|sasl):/, '$1 ') ?? NO_LOGIN
     this.loginSource = source
@@ -55,7 +55,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
     const connector = new Connector(target, environment)
     for (const text of splitCommaLists(target.admin ?? [])) {
       if (target['require-tls'] && /^http:/i.test(text)) throw new CommandError(`--require-tls needs https://, not ${text}`)
-      connector.named.add(adminAddress(text, adminOption).host)
+      connector.named.add(parseAdminUrl(text, adminOption).host)
     }
     if (connector.hasTlsOption) await connector.usableTls()
     return connector

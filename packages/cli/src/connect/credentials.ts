@@ -1,14 +1,14 @@
 import { type ClientOptions, digestMd5 } from '@tskeeper/client'
 import type { Environment } from '../command/environment.ts'
 import { refuseInvalidUtf8, ShellError } from '../command/shell-error.ts'
-import { loginsOf } from './options.ts'
+import { readAuthArguments } from './options.ts'
 
 /** Returns the logins from the command line, or else from the environment. Throws if one is malformed. */
 export function readCredentials(
   texts: readonly string[],
   variables: Environment['variables'],
 ): Pick<ClientOptions, 'auth' | 'sasl'> {
-  const { logins: given, source } = loginsOf(texts, variables)
+  const { logins: given, source } = readAuthArguments(texts, variables)
   const logins = given.flatMap(splitLogins).map((text) => readOne(text, source))
   const auth = logins.filter(({ scheme }) => scheme !== 'sasl')
   const [sasl, ...others] = logins.filter(({ scheme }) => scheme === 'sasl')

@@ -16,7 +16,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
-import { adminAddress } from './admin-client.ts'
+import { parseAdminUrl } from './admin-client.ts'
 import type { Endpoint, HostPort } from './member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS } from './options.ts'
 
@@ -84,7 +84,7 @@ export function localEndpoint(config: ServerConfig): Endpoint {
     client: clientPort === null ? null : local(config.clientPortAddress, clientPort),
     ...(secureClientPort !== null && { secure: { ...local(config.secureClientPortAddress, secureClientPort), isSecure: true } }),
     admin: admin.isEnabled
-      ? adminAddress(`${scheme}://${addressText(local(admin.address, admin.port))}`, 'admin.serverPort')
+      ? parseAdminUrl(`${scheme}://${addressText(local(admin.address, admin.port))}`, 'admin.serverPort')
       : null,
     isAdminConfigured: true,
   }

@@ -4,8 +4,8 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { withoutSecrets } from '../command/secrets.ts'
-import { COMMANDS_PREFIX } from './admin-client.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
+import { ADMIN_COMMANDS_PATH } from './admin-client.ts'
 import { withoutChroot } from './options.ts'
 
 const CLIENT_PORT = 2181
@@ -32,7 +32,7 @@ export interface Endpoint {
 }
 
 /** The client and admin port of one server. */
-export interface PortPair {
+export interface ClientAndAdminPorts {
   readonly clientPort: number
   /** Null if the admin server is disabled. */
   readonly adminPort: number | null
@@ -43,7 +43,7 @@ export interface PortPair {
 }
 
 /** The default ports. `npm start` and `tskeeper ensemble` keep the same offset between the two. */
-const USUAL_PORTS: PortPair = { clientPort: CLIENT_PORT, adminPort: 8080 }
+const USUAL_PORTS: ClientAndAdminPorts = { clientPort: CLIENT_PORT, adminPort: 8080 }
 
 /** The servers of a connect string. */
 export async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
@@ -79,7 +79,7 @@ function clientAddress(text: string, source: string): HostPort {
 /**
  * Assumes the default admin port. For servers on loopback or on a shared host, assumes the default offset from the client port.
  */
-export function endpointsOf(addresses: readonly HostPort[]): readonly Endpoint[] {
+export function guessEndpoints(addresses: readonly HostPort[]): readonly Endpoint[] {
   return addresses.map((client) => {
     const isAlone = !isLoopback(client.host) && !addresses.some(({ host, port }) => host === client.host && port !== client.port)
     return { id: null, client, admin: adminAt(client.host, client.port, isAlone ? null : USUAL_PORTS, USUAL_PORTS) }
@@ -87,7 +87,7 @@ export function endpointsOf(addresses: readonly HostPort[]): readonly Endpoint[]
 }
 
 /** A member whose ports are known. */
-export interface KnownEndpoint extends PortPair {
+export interface KnownEndpoint extends ClientAndAdminPorts {
   readonly id: number
   /** The host in the member's `server.N` line. */
   readonly host: string
@@ -118,11 +118,16 @@ export function guessMemberEndpoint(member: Member, known: readonly KnownEndpoin
  * Guesses a member's admin URL. If a known server (`neighbour`) runs on the same host, assumes its offset between client and
  * admin port. Otherwise assumes the admin port of `example`.
  */
-function adminAt(host: string, port: number | null, neighbour: PortPair | null, example: PortPair): URL | null {
+function adminAt(
+  host: string,
+  port: number | null,
+  neighbour: ClientAndAdminPorts | null,
+  example: ClientAndAdminPorts,
+): URL | null {
   const { adminPort, clientPort, admin } = neighbour ?? example
   if (adminPort === null || (neighbour !== null && port === null)) return null
   const ownPort = neighbour === null ? adminPort : (port ?? 0) + adminPort - clientPort
-  const text = `${admin?.protocol ?? 'http:'}//${addressText({ host, port: ownPort })}${admin?.pathname ?? COMMANDS_PREFIX}`
+  const text = `${admin?.protocol ?? 'http:'}//${addressText({ host, port: ownPort })}${admin?.pathname ?? ADMIN_COMMANDS_PATH}`
   return ownPort > 0 && ownPort <= 65_535 ? URL.parse(text) : null
 }
 
@@ -131,14 +136,14 @@ function isLoopback(host: string): boolean {
 }
 
 /** Resolves a host name to its IP addresses; empty if the lookup fails. */
-export async function addressesOf(host: string): Promise<string[]> {
+export async function resolveHostAddresses(host: string): Promise<string[]> {
   const { lookup } = await import('node:dns/promises')
   return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
 }
 
 /** Whether a connection to this host cannot leave the machine. */
 export async function isOnLoopback(host: string): Promise<boolean> {
-  const addresses = await addressesOf(host)
+  const addresses = await resolveHostAddresses(host)
   return addresses.length > 0 && addresses.every(isLoopback)
 }
 
@@ -150,7 +155,7 @@ function reachable(address: HostPort | null, memberHost: string): HostPort | nul
 }
 
 /** The members that match none of the endpoints. */
-export function unmatchedMembers(
+export function membersWithoutEndpoint(
   membership: Membership,
   endpoints: readonly Pick<Endpoint, 'id' | 'client'>[],
 ): readonly Member[] {
@@ -170,7 +175,7 @@ export function hasClientAddress(member: Member, { host, port }: HostPort): bool
 }
 
 /** Whether a server's diagnosis has one of the client ports of `endpoint`. */
-export function hasPortOf(
+export function reportsSameClientPort(
   { client, secure }: Endpoint,
   diagnosis: { readonly client_port?: unknown; readonly secure_client_port?: unknown },
 ): boolean {

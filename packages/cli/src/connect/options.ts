@@ -4,7 +4,7 @@ import type { ParsedOptionValues } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 
 /** The environment variable that holds the default connect string. */
-export const SERVER_VARIABLE = 'TSKEEPER_SERVER'
+export const SERVER_ENV_VARIABLE = 'TSKEEPER_SERVER'
 export const DEFAULT_CLIENT_ADDRESS = 'localhost:2181'
 /** Matches a chroot after any host of a connect string, but not the slashes of `zk://`. */
 const CHROOT = /(?<![:/])\/[^,;]*/g
@@ -13,7 +13,7 @@ const CHROOT = /(?<![:/])\/[^,;]*/g
 export const JVM_FLAG_VARIABLES: readonly string[] = ['CLIENT_JVMFLAGS', 'JVMFLAGS']
 
 /** The options of every command that reaches a server. */
-export const ACCESS_OPTIONS = {
+export const AUTH_AND_TLS_OPTIONS = {
   auth: {
     value: 'LOGIN',
     multiple: true,
@@ -47,23 +47,29 @@ const NAMING_OPTIONS = {
 } as const
 
 /** The options of a command that works only at the client port. */
-export const SESSION_OPTIONS: typeof CLIENT_OPTIONS & typeof ACCESS_OPTIONS = { ...CLIENT_OPTIONS, ...ACCESS_OPTIONS }
-export const SERVER_OPTIONS: typeof NAMING_OPTIONS & typeof ACCESS_OPTIONS = { ...NAMING_OPTIONS, ...ACCESS_OPTIONS }
+export const SESSION_CONNECT_OPTIONS: typeof CLIENT_OPTIONS & typeof AUTH_AND_TLS_OPTIONS = {
+  ...CLIENT_OPTIONS,
+  ...AUTH_AND_TLS_OPTIONS,
+}
+export const ENSEMBLE_CONNECT_OPTIONS: typeof NAMING_OPTIONS & typeof AUTH_AND_TLS_OPTIONS = {
+  ...NAMING_OPTIONS,
+  ...AUTH_AND_TLS_OPTIONS,
+}
 
-export type AccessOptionValues = Partial<ParsedOptionValues<typeof ACCESS_OPTIONS>>
-export type ConnectOptionValues = Partial<ParsedOptionValues<typeof SESSION_OPTIONS>>
+export type AuthAndTlsOptionValues = Partial<ParsedOptionValues<typeof AUTH_AND_TLS_OPTIONS>>
+export type ConnectOptionValues = Partial<ParsedOptionValues<typeof SESSION_CONNECT_OPTIONS>>
 /** The parsed options that select servers, credentials and TLS. Positional addresses are added to `server`. */
-export type ConnectTarget = Partial<ParsedOptionValues<typeof SERVER_OPTIONS>>
+export type ConnectTarget = Partial<ParsedOptionValues<typeof ENSEMBLE_CONNECT_OPTIONS>>
 
 /** The advice appended to an error message when the admin server denies access. */
 export const PERMISSION_ADVICE = "requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'"
 
 /** The connect string of `--server`, or else of its variable. An empty variable counts as unset. */
-export function givenConnectString(
+export function explicitConnectString(
   { server }: ConnectOptionValues,
   { variables }: Pick<Environment, 'variables'>,
 ): string | undefined {
-  return server?.trim() ?? (variables[SERVER_VARIABLE]?.trim() || undefined)
+  return server?.trim() ?? (variables[SERVER_ENV_VARIABLE]?.trim() || undefined)
 }
 
 /** The assumed number of servers behind `dns-srv://name`. Only the client learns the real number. */
@@ -91,7 +97,7 @@ export function withoutChroot(connectString: string): string {
  * The credentials from `--auth`, or else from TSKEEPER_AUTH; `ip` means none. Strips the trailing CR that a shell leaves when it
  * reads a file with Windows line endings.
  */
-export function loginsOf(
+export function readAuthArguments(
   options: readonly string[],
   variables: Environment['variables'],
 ): { readonly logins: readonly string[]; readonly source: string } {

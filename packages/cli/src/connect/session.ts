@@ -22,11 +22,11 @@ export async function openSession(
 ): Promise<ZooKeeper> {
   const target = await preflightTls(settings, { ...(await settings.session()), servers })
   return connectTo(settings, target, options).catch((error: unknown) => {
-    throw connectFailure(servers, error)
+    throw toConnectError(servers, error)
   })
 }
 
-export function connectFailure(servers: string, error: unknown): unknown {
+export function toConnectError(servers: string, error: unknown): unknown {
   if (!isZooKeeperError(error)) return error
   const message = error.message.includes(servers) ? error.message : `Cannot connect to ${servers}: ${error.message}`
   return new CommandError(message, { cause: error.code })
@@ -42,7 +42,7 @@ export async function connectTo(
   const { servers, isSaslOptional } = target
   const hopeless = new AbortController()
   let failedCount = 0
-  const logger = attemptLogger(() => {
+  const logger = connectFailureLogger(() => {
     if (++failedCount !== serverCount(servers) || client.sessionId !== 0n || target.options.tls !== undefined) return
     void tlsOnlyReason(servers).then((cause) => cause !== null && hopeless.abort(new CommandError(cause)))
   })
@@ -61,7 +61,7 @@ export async function connectTo(
 }
 
 /** A logger that extracts failed attempts and lost connections from the client's debug messages. */
-export function attemptLogger(onFailure: (failure: string) => void): Logger {
+export function connectFailureLogger(onFailure: (failure: string) => void): Logger {
   return {
     ...silentLogger,
     debug: (_message, fields) => {

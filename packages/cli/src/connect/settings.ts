@@ -6,7 +6,7 @@ import type { ClientOptions, TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
 import type { ClientConfiguration } from './client-configuration.ts'
-import { type ConnectOptionValues, DEFAULT_CLIENT_ADDRESS, givenConnectString, JVM_FLAG_VARIABLES } from './options.ts'
+import { type ConnectOptionValues, DEFAULT_CLIENT_ADDRESS, explicitConnectString, JVM_FLAG_VARIABLES } from './options.ts'
 import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
@@ -63,13 +63,13 @@ export class ConnectSettings {
 
   /** The connect string of a session. */
   get servers(): string {
-    return givenConnectString(this.values, this.environment) ?? DEFAULT_CLIENT_ADDRESS
+    return explicitConnectString(this.values, this.environment) ?? DEFAULT_CLIENT_ADDRESS
   }
 
   /** Like `servers`, but the server in this machine's zoo.cfg comes before the default. */
   async serversOrLocal(): Promise<string> {
     return (
-      givenConnectString(this.values, this.environment) ??
+      explicitConnectString(this.values, this.environment) ??
       (await import('./local-config.ts')).localClientAddress(this.environment)
     )
   }

@@ -1,13 +1,13 @@
 // The variables of Bitnami's image.
 
 import { CommandError } from '../command/command-error.ts'
+import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ContainerSetup, ImageStyle } from './image-style.ts'
 import { splitAtWhitespace } from './official-style.ts'
-import type { ContainerVariables, VariableMapping } from './variables.ts'
 
 const DATA_DIR = '/bitnami/zookeeper/data'
 
-const ROWS: readonly VariableMapping[] = [
+const ROWS: readonly EnvToConfigMapping[] = [
   ['ZOO_PORT_NUMBER', 'clientPort', '2181'],
   ['ZOO_TICK_TIME', 'tickTime', '2000'],
   ['ZOO_INIT_LIMIT', 'initLimit', '10'],
@@ -25,7 +25,7 @@ const ROWS: readonly VariableMapping[] = [
 ]
 
 /** Maps variables whose value is `yes` or `no` to zoo.cfg keys whose value is `true` or `false`. */
-const SWITCHES: readonly VariableMapping[] = [
+const SWITCHES: readonly EnvToConfigMapping[] = [
   ['ZOO_RECONFIG_ENABLED', 'reconfigEnabled'],
   ['ZOO_LISTEN_ALLIPS_ENABLED', 'quorumListenOnAllIPs'],
   ['ZOO_ENABLE_ADMIN_SERVER', 'admin.enableServer'],
@@ -35,7 +35,7 @@ const SWITCHES: readonly VariableMapping[] = [
  * Variables of the form NAME_FILE, which give the path of a file that contains the value of NAME. Bitnami's image does not
  * support this form for ZOO_CFG_*.
  */
-export const FILE_VARIABLES: RegExp =
+export const FILE_ENV_VARIABLE_PATTERN: RegExp =
   /^(?!ZOO_(CFG_|CONF_FILE|LOG_FILE|PID_FILE|TLS_\w+STORE_FILE$))(ZOO_\w+|JVMFLAGS|ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD))_FILE$/
 
 const STYLE_VARIABLES = [
@@ -44,7 +44,7 @@ const STYLE_VARIABLES = [
   '(RECONFIG|LISTEN_ALLIPS)_ENABLED|SERVERS_FILE',
 ].join('|')
 
-export const bitnamiStyle: ImageStyle = {
+export const bitnamiImageStyle: ImageStyle = {
   name: 'bitnami',
   signs: new RegExp(`^ZOO_(${STYLE_VARIABLES})(_FILE)?$`),
   protections: /^ZOO_(ENABLE_(QUORUM_)?AUTH|TLS_(CLIENT|QUORUM)_ENABLE|ADMIN_SERVER_ADDRESS|CFG_(?!EXTRA$)\w+)(_FILE)?$/,
@@ -64,7 +64,7 @@ export const bitnamiStyle: ImageStyle = {
       variables.apply([['ZOO_PROMETHEUS_METRICS_PORT_NUMBER', 'metricsProvider.httpPort']], settings)
     }
     if (variables.isYes('ZOO_TLS_CLIENT_ENABLE')) {
-      const rows: VariableMapping[] = [
+      const rows: EnvToConfigMapping[] = [
         ['ZOO_TLS_PORT_NUMBER', 'secureClientPort', '3181'],
         ['ZOO_TLS_CLIENT_AUTH', 'ssl.clientAuth'],
       ]
@@ -134,8 +134,8 @@ function addServers(variables: ContainerVariables, { settings, lines }: Containe
 }
 
 /** Without a trust store the server would trust every public authority, so both stores are required. */
-function storeRows(prefix: string, keyPrefix: string, variables: ContainerVariables): VariableMapping[] {
-  return ['keyStore', 'trustStore'].flatMap((store): VariableMapping[] => {
+function storeRows(prefix: string, keyPrefix: string, variables: ContainerVariables): EnvToConfigMapping[] {
+  return ['keyStore', 'trustStore'].flatMap((store): EnvToConfigMapping[] => {
     const [name, key] = [`${prefix}_${store.toUpperCase()}`, `${keyPrefix}.${store}`]
     if (variables.peek(`${name}_FILE`) === null) throw new CommandError(`${prefix}_ENABLE needs ${name}_FILE, which is not set.`)
     return [

@@ -1,8 +1,8 @@
 // The variables of Confluent's image.
 
 import { CommandError } from '../command/command-error.ts'
+import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ImageStyle } from './image-style.ts'
-import type { ContainerVariables, VariableMapping } from './variables.ts'
 
 /** Each of these keys is set by a variable such as ZOOKEEPER_TICK_TIME: the key in upper case, with `_` between words. */
 const KEYS = [
@@ -16,19 +16,19 @@ const KEYS = [
 /** These keys exist with the prefix `ssl.` for clients, and `ssl.quorum.` for peers. */
 const TLS_KEYS = ['clientAuth', 'enabledProtocols', 'hostnameVerification', 'crl', 'ocsp', 'handshakeDetectionTimeoutMillis']
 
-const ROWS: readonly VariableMapping[] = [
+const ROWS: readonly EnvToConfigMapping[] = [
   ...KEYS.map(rowOf),
   ['ZOOKEEPER_FSYNC_WARNING_THRESHOLDMS', 'fsync.warningthresholdms'],
   ['ZOOKEEPER_JUTE_MAX_BUFFER', 'jute.maxbuffer'],
   ['ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS', 'quorumListenOnAllIPs'],
-  ...['ssl', 'ssl.quorum'].flatMap((prefix): VariableMapping[] => {
+  ...['ssl', 'ssl.quorum'].flatMap((prefix): EnvToConfigMapping[] => {
     const [name] = rowOf(prefix)
     const stores = ['keyStore', 'trustStore'].flatMap((store) =>
       ['location', 'password', 'type'].map((part) => `${store}.${part}`),
     )
     return [
       ...TLS_KEYS.map((key) => rowOf(`${prefix}.${key}`)),
-      ...stores.map((key): VariableMapping => [`${name}_${key.replace('.', '_').toUpperCase()}`, `${prefix}.${key}`]),
+      ...stores.map((key): EnvToConfigMapping => [`${name}_${key.replace('.', '_').toUpperCase()}`, `${prefix}.${key}`]),
       [`${name}_CIPHER_SUITES`, `${prefix}.ciphersuites`],
       // Confluent's image has this misspelling.
       [`${name}_OCPS`, `${prefix}.ocsp`],
@@ -37,34 +37,34 @@ const ROWS: readonly VariableMapping[] = [
 ]
 
 /** Semicolon-separated lists, whose items become keys numbered from 1. */
-const LISTS: readonly VariableMapping[] = [
+const LISTS: readonly EnvToConfigMapping[] = [
   ['ZOOKEEPER_SERVERS', 'server'],
   ['ZOOKEEPER_GROUPS', 'group'],
   ['ZOOKEEPER_WEIGHTS', 'weight'],
 ]
 
-function rowOf(key: string): VariableMapping {
+function rowOf(key: string): EnvToConfigMapping {
   return [`ZOOKEEPER_${key.replace(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase()}`, key]
 }
 
 const STYLE_VARIABLES = [...ROWS, ...LISTS].map(([name]) => name).join('|')
 
 /** Whether ZOOKEEPER_SERVERS lists members. Applications also use that name for a client's connect string. */
-export function listsMembers(variables: ContainerVariables): boolean {
+export function hasConfluentMemberList(variables: ContainerVariables): boolean {
   const list = variables.peek('ZOOKEEPER_SERVERS') ?? ''
   return /:\d+:\d+\D.*:\d+:\d/s.test(list) || (variables.peek('ZOOKEEPER_SERVER_ID') !== null && /;.*:/s.test(list))
 }
 
 /** Whether KAFKA_OPTS is the only Confluent variable and names a missing JAAS file, and so is meant for another container. */
-export function hasOnlyKafkasFlags(variables: ContainerVariables): boolean {
+export function isKafkaOptsForOtherContainer(variables: ContainerVariables): boolean {
   const flags = variables.peek('KAFKA_OPTS') ?? ''
   // Flags that make ZooKeeper require authentication show that KAFKA_OPTS is meant for this server.
   if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false
   const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(flags)?.[1]
-  return path !== undefined && variables.names(confluentStyle.signs).length === 1 && variables.isMissingFile(path)
+  return path !== undefined && variables.names(confluentImageStyle.signs).length === 1 && variables.isMissingFile(path)
 }
 
-export const confluentStyle: ImageStyle = {
+export const confluentImageStyle: ImageStyle = {
   name: 'confluent',
   signs: new RegExp(`^(${STYLE_VARIABLES}|ZOOKEEPER_(SERVER_ID|SSL_\\w+_CLASS)|KAFKA_OPTS)$`),
   protections: /^ZOOKEEPER_(SECURE_CLIENT_PORT|SSL_\w+|AUTH_PROVIDER_(SASL|X509)|(CLIENT_PORT|ADMIN_SERVER)_ADDRESS)$/,
@@ -85,7 +85,7 @@ export const confluentStyle: ImageStyle = {
     setup.id = variables.id('ZOOKEEPER_SERVER_ID')
     setup.isIdReplaced = setup.id !== null
     const isOnlyMember = setup.id !== null && /^[^=]+:\d+:\d/.test(variables.peek('ZOOKEEPER_SERVERS') ?? '')
-    for (const [name, key] of isOnlyMember || listsMembers(variables) ? LISTS : []) {
+    for (const [name, key] of isOnlyMember || hasConfluentMemberList(variables) ? LISTS : []) {
       const items =
         variables
           .text(name)

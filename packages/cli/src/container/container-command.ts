@@ -18,10 +18,10 @@ import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { nonEmptyOrNull } from '../command/launch-settings.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
-import { type ContainerLayout, chooseContainerLayout, planSetup, readFileVariables } from './container-plan.ts'
+import { type ContainerLayout, chooseContainerLayout, planContainerSetup, resolveFileEnvVariables } from './container-plan.ts'
+import { ContainerVariables } from './env-variables.ts'
 import type { ContainerSetup } from './image-style.ts'
 import { countServers, ignoredSecurityVariables, ineffectiveSettings } from './ineffective-settings.ts'
-import { ContainerVariables } from './variables.ts'
 
 const IMAGE_USER_ID = 1000
 const BITNAMI_USER = 1001
@@ -58,7 +58,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
     assign('log_dir', placement.dataLogDir)
     assign('next_user', String(IMAGE_USER_ID))
     // Read the secret files now, because they may be readable only by root.
-    for (const [name, value] of readFileVariables(placement, variables)) {
+    for (const [name, value] of resolveFileEnvVariables(placement, variables)) {
       environment.out(`unset ${name}_FILE\n`)
       assign(`export ${name}`, value)
     }
@@ -72,7 +72,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
   let setup: ContainerSetup
   try {
     const lacksLogs = placement.lacksLogs && !namesUsedLogs(`${directory}/zoo.cfg`)
-    setup = planSetup({ ...placement, lacksLogs }, variables)
+    setup = planContainerSetup({ ...placement, lacksLogs }, variables)
   } catch (error) {
     // With `--no-server`, a wrapper script may still add the missing variables, so the error is not fatal. Remove the generated
     // zoo.cfg, so that the script cannot start a server without running the entry point again.

@@ -2,14 +2,14 @@
 // server. The rules are in docs/operating/containers.md.
 
 import { CommandError } from '../command/command-error.ts'
-import { bitnamiStyle, FILE_VARIABLES } from './bitnami-style.ts'
-import { confluentStyle, hasOnlyKafkasFlags, listsMembers } from './confluent-style.ts'
-import type { ContainerSetup, Directories, ImageStyle } from './image-style.ts'
-import { isNonRestrictive } from './ineffective-settings.ts'
-import { extraConfigLines, officialStyle, SHARED_VARIABLE_MAPPINGS } from './official-style.ts'
-import type { ContainerVariables } from './variables.ts'
+import { bitnamiImageStyle, FILE_ENV_VARIABLE_PATTERN } from './bitnami-style.ts'
+import { confluentImageStyle, hasConfluentMemberList, isKafkaOptsForOtherContainer } from './confluent-style.ts'
+import type { ContainerVariables } from './env-variables.ts'
+import type { ContainerSetup, DataAndLogDirectories, ImageStyle } from './image-style.ts'
+import { isHarmlessSecurityVariable } from './ineffective-settings.ts'
+import { extraConfigLines, officialImageStyle, SHARED_VARIABLE_MAPPINGS } from './official-style.ts'
 
-export interface Volumes {
+export interface ContainerVolumes {
   readonly mountPoints: readonly string[]
   /** The directory has snapshots or transaction logs. */
   hasData(directory: string): boolean
@@ -17,7 +17,7 @@ export interface Volumes {
   wasUsed(directory: string): boolean
 }
 
-export interface ContainerLayout extends Directories {
+export interface ContainerLayout extends DataAndLogDirectories {
   readonly style: ImageStyle
   readonly notes: readonly string[]
   /** Another image's snapshots exist, but their transaction logs are missing. */
@@ -25,14 +25,14 @@ export interface ContainerLayout extends Directories {
 }
 
 const STYLE_VARIABLE = 'TSKEEPER_IMAGE_STYLE'
-const STYLES: readonly ImageStyle[] = [officialStyle, bitnamiStyle, confluentStyle]
+const STYLES: readonly ImageStyle[] = [officialImageStyle, bitnamiImageStyle, confluentImageStyle]
 /** The default directories. Our image sets these values itself, so they do not indicate a choice by the user. */
-const USUAL: Directories = { dataDir: '/data', dataLogDir: '/datalog' }
+const USUAL: DataAndLogDirectories = { dataDir: '/data', dataLogDir: '/datalog' }
 
 /** Chooses the style and the directories. It reads no secrets, because the result decides which user will read them. */
-export function chooseContainerLayout(variables: ContainerVariables, volumes: Volumes): ContainerLayout {
+export function chooseContainerLayout(variables: ContainerVariables, volumes: ContainerVolumes): ContainerLayout {
   const style = chooseStyle(variables, volumes)
-  if (style === bitnamiStyle) variables.readFiles(variables.names(/^ZOO_DATA_LOG_DIR_FILE$/))
+  if (style === bitnamiImageStyle) variables.readFiles(variables.names(/^ZOO_DATA_LOG_DIR_FILE$/))
   const own = {
     dataDir: variables.text('ZOO_DATA_DIR') ?? USUAL.dataDir,
     dataLogDir: variables.text('ZOO_DATA_LOG_DIR') ?? USUAL.dataLogDir,
@@ -44,7 +44,9 @@ export function chooseContainerLayout(variables: ContainerVariables, volumes: Vo
   const hasOwnLogs =
     own.dataLogDir !== USUAL.dataLogDir || volumes.hasData(own.dataLogDir) || (isNamed && volumes.wasUsed(own.dataLogDir))
   const dataLogDir =
-    theirs === undefined || (hasOwnLogs && (isNamed || style === bitnamiStyle)) ? own.dataLogDir : logDirectory(theirs, volumes)
+    theirs === undefined || (hasOwnLogs && (isNamed || style === bitnamiImageStyle))
+      ? own.dataLogDir
+      : logDirectory(theirs, volumes)
   const notes = STYLES.flatMap(({ name, volume }) =>
     volume === undefined || volume.dataDir === dataDir || !volumes.hasData(volume.dataDir)
       ? []
@@ -55,7 +57,7 @@ export function chooseContainerLayout(variables: ContainerVariables, volumes: Vo
 }
 
 /** Chooses the log directory. Without a log volume, a new server keeps its logs in the data volume, so they outlive the container. */
-function logDirectory({ dataDir, dataLogDir }: Directories, volumes: Volumes): string {
+function logDirectory({ dataDir, dataLogDir }: DataAndLogDirectories, volumes: ContainerVolumes): string {
   const inner = `${dataDir}/log`
   if (dataLogDir === dataDir || volumes.hasData(dataLogDir)) return dataLogDir
   if (volumes.wasUsed(inner)) return inner
@@ -64,28 +66,28 @@ function logDirectory({ dataDir, dataLogDir }: Directories, volumes: Volumes): s
 }
 
 /** Compose files often mix the variables of several images, so the indications are checked from strongest to weakest. */
-function chooseStyle(variables: ContainerVariables, volumes: Volumes): ImageStyle {
+function chooseStyle(variables: ContainerVariables, volumes: ContainerVolumes): ImageStyle {
   const named = variables.text(STYLE_VARIABLE)
   if (named !== null) {
     const style = STYLES.find(({ name }) => name === named)
     if (style !== undefined) return style
     throw new CommandError(`${STYLE_VARIABLE} is ${JSON.stringify(named)}: write official, bitnami or confluent.`)
   }
-  const isSigned = (style: ImageStyle): boolean => variables.names(style.signs).length > 0
-  if (usesVolume(bitnamiStyle, variables, volumes)) return bitnamiStyle
-  if (isSigned(confluentStyle) && usesVolume(confluentStyle, variables, volumes)) return confluentStyle
+  const hasStyleVariables = (style: ImageStyle): boolean => variables.names(style.signs).length > 0
+  if (usesVolume(bitnamiImageStyle, variables, volumes)) return bitnamiImageStyle
+  if (hasStyleVariables(confluentImageStyle) && usesVolume(confluentImageStyle, variables, volumes)) return confluentImageStyle
   const servers = variables.peek('ZOO_SERVERS')?.trim() ?? ''
-  if (servers !== '') return servers.includes('=') ? officialStyle : bitnamiStyle
-  if (listsMembers(variables)) return confluentStyle
+  if (servers !== '') return servers.includes('=') ? officialImageStyle : bitnamiImageStyle
+  if (hasConfluentMemberList(variables)) return confluentImageStyle
   // Bitnami's and Confluent's security variables work only in their own style. So if one is set, skip the official style; its
   // ZOO_CFG_EXTRA and ADDITIONAL_ZOOKEEPER_n work in every style. But do not skip it if ZOO_MY_ID or SERVER_ID is set.
   const isProtected = STYLES.some(({ protections }) => variables.names(protections).some((name) => !isNo(name, variables)))
-  const givesWay = isProtected && variables.names(/^(ZOO_MY_ID|SERVER_ID)$/).length === 0
+  const skipsOfficialStyle = isProtected && variables.names(/^(ZOO_MY_ID|SERVER_ID)$/).length === 0
   const isPassedOver = (style: ImageStyle): boolean =>
-    style === officialStyle ? givesWay : style === confluentStyle && hasOnlyKafkasFlags(variables)
+    style === officialImageStyle ? skipsOfficialStyle : style === confluentImageStyle && isKafkaOptsForOtherContainer(variables)
   return (
-    STYLES.find((style) => isSigned(style) && !isPassedOver(style)) ??
-    (variables.names(/^ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)/).length > 0 ? bitnamiStyle : officialStyle)
+    STYLES.find((style) => hasStyleVariables(style) && !isPassedOver(style)) ??
+    (variables.names(/^ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)/).length > 0 ? bitnamiImageStyle : officialImageStyle)
   )
 }
 
@@ -93,7 +95,7 @@ function chooseStyle(variables: ContainerVariables, volumes: Volumes): ImageStyl
  * Whether to use the data volume of the style's image. If our own data directory has data, it is used. Otherwise the style's
  * volume is used if it has data, or if it is mounted and ZOO_DATA_DIR is at its default.
  */
-function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volumes: Volumes): boolean {
+function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volumes: ContainerVolumes): boolean {
   const own = variables.peek('ZOO_DATA_DIR') ?? USUAL.dataDir
   if (volume === undefined || volumes.hasData(own)) return false
   if (volumes.hasData(volume.dataDir) || volumes.hasData(volume.dataLogDir)) return true
@@ -101,21 +103,21 @@ function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volum
 }
 
 /** Reads the NAME_FILE variables, if the style supports them. Returns the resulting NAME variables. */
-export function readFileVariables({ style }: ContainerLayout, variables: ContainerVariables): Map<string, string> {
-  return variables.readFiles(style === bitnamiStyle ? variables.names(FILE_VARIABLES) : [])
+export function resolveFileEnvVariables({ style }: ContainerLayout, variables: ContainerVariables): Map<string, string> {
+  return variables.readFiles(style === bitnamiImageStyle ? variables.names(FILE_ENV_VARIABLE_PATTERN) : [])
 }
 
 /**
  * Plans the configuration. Throws a `CommandError` if the server would start without its data, or without the members or security
  * settings that the variables request.
  */
-export function planSetup(placement: ContainerLayout, variables: ContainerVariables): ContainerSetup {
+export function planContainerSetup(placement: ContainerLayout, variables: ContainerVariables): ContainerSetup {
   const { style, dataDir, dataLogDir } = placement
   if (placement.lacksLogs)
     throw new CommandError(
       `${dataDir} has snapshots, but their transaction logs are not in ${dataLogDir}, so the latest writes would be missing. Mount the volume with the logs there: \`docker inspect\` of the old container lists it. To start from the snapshots alone, mount a volume there and create the directory version-2 in it.`,
     )
-  const fromFiles = [...readFileVariables(placement, variables)]
+  const fromFiles = [...resolveFileEnvVariables(placement, variables)]
   const setup: ContainerSetup = {
     settings: new Map(Object.entries({ dataDir, dataLogDir })),
     lines: [],
@@ -127,7 +129,7 @@ export function planSetup(placement: ContainerLayout, variables: ContainerVariab
     id: null,
     isIdReplaced: false,
   }
-  if (style !== officialStyle) variables.apply(SHARED_VARIABLE_MAPPINGS, setup.settings)
+  if (style !== officialImageStyle) variables.apply(SHARED_VARIABLE_MAPPINGS, setup.settings)
   style.configure(variables, setup)
   const isStyleNamed = variables.peek(STYLE_VARIABLE) !== null
   if (!isStyleNamed) refuseMixture(style, variables)
@@ -146,13 +148,13 @@ function isNo(name: string, variables: ContainerVariables): boolean {
 
 /** Whether a variable from `protections` restricts access. Key stores and passwords do not: other applications set them too. */
 function asksForProtection(name: string, variables: ContainerVariables): boolean {
-  return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isNonRestrictive(name))
+  return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isHarmlessSecurityVariable(name))
 }
 
 function refuseMixture(style: ImageStyle, variables: ContainerVariables): void {
   const unused = variables.unused()
   const lists = ['ZOO_SERVERS', 'ZOO_SERVERS_FILE'].filter((name) => variables.peek(name) !== null)
-  if (listsMembers(variables)) lists.push('ZOOKEEPER_SERVERS')
+  if (hasConfluentMemberList(variables)) lists.push('ZOOKEEPER_SERVERS')
   const isVital = (name: string): boolean => {
     if (lists.includes(name)) return lists.every((list) => unused.includes(list))
     if (name.startsWith('ALLOW_')) return isNo(name, variables)

@@ -1,8 +1,8 @@
 // Describes the container images that ours can replace: their variables and their data directories.
 
-import type { ContainerVariables } from './variables.ts'
+import type { ContainerVariables } from './env-variables.ts'
 
-export interface Directories {
+export interface DataAndLogDirectories {
   readonly dataDir: string
   readonly dataLogDir: string
 }
@@ -36,6 +36,6 @@ export interface ImageStyle {
   /** Security variables, which must never be ignored silently. */
   readonly protections: RegExp
   /** The image's own data directories, and the mount points of volumes that contain them. */
-  readonly volume?: Directories & { readonly mountPoints: RegExp }
+  readonly volume?: DataAndLogDirectories & { readonly mountPoints: RegExp }
   configure(variables: ContainerVariables, setup: ContainerSetup): void
 }

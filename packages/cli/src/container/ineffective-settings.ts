@@ -45,7 +45,7 @@ const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SE
 const HARMLESS_NAMES =
   /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT\w*)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
 
-export function isNonRestrictive(name: string): boolean {
+export function isHarmlessSecurityVariable(name: string): boolean {
   return HARMLESS_NAMES.test(name.replace(/^ZOO(?:KEEPER)?_/, ''))
 }
 

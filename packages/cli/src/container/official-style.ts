@@ -1,9 +1,9 @@
 // The variables of ZooKeeper's official image, and SERVER_ID and ADDITIONAL_ZOOKEEPER_n, which older guides use.
 
+import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ImageStyle } from './image-style.ts'
-import type { ContainerVariables, VariableMapping } from './variables.ts'
 
-const ROWS: readonly VariableMapping[] = [
+const ROWS: readonly EnvToConfigMapping[] = [
   ['ZOO_TICK_TIME', 'tickTime', '2000'],
   ['ZOO_INIT_LIMIT', 'initLimit', '5'],
   ['ZOO_SYNC_LIMIT', 'syncLimit', '2'],
@@ -15,12 +15,12 @@ const ROWS: readonly VariableMapping[] = [
 ]
 
 /** Variables that work in every style, with that style's defaults. */
-export const SHARED_VARIABLE_MAPPINGS: readonly VariableMapping[] = [
-  ...ROWS.map(([name, key]): VariableMapping => [name, key]),
+export const SHARED_VARIABLE_MAPPINGS: readonly EnvToConfigMapping[] = [
+  ...ROWS.map(([name, key]): EnvToConfigMapping => [name, key]),
   ['ZOO_4LW_COMMANDS_WHITELIST', '4lw.commands.whitelist'],
 ]
 
-export const officialStyle: ImageStyle = {
+export const officialImageStyle: ImageStyle = {
   name: 'official',
   signs: /^(ZOO_MY_ID|ZOO_CFG_EXTRA|ZOO_STANDALONE_ENABLED|SERVER_ID|ADDITIONAL_ZOOKEEPER_\d+)$/,
   // Matches no variable: the official image sets security options through extra zoo.cfg lines, which every style supports.

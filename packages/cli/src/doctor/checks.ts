@@ -1,31 +1,37 @@
-import { areDigestsComparable } from '../survey/digests.ts'
-import { type Diagnosis, type EnsembleInfo, isServing, type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
+import { areDigestsComparable } from '../survey/digest-comparison.ts'
+import {
+  type EnsembleInfo,
+  isServing,
+  type MemberInfo,
+  type ServerDiagnosis,
+  softwareVersionOf,
+} from '../survey/ensemble-info.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
-import { checkArchives, hasArchive, isArchiveFollowing, withArchives } from './checks/archives.ts'
+import { checkArchives, extendCheckToArchives, hasArchive, isArchiveFollowing } from './checks/archives.ts'
 import { checkBackgroundTasks } from './checks/background-tasks.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
 import { checkConfigFile } from './checks/config-file.ts'
 import { checkDiskSpace } from './checks/disk-space.ts'
 import { checkDiskSpeed } from './checks/disk-speed.ts'
+import { checkElectionPorts } from './checks/election-ports.ts'
 import { checkAclInheritance, isAclInheritanceUsed } from './checks/inherited-acls.ts'
 import { checkLargeChildLists } from './checks/large-child-lists.ts'
 import { checkLeaders } from './checks/leaders.ts'
-import { checkListedPorts, checkMembership } from './checks/membership.ts'
-import { checkPorts } from './checks/ports.ts'
+import { checkMemberPortClashes, checkMembership } from './checks/membership.ts'
 import { checkPurging } from './checks/purging.ts'
-import { checkQuarantine, checkRepairs } from './checks/quarantine.ts'
+import { checkCorruptionRepairs, checkQuarantine } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
 import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from './checks/replication.ts'
-import { checkConnections, checkContainerBacklog, checkResources, isContainerBacklogKnown } from './checks/resources.ts'
-import { checkSequences } from './checks/sequences.ts'
+import { checkConnections, checkContainerBacklog, checkMemoryAndOpenFiles, isContainerBacklogKnown } from './checks/resources.ts'
+import { checkSequenceCounters } from './checks/sequence-counters.ts'
 import { checkSettingMismatches } from './checks/setting-mismatches.ts'
 import { checkVersions } from './checks/versions.ts'
-import { checkVoters } from './checks/voters.ts'
-import type { Check } from './finding.ts'
+import { checkVoterCount } from './checks/voters.ts'
+import type { DoctorCheck } from './finding.ts'
 
 /** All checks, in the order of their findings. */
-export const CHECKS: readonly Check[] = [
+export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   { name: 'quorum', needsDiagnosis: false, covers: isListKnown, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
   { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isLeaderContactKnown, run: checkLeaderContact },
@@ -33,73 +39,73 @@ export const CHECKS: readonly Check[] = [
     name: 'data',
     needsDiagnosis: true,
     isConclusive: areDigestsComparable,
-    run: withArchives(checkDataConsistency, isArchiveFollowing),
+    run: extendCheckToArchives(checkDataConsistency, isArchiveFollowing),
   },
   {
     name: 'members',
     needsDiagnosis: true,
-    run: (info) => [...withArchives(checkMembership, isArchiveFollowing)(info), ...checkListedPorts(info)],
+    run: (info) => [...extendCheckToArchives(checkMembership, isArchiveFollowing)(info), ...checkMemberPortClashes(info)],
   },
   {
     name: 'ports',
     needsDiagnosis: false,
     covers: (member) => isServing(member) || member.client.kind !== 'silent',
-    run: withArchives(checkPorts),
+    run: extendCheckToArchives(checkElectionPorts),
   },
-  { name: 'configuration file', needsDiagnosis: false, run: withArchives(checkConfigFile) },
+  { name: 'configuration file', needsDiagnosis: false, run: extendCheckToArchives(checkConfigFile) },
   {
     name: 'room on disks',
     title: 'disk space',
     needsDiagnosis: true,
     covers: ({ diagnosis }) => diagnosis?.disks[0]?.inodes !== undefined,
-    run: withArchives(checkDiskSpace),
+    run: extendCheckToArchives(checkDiskSpace),
   },
   {
     name: 'side jobs',
     title: 'background tasks',
     needsDiagnosis: true,
     covers: reports('failed_side_jobs'),
-    run: withArchives(checkBackgroundTasks),
+    run: extendCheckToArchives(checkBackgroundTasks),
   },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },
   { name: 'purging', needsDiagnosis: true, covers: reports('purge_interval_hours'), run: checkPurging },
-  { name: 'speed of disks', needsDiagnosis: true, run: withArchives(checkDiskSpeed) },
-  { name: 'certificates', needsDiagnosis: true, run: withArchives(checkCertificates) },
-  { name: 'memory and open files', needsDiagnosis: true, run: withArchives(checkResources) },
+  { name: 'speed of disks', needsDiagnosis: true, run: extendCheckToArchives(checkDiskSpeed) },
+  { name: 'certificates', needsDiagnosis: true, run: extendCheckToArchives(checkCertificates) },
+  { name: 'memory and open files', needsDiagnosis: true, run: extendCheckToArchives(checkMemoryAndOpenFiles) },
   { name: 'connections', needsDiagnosis: true, covers: reports('connections_max'), run: checkConnections },
-  { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequences },
+  { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequenceCounters },
   { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLargeChildLists },
   { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isContainerBacklogKnown, run: checkContainerBacklog },
-  { name: 'limits', needsDiagnosis: true, run: withArchives(checkSettingMismatches) },
+  { name: 'limits', needsDiagnosis: true, run: extendCheckToArchives(checkSettingMismatches) },
   { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isAclInheritanceUsed, run: checkAclInheritance },
-  { name: 'clocks', needsDiagnosis: true, run: withArchives(checkClocks) },
-  { name: 'number of voters', needsDiagnosis: false, covers: isListKnown, run: checkVoters },
+  { name: 'clocks', needsDiagnosis: true, run: extendCheckToArchives(checkClocks) },
+  { name: 'number of voters', needsDiagnosis: false, covers: isListKnown, run: checkVoterCount },
   {
     name: 'releases',
     needsDiagnosis: false,
     covers: (member, info) => softwareVersionOf(member) !== null && isListKnown(member, info),
-    run: withArchives(checkVersions),
+    run: extendCheckToArchives(checkVersions),
   },
   {
     name: 'damaged files',
     title: 'corrupt files',
     needsDiagnosis: true,
     covers: reports('disk_repairs'),
-    run: withArchives(checkRepairs),
+    run: extendCheckToArchives(checkCorruptionRepairs),
   },
   // This check skips archives: they restore from their quarantined folders, so it must not advise removing those.
   { name: 'history set aside', needsDiagnosis: true, covers: isQuarantineRead, run: checkQuarantine },
-  { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: withArchives(checkAdminPorts) },
+  { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: extendCheckToArchives(checkAdminPorts) },
 ]
 
 /** The names of the members about which the check can say nothing. */
-export function uncheckedMembers({ needsDiagnosis, covers }: Check, info: EnsembleInfo): string[] {
+export function uncheckedMembers({ needsDiagnosis, covers }: DoctorCheck, info: EnsembleInfo): string[] {
   return info.members
     .filter((member) => (needsDiagnosis && member.diagnosis === null) || covers?.(member, info) === false)
     .map(({ name }) => name)
 }
 
-function reports(field: keyof Diagnosis): (member: MemberInfo) => boolean {
+function reports(field: keyof ServerDiagnosis): (member: MemberInfo) => boolean {
   return ({ diagnosis }) => diagnosis?.[field] !== undefined
 }
 

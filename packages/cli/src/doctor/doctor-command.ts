@@ -7,28 +7,34 @@ import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
-import { ACCESS_OPTIONS, connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
+import { AUTH_AND_TLS_OPTIONS, connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
-import { restorableSinceText } from '../survey/archives.ts'
-import { withDigests } from '../survey/digests.ts'
+import { restorableSinceText } from '../survey/archive-status.ts'
+import { fetchMissingDigests } from '../survey/digest-comparison.ts'
 import { type EnsembleInfo, membersWithDiagnosis } from '../survey/ensemble-info.ts'
-import { ensembleStatusOf, followerCountOf } from '../survey/ensemble-status.ts'
-import { defaultSeeds, endpointsFromConfig, explicitSeeds, localSeeds, withMembershipReader } from '../survey/find-ensemble.ts'
+import { ensembleStatusOf, queryLeaderFollowerCount } from '../survey/ensemble-status.ts'
+import {
+  defaultSeeds,
+  endpointsFromConfig,
+  explicitSeeds,
+  seedsFromLocalConfig,
+  withMembershipReader,
+} from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
-import { withArchives } from './checks/archives.ts'
+import { extendCheckToArchives } from './checks/archives.ts'
 import { openAclChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
-import { CHECKS, uncheckedMembers } from './checks.ts'
-import { type Check, type Finding, finding, type Severity } from './finding.ts'
+import { DOCTOR_CHECKS, uncheckedMembers } from './checks.ts'
+import { type DoctorCheck, type Finding, findingFactory, type Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
+  checkExposedBackupCommands,
   checkLocalCertificateName,
-  examineAdminCommands,
-  examineFlags,
   examineStartup,
+  jvmFlagSourceFindings,
   passedStartupChecks,
-  readStartFlags,
+  readStartupJvmFlags,
 } from './startup-checks.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
@@ -44,8 +50,8 @@ const SYNTAX = {
     "The default is TSKEEPER_SERVER, or else this machine's zoo.cfg, or else localhost:2181.\n" +
     'Exit code: 0 if all checks pass, 1 for warnings, 2 for errors, 3 if the checks could not run.',
   options: {
-    server: { ...SERVER_OPTIONS.server, help: 'the same as HOST:PORT' },
-    admin: SERVER_OPTIONS.admin,
+    server: { ...ENSEMBLE_CONNECT_OPTIONS.server, help: 'the same as HOST:PORT' },
+    admin: ENSEMBLE_CONNECT_OPTIONS.admin,
     config: {
       value: 'FILE',
       help: 'also check this local configuration file with the flags in the zookeeper-env.sh and java.env next to it, and report the warnings that a start would log',
@@ -56,10 +62,10 @@ const SYNTAX = {
       value: 'PID',
       help: 'with --config, on Linux: instead of checking the ensemble, compare the settings with those of this running Apache server. Exit code: 0 if they carry over, 2 if not, 3 if not checked',
     },
-    ...ACCESS_OPTIONS,
+    ...AUTH_AND_TLS_OPTIONS,
     auth: {
-      ...SERVER_OPTIONS.auth,
-      help: `for --security, which names only the nodes that you may list: ${SERVER_OPTIONS.auth.help}`,
+      ...ENSEMBLE_CONNECT_OPTIONS.auth,
+      help: `for --security, which names only the nodes that you may list: ${ENSEMBLE_CONNECT_OPTIONS.auth.help}`,
     },
   },
 } as const
@@ -75,7 +81,7 @@ interface Examination {
   /** What the local server would log at its next start. Null without a usable file in `--config`. */
   readonly nextStart: readonly Finding[] | null
   readonly adminCommands: readonly Finding[]
-  readonly searches: readonly Check[]
+  readonly searches: readonly DoctorCheck[]
 }
 
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
@@ -116,12 +122,12 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   // With `--config`, ignore TSKEEPER_SERVER, because the file identifies the server to check.
   const named = await explicitSeeds(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
   const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
-  const flags = configPath === null ? null : readStartFlags(configPath, environment)
+  const flags = configPath === null ? null : readStartupJvmFlags(configPath, environment)
   const { variables } = flags ?? environment
   const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
-  const sources = flags === null ? [] : examineFlags(flags)
+  const sources = flags === null ? [] : jvmFlagSourceFindings(flags)
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
-  const start = named ?? (localConfig === null ? await defaultSeeds() : localSeeds(localConfig))
+  const start = named ?? (localConfig === null ? await defaultSeeds() : seedsFromLocalConfig(localConfig))
   const withFile =
     localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: endpointsFromConfig(localConfig) }
   const connector = await Connector.open(values, environment)
@@ -139,13 +145,13 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     )
   const keytabs = localConfig?.config ? await examineKeytabs(localConfig.config, environment) : null
   const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
-  const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
+  const members = await Promise.all(asked.members.map((member) => fetchMissingDigests(member, connector)))
   // Warnings caused only by the env scripts' flags become notes, so that a healthy server keeps the exit code of earlier releases.
   const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.info.path, environment) : localConfig
   const added = localConfig?.info.warnings.filter((text) => plain?.config && !plain.info.warnings.includes(text)) ?? []
-  sources.push(...added.map(finding('note', 'The server logs this at its next start.', 'Check the flags.')))
+  sources.push(...added.map(findingFactory('note', 'The server logs this at its next start.', 'Check the flags.')))
   const file = localConfig && { ...localConfig.info, warnings: localConfig.info.warnings.filter((text) => !added.includes(text)) }
-  const info = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
+  const info = { ...asked, members, followerCount: await queryLeaderFollowerCount(members, connector), file }
   if (flags && localConfig?.config) {
     const passed = await passedStartupChecks(
       members,
@@ -161,7 +167,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     searches: values.security ? await openAclChecks(info, connector) : [],
     keytabs,
     ownName,
-    adminCommands: flags && localConfig?.config ? examineAdminCommands(localConfig.config) : [],
+    adminCommands: flags && localConfig?.config ? checkExposedBackupCommands(localConfig.config) : [],
     nextStart: flags && localConfig?.config ? sources.filter(isNew) : null,
   }
 }
@@ -173,13 +179,13 @@ function report(
 ): number {
   const { json: isJson, security: checksSecurity } = values
   const isExamined = membersWithDiagnosis(info).length > 0
-  const checks: Check[] = [
-    ...CHECKS.filter(({ name }) => name !== 'configuration file' || info.file !== null),
+  const checks: DoctorCheck[] = [
+    ...DOCTOR_CHECKS.filter(({ name }) => name !== 'configuration file' || info.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(nextStart === null ? [] : [{ name: 'next start', needsDiagnosis: false, run: () => nextStart }]),
     ...adminCommands.map((note) => ({ name: 'admin commands', needsDiagnosis: false, run: () => [note] })),
-    ...(checksSecurity ? securityChecks(info).map((check) => ({ ...check, run: withArchives(check.run) })) : []),
+    ...(checksSecurity ? securityChecks(info).map((check) => ({ ...check, run: extendCheckToArchives(check.run) })) : []),
     ...searches,
   ]
   const results = checks

@@ -15,7 +15,7 @@ export interface Finding {
   readonly isUnchecked?: true
 }
 
-export interface Check {
+export interface DoctorCheck {
   /** Identifies the check in the JSON output, so it must not change. */
   readonly name: string
   /** Replaces the name in the text output. */
@@ -29,10 +29,10 @@ export interface Check {
   readonly run: (info: EnsembleInfo) => readonly Finding[]
 }
 
-export function finding(severity: Severity, meaning: string, remedy: string): (problem: string) => Finding {
+export function findingFactory(severity: Severity, meaning: string, remedy: string): (problem: string) => Finding {
   return (problem) => ({ severity, problem, meaning, remedy })
 }
 
-export function uncheckedFinding(problem: string, remedy = "Run the command as the server's user."): Finding {
+export function skippedCheckFinding(problem: string, remedy = "Run the command as the server's user."): Finding {
   return { severity: 'note', problem, meaning: 'This part was not checked.', remedy, isUnchecked: true }
 }

@@ -14,25 +14,29 @@ import {
 } from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
 import { readLocalConfig } from '../connect/local-config.ts'
-import { ACCESS_CONTROL_KEY_PATTERN, type Settings } from '../init/inherited-settings.ts'
+import { ACCESS_CONTROL_KEY_PATTERN, type ServerSettingsMap } from '../init/inherited-settings.ts'
 import { isLoopbackHost } from '../init/init-members.ts'
-import { isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
+import { configKeyOfProperty, isServerSystemProperty, readServerSettings } from '../init/server-settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
-import { type Finding, finding, uncheckedFinding } from './finding.ts'
+import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import {
+  checkExposedBackupCommands,
   checkLocalCertificateName,
-  examineAdminCommands,
-  examineFlags,
   examineStartup,
-  readStartFlags,
+  jvmFlagSourceFindings,
+  readStartupJvmFlags,
 } from './startup-checks.ts'
 
 const CHANGE = 'The server would behave differently after the switch.'
-const lost = finding('error', CHANGE, "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.")
-const blocking = finding('error', 'tskeeper cannot replace this server yet.', 'Correct this before the switch.')
-const remark = finding('note', 'This does not prevent the switch.', 'Check that you intend it.')
-const added = finding('error', 'That may open access, or change the ensemble.', 'Remove it, or add it after the switch.')
+const lost = findingFactory(
+  'error',
+  CHANGE,
+  "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.",
+)
+const blocking = findingFactory('error', 'tskeeper cannot replace this server yet.', 'Correct this before the switch.')
+const remark = findingFactory('note', 'This does not prevent the switch.', 'Check that you intend it.')
+const added = findingFactory('error', 'That may open access, or change the ensemble.', 'Remove it, or add it after the switch.')
 
 /** Reports that zoo.cfg was edited after Apache's server started. It is only a note, because doctor's own remedies edit that file. */
 export const EDITED_CONFIG_FINDING: Finding = {
@@ -57,9 +61,9 @@ const LIST = /(whitelist|schemes|enabledProtocols|ciphersuites|ensembleAuthName)
 
 /** Only findings with the severity `error` block the migration. */
 export async function examineMigration(path: string, pid: string, environment: Environment): Promise<Finding[]> {
-  const flags = readStartFlags(path, environment)
+  const flags = readStartupJvmFlags(path, environment)
   const { config, info } = readLocalConfig(path, environment, flags.properties)
-  const findings = examineFlags(flags)
+  const findings = jvmFlagSourceFindings(flags)
   try {
     const apache = readApacheProcess(pid)
     const ours = readServerSettings(path, flags.properties)
@@ -74,11 +78,11 @@ export async function examineMigration(path: string, pid: string, environment: E
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
     if (info.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
-    const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${redactFlagName(name)}` : []))
+    const names = ignored.flatMap(([name]) => (isServerSystemProperty(name) ? `-D${redactFlagName(name)}` : []))
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
   } catch (error) {
     const remedy = "Name the Java process of Apache's server, and run the command as its user. Or compare the flags by hand."
-    findings.push(uncheckedFinding(`Cannot compare with process ${pid}: ${messageOf(error)}`, remedy))
+    findings.push(skippedCheckFinding(`Cannot compare with process ${pid}: ${messageOf(error)}`, remedy))
   }
   if (info.error !== null) findings.push(blocking(`A server cannot start with ${path}: ${info.error}`))
   if (config === null) return findings
@@ -88,7 +92,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     ...(keytabs ?? []),
     ...((await checkLocalCertificateName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
     ...(await examineStartup(config, flags, keytabs)),
-    ...examineAdminCommands(config),
+    ...checkExposedBackupCommands(config),
     // Omit warnings about overridden flags: `compareSettings` covers those flags without printing their values.
     ...info.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),
   ]
@@ -98,24 +102,24 @@ function isEffective(entry: ReturnType<typeof entryOfFileKey>): boolean {
   return entry !== null && entry.status !== 'no effect'
 }
 
-function settingsOf({ properties, file }: ApacheProcess): Settings {
-  const own = [...properties].filter(([name]) => isServerFlag(name))
+function settingsOf({ properties, file }: ApacheProcess): ServerSettingsMap {
+  const own = [...properties].filter(([name]) => isServerSystemProperty(name))
   // In Apache's server, zoo.cfg overrides only `zookeeper.*` flags. All other flags take precedence over the file.
   const winning = own.filter(([name]) => !name.startsWith('zookeeper.'))
   return new Map([...mergeSettings(file, own), ...mergeSettings([], winning)])
 }
 
 /** Reports flags that zoo.cfg overrides. It is unknown whether the file's line existed at startup, or is a wrong copy of the flag. */
-function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs: Settings): Finding[] {
+function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs: ServerSettingsMap): Finding[] {
   const flags = mergeSettings(
     [],
-    [...properties].filter(([name]) => isServerFlag(name)),
+    [...properties].filter(([name]) => isServerSystemProperty(name)),
   )
   return [...flags.keys()]
     .filter((key) => normalValue(key, flags, workingDirectory) !== normalValue(key, theirs, workingDirectory))
     .filter((key) => !CLOSING.test(`${key}=${normalValue(key, theirs, workingDirectory)}`))
     .map((key) =>
-      uncheckedFinding(
+      skippedCheckFinding(
         `The line ${key} overrides a flag with another value. If the line is new, the switch changes that setting.`,
         "If you have miscopied the flag, correct the line. Otherwise restart Apache's server first.",
       ),
@@ -123,7 +127,7 @@ function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs
 }
 
 /** Normalizes a value, so that equivalent spellings compare equal. */
-function normalValue(key: string, settings: Settings, directory: string): string {
+function normalValue(key: string, settings: ServerSettingsMap, directory: string): string {
   const { type = 'text', defaultText, isField } = entryOfFileKey(key) ?? {}
   const text = (settings.get(key) ?? defaultText ?? '').trim()
   if (type === 'boolean' || text === '') return text.toLowerCase()
@@ -142,7 +146,7 @@ function normalValue(key: string, settings: Settings, directory: string): string
 /** Reports `java.security.krb5.realm` and `.kdc`, which override krb5.conf in a JVM but not in the system's Kerberos library. */
 function compareKerberos(
   { properties }: ApacheProcess,
-  ours: Settings,
+  ours: ServerSettingsMap,
   { variables, workingDirectory }: Pick<Environment, 'variables' | 'workingDirectory'>,
 ): Finding[] {
   const paths = (ours.get('java.security.krb5.conf') ?? variables['KRB5_CONFIG'] ?? '/etc/krb5.conf').split(':')
@@ -159,11 +163,16 @@ function compareKerberos(
       ?.flatMap((value) => value.split(':'))
     const isLost = ours.has('java.security.auth.login.config') && !wanted.every((value) => values?.includes(value))
     const problem = `tskeeper ignores -Djava.security.krb5.${flag}, and uses ${key} in krb5.conf.`
-    return (isLost ? finding('error', CHANGE, `Give ${key} the flag's value.`) : remark)(problem)
+    return (isLost ? findingFactory('error', CHANGE, `Give ${key} the flag's value.`) : remark)(problem)
   })
 }
 
-function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings, workingDirectory: string): Finding[] {
+function compareSettings(
+  apache: ApacheProcess,
+  theirs: ServerSettingsMap,
+  ours: ServerSettingsMap,
+  workingDirectory: string,
+): Finding[] {
   return [...new Set([...theirs.keys(), ...ours.keys()])].flatMap((key) => {
     const value = normalValue(key, ours, workingDirectory)
     if (!isEffective(entryOfFileKey(key)) || normalValue(key, theirs, apache.workingDirectory) === value) return []
@@ -173,7 +182,8 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
       const isRisky = (ACCESS_CONTROL_KEY_PATTERN.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
       return (isRisky ? added : remark)(`Only tskeeper would get ${redactFlagName(key)}.`)
     }
-    const [flag] = [...apache.properties].find(([name, text]) => keyOfFlag(name) === key && text === theirs.get(key)) ?? []
+    const [flag] =
+      [...apache.properties].find(([name, text]) => configKeyOfProperty(name) === key && text === theirs.get(key)) ?? []
     const name = flag === undefined ? `the line ${key}` : `-D${redactFlagName(flag)}`
     if (ours.get(key) === theirs.get(key))
       return blocking(`The path in ${name} depends on the working directory: make it absolute.`)
@@ -185,13 +195,13 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
 function compareDefaults(
   { release, listeningPorts }: ApacheProcess,
   { admin, peerTls, sasl }: ServerConfig,
-  given: Settings,
+  given: ServerSettingsMap,
 ): Finding[] {
   const [major, minor = 0, patch = 0] = (release ?? '').split('.').map(Number)
   if (major !== 3 || minor > 10) {
     const problem =
       release === null ? 'Cannot tell the release from the names of the jars.' : `The defaults of ${release} are unknown.`
-    return [uncheckedFinding(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
+    return [skippedCheckFinding(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
   }
   if (minor < 8) return [blocking(`Apache's server is ${release}: upgrade it to 3.8 or later.`)]
   // Check the listening ports as well as the release, because Apache's server runs without an admin port if Jetty fails to start.

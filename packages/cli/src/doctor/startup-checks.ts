@@ -14,31 +14,31 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../command/environment.ts'
 import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
-import { queryRunningSettings, type Settings } from '../init/inherited-settings.ts'
-import { readFlags, type SystemPropertyFlags } from '../init/server-settings.ts'
+import { queryRunningSettings, type ServerSettingsMap } from '../init/inherited-settings.ts'
+import { readSystemPropertyFlags, type SystemPropertyFlags } from '../init/server-settings.ts'
 import { type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
-import { loopbackFinding } from './checks/ports.ts'
-import { type Finding, finding, uncheckedFinding } from './finding.ts'
+import { loopbackFinding } from './checks/election-ports.ts'
+import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
 
 /** The warnings about settings that are ignored, or that do what the operator has asked for. */
 const HARMLESS = /has no effect|logs in no client|is no log level|of TLS 1\.3 are accepted|^skipACL=/
 
 /** Reads the server's -D flags, including the `datadir.autocreate` flag that `zkServer.sh` passes as an argument. */
-export function readStartFlags(path: string, environment: Environment): SystemPropertyFlags {
-  const flags = readFlags(path, environment.variables)
+export function readStartupJvmFlags(path: string, environment: Environment): SystemPropertyFlags {
+  const flags = readSystemPropertyFlags(path, environment.variables)
   if (!isAutocreateDisabled(flags)) return flags
   const variables = { ...flags.variables, JVMFLAGS: `${flags.variables['JVMFLAGS'] ?? ''} -Dzookeeper.datadir.autocreate=false` }
   return { ...flags, variables, properties: parseLaunchArguments([], variables).properties }
 }
 
-export function examineFlags({ problem, sourceNote, debianNote }: SystemPropertyFlags): Finding[] {
-  const note = finding(
+export function jvmFlagSourceFindings({ problem, sourceNote, debianNote }: SystemPropertyFlags): Finding[] {
+  const note = findingFactory(
     'note',
     'The checks use the flags that the launchers would pass.',
     'Start the server with bin/zkServer.sh or bin/tskeeper.',
   )
   return [
-    ...(problem === null ? [] : [uncheckedFinding(problem, 'Do that before you rely on the other findings about this file.')]),
+    ...(problem === null ? [] : [skippedCheckFinding(problem, 'Do that before you rely on the other findings about this file.')]),
     ...[sourceNote, debianNote].filter((text) => text !== null).map(note),
   ]
 }
@@ -49,7 +49,7 @@ type LocalCheck = keyof Awaited<ReturnType<typeof environmentErrors>>
 export async function passedStartupChecks(
   members: readonly MemberInfo[],
   config: ServerConfig,
-  settings: Settings,
+  settings: ServerSettingsMap,
   connector: Connector,
 ): Promise<LocalCheck[]> {
   const localMember =
@@ -81,15 +81,19 @@ export async function examineStartup(
   const logger = { ...silentLogger, warn: (message: string) => void warnings.add(message) }
   const errors = await logStartWarnings(config, variables, logger)
   const local = await environmentErrors(config, logger)
-  const logged = finding('warning', 'The server logs this at its next start.', 'Correct this before you restart the server.')
-  const harmless = finding('note', 'The server starts all the same.', 'Remove the setting unless you need it.')
-  const failing = finding(
+  const logged = findingFactory(
+    'warning',
+    'The server logs this at its next start.',
+    'Correct this before you restart the server.',
+  )
+  const harmless = findingFactory('note', 'The server starts all the same.', 'Remove the setting unless you need it.')
+  const failing = findingFactory(
     'error',
     'The next start fails, rejects all clients, or leaves out the admin server.',
     'Correct this before you restart the server.',
   )
   // Standalone mode is usually intended, so it is only a note here, although the server warns of it at startup.
-  const alone = finding(
+  const alone = findingFactory(
     'note',
     'No other server can take over.',
     'If it should be a member of an ensemble, add the server.N lines.',
@@ -97,11 +101,11 @@ export async function examineStartup(
   // Omit SASL startup errors if the keytab check has already reported the failure, which it explains better.
   const isSaslReported = keytabs?.some(({ severity, isUnchecked }) => severity === 'error' || isUnchecked)
   const judge = (error: string, check?: LocalCheck): Finding => {
-    if (/EACCES|permission denied/i.test(error)) return uncheckedFinding(error)
+    if (/EACCES|permission denied/i.test(error)) return skippedCheckFinding(error)
     if (problem !== null && (check === 'sasl' || (check && /admin\.server|autocreate/.test(error))))
-      return uncheckedFinding(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
+      return skippedCheckFinding(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
     if (check === undefined || !passed.includes(check) || error.includes('a port of its own')) return failing(error)
-    return uncheckedFinding(
+    return skippedCheckFinding(
       `The server runs, but a start from here would not work: ${error}`,
       "If this command has the server's flags, working directory, mounts and network, correct this before a restart.",
     )
@@ -133,8 +137,8 @@ export async function checkLocalCertificateName(config: ServerConfig): Promise<r
   ]
 }
 
-export function examineAdminCommands(config: ServerConfig): Finding[] {
-  const exposed = finding(
+export function checkExposedBackupCommands(config: ServerConfig): Finding[] {
+  const exposed = findingFactory(
     'note',
     'If the root is open, any login can download or replace all data, whatever its ACLs.',
     UNPROTECTED_BACKUPS_ADVICE,

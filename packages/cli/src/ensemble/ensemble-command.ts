@@ -10,7 +10,7 @@ import { isUsedByConnection } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { type EnsembleArguments, readEnsembleArguments } from './ensemble-options.ts'
-import { type EnsembleOptions, type EnsemblePlan, HOST, planEnsemble } from './ensemble-plan.ts'
+import { type EnsembleOptions, type EnsemblePlan, LOCAL_ENSEMBLE_HOST, planEnsemble } from './ensemble-plan.ts'
 import { MemberProcess } from './member-process.ts'
 
 const POLL_MS = 50
@@ -107,12 +107,14 @@ class LocalEnsemble {
 
   private introduce(modes: readonly string[]): void {
     for (const [index, { member, pid }] of this.processes.entries()) {
-      const address = `${HOST}:${member.clientPort}`.padEnd(15)
+      const address = `${LOCAL_ENSEMBLE_HOST}:${member.clientPort}`.padEnd(15)
       const name = `server ${member.id}`.padEnd(9)
       this.environment.out(`${name}  ${(modes[index] ?? '').padEnd(8)}  ${address}  process ${pid}  ${member.directory}\n`)
     }
     if (this.consolePort !== null)
-      this.environment.out(`Look inside: http://${HOST}:${this.consolePort}/console/#token=${this.plan.consolePassword}\n`)
+      this.environment.out(
+        `Look inside: http://${LOCAL_ENSEMBLE_HOST}:${this.consolePort}/console/#token=${this.plan.consolePassword}\n`,
+      )
     this.environment.out(`Connect with: tskeeper shell -server ${this.plan.connectString}   (Ctrl-C stops the ensemble)\n`)
   }
 
@@ -156,6 +158,6 @@ function tryPort(port: number): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer()
     server.once('error', (error) => resolve('code' in error ? String(error.code) : error.message))
-    server.listen(port, HOST, () => server.close(() => resolve(null)))
+    server.listen(port, LOCAL_ENSEMBLE_HOST, () => server.close(() => resolve(null)))
   })
 }

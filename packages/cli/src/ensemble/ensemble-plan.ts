@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { CommandError } from '../command/command-error.ts'
 
 /** The members listen on loopback only. */
-export const HOST = '127.0.0.1'
+export const LOCAL_ENSEMBLE_HOST = '127.0.0.1'
 
 /** Offsets from a member's client port. With the default base port they yield 2888 and 3888. */
 const QUORUM_PORT_OFFSET = 707
@@ -13,7 +13,7 @@ const ELECTION_PORT_OFFSET = 1707
 const ADMIN_PORT_OFFSET = 5899
 const PORT_MAX = 65_535
 /** More members are not useful on one machine. The limit also keeps the port ranges from overlapping. */
-export const SERVERS_MAX = 64
+export const LOCAL_ENSEMBLE_SERVERS_MAX = 64
 
 export interface EnsembleOptions {
   readonly servers: number
@@ -50,12 +50,17 @@ export function planEnsemble({ servers, observers, directory, basePort, consoleP
   const count = servers + observers
   if (servers < 2)
     throw new CommandError(`--servers must be at least 2, not ${servers}; for a single one: tskeeper serve --quickstart`)
-  if (count > SERVERS_MAX) throw new CommandError(`A local ensemble has at most ${SERVERS_MAX} members, not ${count}`)
+  if (count > LOCAL_ENSEMBLE_SERVERS_MAX)
+    throw new CommandError(`A local ensemble has at most ${LOCAL_ENSEMBLE_SERVERS_MAX} members, not ${count}`)
   const basePortMax = PORT_MAX - ADMIN_PORT_OFFSET - count + 1
   if (basePort < 1 || basePort > basePortMax)
     throw new CommandError(`--base-port must be from 1 to ${basePortMax}, not ${basePort}`)
   const members = Array.from({ length: count }, (_, index) => planMember(index, index >= servers, directory, basePort))
-  return { members, connectString: members.map(({ clientPort }) => `${HOST}:${clientPort}`).join(','), consolePassword }
+  return {
+    members,
+    connectString: members.map(({ clientPort }) => `${LOCAL_ENSEMBLE_HOST}:${clientPort}`).join(','),
+    consolePassword,
+  }
 }
 
 function planMember(index: number, isObserver: boolean, parent: string, basePort: number): PlannedMember {
@@ -82,9 +87,9 @@ export function memberConfig(member: PlannedMember, { members, consolePassword }
     'syncLimit=5',
     `dataDir=${escapePropertyValue(member.directory)}`,
     `clientPort=${member.clientPort}`,
-    `clientPortAddress=${HOST}`,
+    `clientPortAddress=${LOCAL_ENSEMBLE_HOST}`,
     '4lw.commands.whitelist=*',
-    `admin.serverAddress=${HOST}`,
+    `admin.serverAddress=${LOCAL_ENSEMBLE_HOST}`,
     `admin.serverPort=${member.adminPort}`,
     `console.password=${consolePassword}`,
     ...(member.isObserver ? ['peerType=observer'] : []),
@@ -94,7 +99,7 @@ export function memberConfig(member: PlannedMember, { members, consolePassword }
 }
 
 function memberLine({ id, quorumPort, electionPort, isObserver, clientPort }: PlannedMember): string {
-  return `server.${id}=${HOST}:${quorumPort}:${electionPort}:${isObserver ? 'observer' : 'participant'};${HOST}:${clientPort}`
+  return `server.${id}=${LOCAL_ENSEMBLE_HOST}:${quorumPort}:${electionPort}:${isObserver ? 'observer' : 'participant'};${LOCAL_ENSEMBLE_HOST}:${clientPort}`
 }
 
 /** Escapes a path for a Java properties file. */

@@ -7,10 +7,10 @@ import { createFile } from '@tskeeper/storage/disk/node-file-access'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { nodeFlags } from '../command/launch-settings.ts'
-import { programArguments } from '../command/program-paths.ts'
+import { relaunchArguments } from '../command/program-paths.ts'
 import { sendFourLetterWord } from '../connect/four-letter-client.ts'
 import { serverEnvironment } from '../server/server-environment.ts'
-import { type EnsemblePlan, HOST, memberConfig, type PlannedMember } from './ensemble-plan.ts'
+import { type EnsemblePlan, LOCAL_ENSEMBLE_HOST, memberConfig, type PlannedMember } from './ensemble-plan.ts'
 
 /** A member that does not stop within this time is killed. */
 const STOP_TIMEOUT_MS = 15_000
@@ -46,7 +46,7 @@ export class MemberProcess {
     writeFileAtomically(new NodeDisk(), member.configPath, Buffer.from(memberConfig(member, plan)), { isSecret: true })
     const log = createFile(member.logPath, { isSecret: true })
     try {
-      const args = [...programArguments(nodeFlags(environment.variables)), 'ensemble-member', member.configPath]
+      const args = [...relaunchArguments(nodeFlags(environment.variables)), 'ensemble-member', member.configPath]
       const child = spawn(process.execPath, args, {
         cwd: member.directory,
         env: serverEnvironment(environment.variables),
@@ -65,7 +65,10 @@ export class MemberProcess {
 
   /** The mode that the member reports; null while it is not serving. */
   async mode(): Promise<string | null> {
-    const { text } = await sendFourLetterWord({ host: HOST, port: this.member.clientPort, isSecure: false }, 'srvr')
+    const { text } = await sendFourLetterWord(
+      { host: LOCAL_ENSEMBLE_HOST, port: this.member.clientPort, isSecure: false },
+      'srvr',
+    )
     return /^Mode: (.*)$/m.exec(text)?.[1] ?? null
   }
 

@@ -2,12 +2,16 @@
 
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { EXIT_INVALID_INVOCATION } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
-import { COMPARISON_USAGE, type ComparisonOptions, readComparisonOptions } from './comparison-options.ts'
+import {
+  parseSnapshotComparerOptions,
+  SNAPSHOT_COMPARER_USAGE,
+  type SnapshotComparerOptions,
+} from './snapshot-comparer-options.ts'
 import { parseInteger, readSnapshot } from './snapshot-file.ts'
-import { NO_NODE, ROOT, type SnapshotTree, type SubtreeTotals } from './snapshot-tree.ts'
+import { NO_NODE_INDEX, ROOT_NODE_INDEX, type SnapshotTree, type SubtreeTotals } from './snapshot-tree.ts'
 
 const PROMPT = `- Press enter to move to print current depth layer;
 - Type a number to jump to and print all nodes at a given depth;
@@ -20,13 +24,13 @@ export async function runSnapshotComparison(
   environment: Environment,
   input: Readable = process.stdin,
 ): Promise<number> {
-  const options = readComparisonOptions(args)
+  const options = parseSnapshotComparerOptions(args)
   if (typeof options === 'string') {
     environment.error(`${options}\n`)
-    environment.out(COMPARISON_USAGE)
+    environment.out(SNAPSHOT_COMPARER_USAGE)
     return EXIT_INVALID_INVOCATION
   }
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   output.write('Successfully parsed options!\n')
   const left = await Side.read(options.left, environment, output)
   const right = await Side.read(options.right, environment, output)
@@ -50,8 +54,8 @@ class Side {
     this.totals = tree.totals()
     const levels: number[][] = []
     const depths = new Int32Array(tree.nodeCount)
-    for (let node = ROOT; node < tree.nodeCount; node++) {
-      const depth = node === ROOT ? 0 : (depths[tree.parent(node)] ?? 0) + 1
+    for (let node = ROOT_NODE_INDEX; node < tree.nodeCount; node++) {
+      const depth = node === ROOT_NODE_INDEX ? 0 : (depths[tree.parent(node)] ?? 0) + 1
       depths[node] = depth
       const level = levels[depth]
       if (level === undefined) levels.push([node])
@@ -60,7 +64,7 @@ class Side {
     this.levels = levels
   }
 
-  static async read(file: string, environment: Environment, output: LineOutput): Promise<Side> {
+  static async read(file: string, environment: Environment, output: BufferedOutput): Promise<Side> {
     const startMs = performance.now()
     const { tree, file: snapshot } = await readSnapshot(file, 'sizes', environment)
     const readMs = performance.now()
@@ -72,7 +76,7 @@ class Side {
 
   summary(): string {
     const counts = this.levels.map((nodes, depth) => `Count of nodes at depth ${depth}: ${nodes.length}\n`)
-    const size = this.totals.dataBytes[ROOT] ?? 0
+    const size = this.totals.dataBytes[ROOT_NODE_INDEX] ?? 0
     return `Node count: ${this.tree.nodeCount}\nTotal size: ${size}\nMax depth: ${this.levels.length}\n${counts.join('')}`
   }
 
@@ -83,8 +87,8 @@ class Side {
 
   /** The children of the node at this path, sorted by path. Null if there is no such node, and for `/`. */
   below(path: string): readonly Row[] | null {
-    const node = path === '/' ? NO_NODE : this.tree.find(path)
-    return node === NO_NODE ? null : this.rows([...this.tree.children(node)])
+    const node = path === '/' ? NO_NODE_INDEX : this.tree.find(path)
+    return node === NO_NODE_INDEX ? null : this.rows([...this.tree.children(node)])
   }
 
   private rows(nodes: readonly number[]): readonly Row[] {
@@ -105,11 +109,11 @@ interface Row {
 class Comparison {
   private readonly left: Side
   private readonly right: Side
-  private readonly options: ComparisonOptions
-  private readonly output: LineOutput
+  private readonly options: SnapshotComparerOptions
+  private readonly output: BufferedOutput
   readonly levelCount: number
 
-  constructor(left: Side, right: Side, options: ComparisonOptions, output: LineOutput) {
+  constructor(left: Side, right: Side, options: SnapshotComparerOptions, output: BufferedOutput) {
     this.left = left
     this.right = right
     this.options = options
@@ -201,7 +205,7 @@ class Comparison {
 }
 
 /** Runs the interactive mode until the last level has been printed or the input ends. */
-async function converse(comparison: Comparison, output: LineOutput, input: Readable): Promise<void> {
+async function converse(comparison: Comparison, output: BufferedOutput, input: Readable): Promise<void> {
   const lines = createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })
   const replies = lines[Symbol.asyncIterator]()
   const depthMax = comparison.levelCount - 1

@@ -5,9 +5,9 @@
 // their insertion order. (Java turns a bucket with nine keys into a tree, whose order may differ.)
 
 /** The initial number of buckets of the table that holds a node's children in Apache's server. */
-export const CHILDREN_BUCKET_COUNT = 8
+export const JAVA_CHILD_SET_CAPACITY = 8
 /** Java's default initial number of buckets. */
-export const DEFAULT_BUCKET_COUNT = 16
+export const JAVA_HASH_MAP_CAPACITY = 16
 
 /** Returns the indexes of the keys in iteration order. `hashes` has their hash codes in insertion order. */
 export function javaHashOrder(hashes: Int32Array, initialBucketCount: number): Int32Array {

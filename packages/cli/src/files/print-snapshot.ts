@@ -3,13 +3,13 @@
 
 import { javaDateText } from '@tskeeper/history/java-date'
 import { numberAt } from '@tskeeper/protocol/basics'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { EXIT_INVALID_INVOCATION } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
-import { base64 } from '../text/json-values.ts'
-import { DEFAULT_BUCKET_COUNT, javaHashOrder, javaLongHash } from './java-hash-order.ts'
+import { encodeBase64 } from '../text/json-values.ts'
+import { JAVA_HASH_MAP_CAPACITY, javaHashOrder, javaLongHash } from './java-hash-order.ts'
 import { readSnapshot, unreadableFileMessage } from './snapshot-file.ts'
-import { ROOT, type SnapshotTree, walkSnapshot } from './snapshot-tree.ts'
+import { ROOT_NODE_INDEX, type SnapshotTree, walkSnapshot } from './snapshot-tree.ts'
 
 const USAGE = `USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
@@ -34,7 +34,7 @@ export async function runSnapshotPrint(args: readonly string[], environment: Env
   if (hasData && isJson) return refuse('Cannot specify both data dump (-d) and json mode (-json) in same call\n', environment)
   const detail = isJson ? 'sizes' : hasData ? 'data' : 'stats'
   const { tree, file: snapshot } = await readSnapshot(file, detail, environment)
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   if (isJson) printJson(tree, output)
   else printDetails(tree, snapshot.zxid, hasData, output)
   output.flush()
@@ -46,14 +46,14 @@ function refuse(text: string, environment: Environment): number {
   return EXIT_INVALID_INVOCATION
 }
 
-function printDetails(tree: SnapshotTree, fileZxid: number, hasData: boolean, output: LineOutput): void {
+function printDetails(tree: SnapshotTree, fileZxid: number, hasData: boolean, output: BufferedOutput): void {
   let lastZxid = fileZxid
   // The root counts twice, because Apache's tree stores it under two paths.
   output.write(`ZNode Details (count=${tree.nodeCount + 1}):\n`)
-  walkSnapshot(tree, ROOT, '/', {
+  walkSnapshot(tree, ROOT_NODE_INDEX, '/', {
     enter(node, path) {
       const stat = tree.stat(node)
-      const data = hasData ? `data = ${base64(tree.data(node))}` : `dataLength = ${tree.dataLength(node)}`
+      const data = hasData ? `data = ${encodeBase64(tree.data(node))}` : `dataLength = ${tree.dataLength(node)}`
       output.write(`----\n${path}\n${statText(stat)}  ${data}\n`)
       lastZxid = Math.max(lastZxid, numberAt(stat, 8), numberAt(stat, 52))
       return true
@@ -63,7 +63,7 @@ function printDetails(tree: SnapshotTree, fileZxid: number, hasData: boolean, ou
   const { sessions } = tree
   for (const index of javaHashOrder(
     Int32Array.from(sessions, ({ id }) => javaLongHash(id)),
-    DEFAULT_BUCKET_COUNT,
+    JAVA_HASH_MAP_CAPACITY,
   )) {
     const session = sessions[index]
     if (session === undefined) continue
@@ -94,12 +94,12 @@ function hexAt(stat: DataView, at: number): string {
 }
 
 /** Prints the format that `ncdu -f` reads: a node with children is an array of the node and its children. */
-function printJson(tree: SnapshotTree, output: LineOutput): void {
+function printJson(tree: SnapshotTree, output: BufferedOutput): void {
   let inode = INODE_BASE
   output.write(`[1,0,{"progname":"SnapshotFormatter.java","progver":"0.01","timestamp":${Date.now()}}`)
-  walkSnapshot(tree, ROOT, '/', {
+  walkSnapshot(tree, ROOT_NODE_INDEX, '/', {
     enter(node) {
-      const name = JSON.stringify(node === ROOT ? '/' : tree.name(node))
+      const name = JSON.stringify(node === ROOT_NODE_INDEX ? '/' : tree.name(node))
       const length = tree.dataLength(node)
       const opening = tree.hasChildren(node) ? ',[' : ','
       output.write(`${opening}{"name":${name},"asize":${length},"dsize":${length},"dev":0,"ino":${++inode}}`)

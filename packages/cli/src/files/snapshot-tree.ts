@@ -3,7 +3,7 @@
 
 import { type ByteReader, DecodeError, utf8Read } from '@tskeeper/protocol/server'
 import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/internal/tools'
-import { CHILDREN_BUCKET_COUNT, javaHashOrder, javaTextHash } from './java-hash-order.ts'
+import { JAVA_CHILD_SET_CAPACITY, javaHashOrder, javaTextHash } from './java-hash-order.ts'
 
 /** The fields to keep for each node, in addition to its name and data length. */
 export type NodeDetailLevel = 'sizes' | 'stats' | 'data'
@@ -14,8 +14,8 @@ const STAT_BYTES = 60
 const OWNER_AT = 44
 const ROWS_AT_FIRST = 1024
 
-export const ROOT = 0
-export const NO_NODE = -1
+export const ROOT_NODE_INDEX = 0
+export const NO_NODE_INDEX = -1
 
 /** The totals of each node's subtree, indexed by node. */
 export interface SubtreeTotals {
@@ -104,8 +104,8 @@ export class SnapshotTree implements SnapshotTarget {
     if (node === 0 && path !== '') throw new DecodeError('the first node of the snapshot is not the root', offset)
     if (node > 0 && path === '') throw new DecodeError('the snapshot has its root twice', offset)
     const slash = path.lastIndexOf('/')
-    const parent = node === 0 ? NO_NODE : this.findParent(path.slice(0, slash))
-    if (node > 0 && parent === NO_NODE) throw new DecodeError(`the parent of ${path} is missing in the snapshot`, offset)
+    const parent = node === 0 ? NO_NODE_INDEX : this.findParent(path.slice(0, slash))
+    if (node > 0 && parent === NO_NODE_INDEX) throw new DecodeError(`the parent of ${path} is missing in the snapshot`, offset)
     if (node === this.parents.length) {
       this.parents = grown(this.parents, new Int32Array(node * 2))
       this.dataLengths = grown(this.dataLengths, new Int32Array(node * 2))
@@ -131,7 +131,7 @@ export class SnapshotTree implements SnapshotTarget {
       }
       this.byPath = new Map(this.names.map((_, node) => [this.path(node), node]))
     }
-    return this.byPath.get(path) ?? NO_NODE
+    return this.byPath.get(path) ?? NO_NODE_INDEX
   }
 
   // --- queries ---------------------------------------------------------------------------------
@@ -141,24 +141,24 @@ export class SnapshotTree implements SnapshotTarget {
   }
 
   parent(node: number): number {
-    return this.parents[node] ?? NO_NODE
+    return this.parents[node] ?? NO_NODE_INDEX
   }
 
   /** The path of a node. The root's path is empty. */
   path(node: number): string {
     const names: string[] = []
-    for (let at = node; at > ROOT; at = this.parent(at)) names.push(this.name(at))
+    for (let at = node; at > ROOT_NODE_INDEX; at = this.parent(at)) names.push(this.name(at))
     return names.length === 0 ? '' : `/${names.reverse().join('/')}`
   }
 
-  /** The node at this path, or `NO_NODE`. The empty path and a slash are the root. */
+  /** The node at this path, or `NO_NODE_INDEX`. The empty path and a slash are the root. */
   find(path: string): number {
-    if (path === '' || path === '/') return ROOT
-    if (!path.startsWith('/')) return NO_NODE
-    let node = ROOT
+    if (path === '' || path === '/') return ROOT_NODE_INDEX
+    if (!path.startsWith('/')) return NO_NODE_INDEX
+    let node = ROOT_NODE_INDEX
     for (const name of path.slice(1).split('/')) {
-      node = this.childrenInFile(node).find((child) => this.name(child) === name) ?? NO_NODE
-      if (node === NO_NODE) return NO_NODE
+      node = this.childrenInFile(node).find((child) => this.name(child) === name) ?? NO_NODE_INDEX
+      if (node === NO_NODE_INDEX) return NO_NODE_INDEX
     }
     return node
   }
@@ -168,7 +168,7 @@ export class SnapshotTree implements SnapshotTarget {
     const children = this.childrenInFile(node)
     if (children.length < 2) return children
     const hashes = children.map((child) => javaTextHash(this.name(child)))
-    return javaHashOrder(hashes, CHILDREN_BUCKET_COUNT).map((index) => children[index] ?? NO_NODE)
+    return javaHashOrder(hashes, JAVA_CHILD_SET_CAPACITY).map((index) => children[index] ?? NO_NODE_INDEX)
   }
 
   hasChildren(node: number): boolean {
@@ -200,7 +200,7 @@ export class SnapshotTree implements SnapshotTarget {
     const count = this.nodeCount
     const dataBytes = Float64Array.from({ length: count }, (_, node) => this.dataLength(node))
     const descendants = new Int32Array(count)
-    for (let node = count - 1; node > ROOT; node--) {
+    for (let node = count - 1; node > ROOT_NODE_INDEX; node--) {
       const parent = this.parent(node)
       dataBytes[parent] = (dataBytes[parent] ?? 0) + (dataBytes[node] ?? 0)
       descendants[parent] = (descendants[parent] ?? 0) + (descendants[node] ?? 0) + 1

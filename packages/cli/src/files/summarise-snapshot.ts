@@ -1,10 +1,10 @@
 // bin/zkSnapshotRecursiveSummaryToolkit.sh: prints the node count and data size of each subtree, in the format of Apache's tool.
 
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError, EXIT_INVALID_INVOCATION } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
 import { parseInteger, readSnapshot } from './snapshot-file.ts'
-import { NO_NODE, walkSnapshot } from './snapshot-tree.ts'
+import { NO_NODE_INDEX, walkSnapshot } from './snapshot-tree.ts'
 
 const USAGE = `USAGE:
 
@@ -25,9 +25,9 @@ export async function runSnapshotSummary(args: readonly string[], environment: E
   if (depthMax === null) return refuse(`max_depth must be a whole number, not ${depthText}`, environment)
   const { tree } = await readSnapshot(file, 'sizes', environment)
   const start = tree.find(startPath)
-  if (start === NO_NODE) throw new CommandError(`There is no node ${startPath} in ${file}`)
+  if (start === NO_NODE_INDEX) throw new CommandError(`There is no node ${startPath} in ${file}`)
   const { dataBytes, descendants } = tree.totals()
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   walkSnapshot(tree, start, startPath, {
     enter(node, path, level) {
       if (depthMax !== 0 && level > depthMax) return false

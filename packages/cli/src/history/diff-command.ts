@@ -4,12 +4,12 @@ import { shownData } from '@tskeeper/history/data-preview'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { differingFields, type NodeDifference } from '@tskeeper/history/tree-difference'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 import { aclJson, dataJson, type JsonValue } from '../text/json-values.ts'
-import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
 import { queryHistory } from './query-history.ts'
@@ -19,7 +19,7 @@ const SYNTAX = {
   operands: 'PATH',
   description:
     'Compares a subtree at two moments: - is deleted, + is created, ~ is changed. The exit code is 1 if there are differences.\n' +
-    `MOMENT is ${MOMENT_HELP}.`,
+    `MOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     from: { value: 'MOMENT', isRequired: true, help: 'the earlier moment' },
     to: { value: 'MOMENT', help: 'the later moment (default: now)' },
@@ -35,11 +35,11 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const { from, to, json } = given.values
   const typed = singlePathArgument(given.positionals, SYNTAX)
   const nowMs = Date.now()
-  const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
-  const fromMoment = parseMoment('--from', from, nowMs, (line) => environment.error(line))
+  const toMoment = to === undefined ? null : parsePointInTime('--to', to, nowMs, (line) => environment.error(line))
+  const fromMoment = parsePointInTime('--from', from, nowMs, (line) => environment.error(line))
   const { place: location, path } = await locateHistory(given.values, typed, environment)
   const query = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   let count = 0
   for await (const item of queryHistory(location, query, environment)) {
     if (item.item === 'tree' && !item.isExact) environment.error(INEXACT_TREE_WARNING)

@@ -1,12 +1,12 @@
 // `tskeeper history`: lists the changes of a node, newest first, and the sessions that made them.
 
 import type { Change } from '@tskeeper/history/change'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
 import { dataChangeText, isDisplayTruncated } from '../text/change-text.ts'
-import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 import { changeJson, logCoverageJson, logGapJson, nodeOriginJson, sessionJson, unknownAclsJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
 import { changeText, logCoverageText, logGapText, nodeOriginText, sessionText, unknownAclsText } from './history-text.ts'
@@ -20,7 +20,7 @@ const SYNTAX = {
   operands: 'PATH',
   description:
     'Lists every change of a node, newest first, with its time, zxid and session. Then lists those sessions.\n' +
-    `MOMENT is ${MOMENT_HELP}.`,
+    `MOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     recursive: { short: 'R', help: "include the node's descendants" },
     since: { value: 'MOMENT', help: 'list the changes from this moment on' },
@@ -34,7 +34,7 @@ const SYNTAX = {
 export async function runHistory(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   const changes = new ChangeFormatter((text) => output.write(text))
   try {
     return await print(given, output, changes, environment)
@@ -46,15 +46,16 @@ export async function runHistory(args: readonly string[], environment: Environme
 
 async function print(
   { values, positionals }: CommandLine<typeof SYNTAX>,
-  output: LineOutput,
+  output: BufferedOutput,
   changes: ChangeFormatter,
   environment: Environment,
 ): Promise<number> {
   const { recursive: isRecursive = false, json: isJson } = values
   const typed = singlePathArgument(positionals, SYNTAX)
   const nowMs = Date.now()
-  const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs, (line) => environment.error(line))
-  const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
+  const since =
+    values.since === undefined ? null : parsePointInTime('--since', values.since, nowMs, (line) => environment.error(line))
+  const until = values.until === undefined ? null : parsePointInTime('--until', values.until, nowMs)
   const countMax = countOf(values.count)
   const { place: location, path } = await locateHistory(values, typed, environment)
   const query = { ask: 'changes', path, isRecursive, since, until, countMax } as const

@@ -16,7 +16,7 @@ import { configuredDirectory } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
-import { ACCESS_OPTIONS, type AccessOptionValues, givenConnectString, pathOnServer } from '../connect/options.ts'
+import { AUTH_AND_TLS_OPTIONS, type AuthAndTlsOptionValues, explicitConnectString, pathOnServer } from '../connect/options.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { timeText } from '../text/time-arguments.ts'
 
@@ -42,9 +42,12 @@ const SOURCE_OPTIONS = {
 } as const
 
 /** The options shared by all history commands. */
-export const HISTORY_LOCATION_OPTIONS: typeof SOURCE_OPTIONS & typeof ACCESS_OPTIONS = { ...SOURCE_OPTIONS, ...ACCESS_OPTIONS }
+export const HISTORY_LOCATION_OPTIONS: typeof SOURCE_OPTIONS & typeof AUTH_AND_TLS_OPTIONS = {
+  ...SOURCE_OPTIONS,
+  ...AUTH_AND_TLS_OPTIONS,
+}
 
-export interface HistoryLocation extends AccessOptionValues {
+export interface HistoryLocation extends AuthAndTlsOptionValues {
   readonly data?: string | undefined
   readonly logs?: string | undefined
   readonly journal?: readonly string[] | undefined
@@ -72,7 +75,7 @@ export async function serversToQuery(location: HistoryLocation, environment: Env
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isLocal = givenConnectString(location, environment) === undefined && hasLocalData(environment)
+  const isLocal = explicitConnectString(location, environment) === undefined && hasLocalData(environment)
   return isLocal ? null : new ConnectSettings(location, environment).serversOrLocal()
 }
 
@@ -94,17 +97,17 @@ export async function locateHistory(
 ): Promise<{ readonly place: HistoryLocation; readonly path: string }> {
   const servers = await serversToQuery(location, environment)
   if (servers === null) return { place: location, path }
-  return { place: await historyLocationAt(servers, location, environment), path: pathOnServer(servers, path) }
+  return { place: await discoverHistoryServers(servers, location, environment), path: pathOnServer(servers, path) }
 }
 
 /** The admin ports of the ensemble that `servers` belong to, those of the named members first. */
-export async function historyLocationAt(
+export async function discoverHistoryServers(
   servers: string,
   location: HistoryLocation,
   environment: Environment,
 ): Promise<HistoryLocation> {
   const { adminUrlOf, findEnsemble, adminUnavailableReason } = await import('../survey/find-ensemble.ts')
-  const connector = await connectorOf({ ...location, server: servers }, environment)
+  const connector = await openHistoryConnector({ ...location, server: servers }, environment)
   const { members } = await findEnsemble(connector)
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
@@ -116,7 +119,7 @@ export async function historyLocationAt(
 }
 
 /** Returns the location's connector or opens one. The import is lazy, because network modules would slow down directory queries. */
-export async function connectorOf(location: HistoryLocation, environment: Environment): Promise<Connector> {
+export async function openHistoryConnector(location: HistoryLocation, environment: Environment): Promise<Connector> {
   const { server, admin, connector } = location
   const target = { ...location, server: server === undefined ? [] : [server], admin: admin === undefined ? undefined : [admin] }
   return connector ?? (await import('../connect/connector.ts')).Connector.open(target, environment)

@@ -13,25 +13,32 @@ import {
 } from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { PIN_NAME } from '@tskeeper/protocol'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
 import { parseOptions } from '../command/option-parser.ts'
-import { type AccessOptionValues, pathOnServer } from '../connect/options.ts'
+import { type AuthAndTlsOptionValues, pathOnServer } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { CommandCall, type CommandResult, LOGIN_ADVICE, oneShotContext, optionLines, type ReadCommand } from '../shell/command.ts'
+import {
+  CommandInvocation,
+  type CommandResult,
+  LOGIN_ADVICE,
+  oneShotContext,
+  optionHelpLines,
+  type ReadCommand,
+} from '../shell/command.ts'
 import { getAclCommand } from '../shell/commands/acl-and-auth.ts'
 import { exportCommand } from '../shell/commands/export-import.ts'
 import { getCommand, lsCommand, statCommand } from '../shell/commands/read.ts'
 import { duCommand, findCommand, treeCommand } from '../shell/commands/tree.ts'
-import type { TreeClient } from '../subtree/tree-client.ts'
-import { describeFailure } from '../text/error-text.ts'
-import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import type { ReadOnlyTreeClient } from '../subtree/read-only-tree-client.ts'
+import { toShellError } from '../text/error-text.ts'
+import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
-import { HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, historyLocationAt, serversToQuery } from './history-location.ts'
-import { loadPastTree, type TreeView } from './query-history.ts'
+import { discoverHistoryServers, HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, serversToQuery } from './history-location.ts'
+import { loadPastTree, type PastTreeView } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
 
@@ -61,19 +68,19 @@ function withoutWatches(command: ReadCommand): ReadCommand {
 async function runPast(command: ReadCommand, args: readonly string[], environment: Environment): Promise<number> {
   const description = [
     `${command.purpose} Reads the snapshots and logs, or without --at asks a running server if there is no data directory.`,
-    ...optionLines(command.options).map((line) => ` ${line}`),
-    `MOMENT is ${MOMENT_HELP}.`,
+    ...optionHelpLines(command.options).map((line) => ` ${line}`),
+    `MOMENT is ${POINT_IN_TIME_HELP}.`,
   ].join('\n')
   const syntax = { command: `tskeeper ${command.name}`, operands: command.synopsis, description, options: OPTIONS }
   const given = readCommandLine({ ...syntax, hasLongOptionsOnly: true }, args, environment)
   if (given === null) return 0
   const { at, json: isJson = false } = given.values
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   try {
     const call = callOf(command, given.positionals)
-    const moment = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
+    const moment = at === undefined ? null : parsePointInTime('--at', at, Date.now(), (line) => environment.error(line))
     const printLine = (line: string): void => output.write(`${line}\n`)
-    const run = async (client: TreeClient): Promise<number> =>
+    const run = async (client: ReadOnlyTreeClient): Promise<number> =>
       print(await command.run(call, oneShotContext(client, isJson, printLine, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
     const servers = await serversToQuery(given.values, environment)
@@ -81,14 +88,14 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
       await using client = await liveClient(servers, given.values, environment)
       return await run(client)
     }
-    const location = servers === null ? given.values : await historyLocationAt(servers, given.values, environment)
+    const location = servers === null ? given.values : await discoverHistoryServers(servers, given.values, environment)
     const placed = (each: string): string => pathOnServer(servers ?? '', each)
     const tree = await loadPastTree(location, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
     if (!tree.isExact) environment.error(INEXACT_TREE_WARNING)
     return await run(new PastTreeClient({ ...tree, node: (each) => tree.node(placed(each)) }))
   } catch (error) {
     if (error instanceof CommandError) throw error
-    const failure = describeFailure(error, null)
+    const failure = toShellError(error, null)
     const isRefused =
       isZooKeeperError(error, 'NO_AUTH') && given.values.auth === undefined && !environment.variables['TSKEEPER_AUTH']
     throw new CommandError(failure.message + (isRefused ? `\n${LOGIN_ADVICE}` : ''))
@@ -97,7 +104,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   }
 }
 
-async function liveClient(servers: string, values: AccessOptionValues, environment: Environment): Promise<ZooKeeper> {
+async function liveClient(servers: string, values: AuthAndTlsOptionValues, environment: Environment): Promise<ZooKeeper> {
   const { refuseUnreachable } = await import('../connect/four-letter-client.ts')
   await refuseUnreachable(servers).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(`${error.message}\n${HISTORY_SOURCE_ADVICE}`) : error
@@ -105,15 +112,15 @@ async function liveClient(servers: string, values: AccessOptionValues, environme
   return openSession(new ConnectSettings(values, environment), servers)
 }
 
-function callOf(command: ReadCommand, words: readonly string[]): CommandCall {
-  const call = new CommandCall(command, parseOptions(words, command.options))
+function callOf(command: ReadCommand, words: readonly string[]): CommandInvocation {
+  const call = new CommandInvocation(command, parseOptions(words, command.options))
   const { wordsMin, wordsMax = Number.POSITIVE_INFINITY } = command
   if (call.words.length < wordsMin || call.words.length > wordsMax) throw call.usage()
   return call
 }
 
 /** Whether the command reads the whole subtree, not just the node and the names of its children. */
-function isDeep(call: CommandCall): boolean {
+function isDeep(call: CommandInvocation): boolean {
   return DEEP_COMMANDS.has(call.command.name) || (call.command.name === 'ls' && call.has('R'))
 }
 
@@ -122,7 +129,7 @@ const DEEP_COMMANDS: ReadonlySet<string> = new Set(['tree', 'find', 'du', 'expor
 function print(
   { out, err, json, exitCode }: CommandResult,
   isJson: boolean,
-  output: LineOutput,
+  output: BufferedOutput,
   environment: Environment,
 ): number {
   if (isJson) {
@@ -135,10 +142,10 @@ function print(
 }
 
 /** Wraps a past tree in the client's read interface, so that the shell's read commands work on it. */
-class PastTreeClient implements TreeClient {
-  private readonly tree: TreeView
+class PastTreeClient implements ReadOnlyTreeClient {
+  private readonly tree: PastTreeView
 
-  constructor(tree: TreeView) {
+  constructor(tree: PastTreeView) {
     this.tree = tree
   }
 

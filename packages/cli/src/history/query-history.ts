@@ -12,8 +12,8 @@ import type { Environment } from '../command/environment.ts'
 import { reportResolvedMoment } from './gap-warnings.ts'
 import {
   beforeHistoryStartText,
-  connectorOf,
   type HistoryLocation,
+  openHistoryConnector,
   openHistoryLocation,
   toCommandError,
 } from './history-location.ts'
@@ -57,7 +57,7 @@ async function itemsOf(
   if (admin === undefined) return answer(openHistoryLocation(location, environment), query)
   // Imported on demand, because loading the HTTP modules would slow down queries against a directory.
   const { queryServerHistory } = await import('./query-server.ts')
-  const connector = await connectorOf(location, environment)
+  const connector = await openHistoryConnector(location, environment)
   const queryOne: QueryServerFn = (server, sentQuery) => queryServerHistory(server, sentQuery, connector)
   return admins.length === 1
     ? queryOne(admin, query)
@@ -71,7 +71,7 @@ export function revealsLogGap(item: AnswerItem): boolean {
 }
 
 /** A read-only view of the tree, or a part of it, at a past moment. */
-export interface TreeView {
+export interface PastTreeView {
   readonly zxid: number
   readonly isExact: boolean
   /** The transaction that the requested moment resolved to. Null for the present, and for a server of an earlier release. */
@@ -90,7 +90,7 @@ export async function loadPastTree(
   location: HistoryLocation,
   { path, isDeep, at }: { readonly path: string; readonly isDeep: boolean; readonly at: Moment | null },
   environment: Environment,
-): Promise<TreeView> {
+): Promise<PastTreeView> {
   if (location.admin === undefined) {
     environment.progress?.(READING)
     try {

@@ -5,7 +5,13 @@ import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import { type AdminConnector, adminAddress, noResponseError, openRequest, readAdminResponse } from '../connect/admin-client.ts'
+import {
+  type AdminConnector,
+  noResponseError,
+  openAdminRequest,
+  parseAdminUrl,
+  readAdminResponse,
+} from '../connect/admin-client.ts'
 
 const PREFIX = '/history'
 /**
@@ -17,10 +23,10 @@ const TICK_MS = 1000
 const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
 export async function* queryServerHistory(admin: string, query: Question, caller: AdminConnector): AsyncGenerator<AnswerItem> {
-  const url = adminAddress(admin, '--admin')
+  const url = parseAdminUrl(admin, '--admin')
   url.pathname = PREFIX
   url.search = new URLSearchParams({ question: JSON.stringify(query) }).toString()
-  const request = (await openRequest(url, caller)).end()
+  const request = (await openAdminRequest(url, caller)).end()
   let silence: CommandError | null = null
   const stopWatching = watchSilence(
     request,
@@ -57,7 +63,7 @@ export async function* queryServerHistory(admin: string, query: Question, caller
 }
 
 async function probe(url: URL, caller: AdminConnector, signal: AbortSignal): Promise<void> {
-  const request = await openRequest(url, caller, { signal })
+  const request = await openAdminRequest(url, caller, { signal })
   await new Promise((resolve, reject) =>
     request
       .on('response', (response) => resolve(response.resume()))

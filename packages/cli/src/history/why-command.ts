@@ -5,7 +5,7 @@ import type { NodeStory } from '@tskeeper/history/node-explanation'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/time-arguments.ts'
+import { durationText, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { explanationJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
 import { queryHistory, revealsLogGap } from './query-history.ts'
@@ -18,7 +18,7 @@ const SYNTAX = {
   operands: 'PATH',
   description:
     'Explains why a node was deleted, or which client last changed it. The exit code is 3 if the logs lack transactions ' +
-    `that the answer needs.\nMOMENT is ${MOMENT_HELP}.`,
+    `that the answer needs.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     at: { value: 'MOMENT', help: 'explain the state at this moment (default: now)' },
     json: { help: 'print the explanation, the last change and its session as JSON' },
@@ -32,7 +32,7 @@ export async function runWhy(args: readonly string[], environment: Environment):
   if (given === null) return 0
   const typed = singlePathArgument(given.positionals, SYNTAX)
   const { at } = given.values
-  const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
+  const until = at === undefined ? null : parsePointInTime('--at', at, Date.now(), (line) => environment.error(line))
   const { place: location, path } = await locateHistory(given.values, typed, environment)
   let exitCode = 0
   for await (const item of queryHistory(location, { ask: 'story', path, until }, environment)) {

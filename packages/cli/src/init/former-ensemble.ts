@@ -13,16 +13,16 @@ import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { readCredentials } from '../connect/credentials.ts'
 import {
-  ADDRESS_KEYS,
-  filesToCopy,
+  BIND_ADDRESS_KEYS,
   PORT_KEYS,
-  readSettings,
-  type Settings,
-  SUPER_DIGEST,
+  readInheritableSettings,
+  referencedCredentialFiles,
+  type ServerSettingsMap,
+  SUPER_DIGEST_KEY,
   serverIdOf,
 } from './inherited-settings.ts'
-import { checkPorts, isLoopbackHost, matchingListener, type NewMember } from './init-members.ts'
-import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
+import { bindAddressForHost, checkPorts, isLoopbackHost, type NewMember } from './init-members.ts'
+import { configKeyOfProperty, isServerSystemProperty, readSystemPropertyFlags } from './server-settings.ts'
 
 /** The settings that are not inherited, because they describe the old disks and the old member list. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
@@ -32,7 +32,7 @@ const RESTORE_NEEDS = ['admin.enableServer', 'DigestAuthenticationProvider.enabl
 
 export interface FormerEnsemble {
   /** The inherited settings. They include the client ports, even if only the `server.N` lines had them. */
-  readonly settings: Settings
+  readonly settings: ServerSettingsMap
   /** The client, quorum, election and admin port, as far as they are known. */
   readonly ports: readonly (number | undefined)[]
   readonly digestAlgorithm: string
@@ -44,15 +44,15 @@ export interface FormerEnsemble {
   readonly report: {
     readonly kept: readonly string[]
     readonly dropped: readonly string[]
-    readonly filesToCopy: ReturnType<typeof filesToCopy>
+    readonly filesToCopy: ReturnType<typeof referencedCredentialFiles>
     readonly isPasswordNew: boolean
   }
 }
 
 export function readFormerEnsemble(path: string, environment: Environment): FormerEnsemble {
-  const { properties, problem, debianFlags, debianNote } = readFlags(path, environment.variables)
+  const { properties, problem, debianFlags, debianNote } = readSystemPropertyFlags(path, environment.variables)
   if (problem !== null) throw new CommandError(problem)
-  const settings = readSettings(path, properties)
+  const settings = readInheritableSettings(path, properties)
   if (debianNote !== null) environment.error(`Warning: ${debianNote}\n`)
   if (!settings.has('dataDir'))
     throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)
@@ -61,22 +61,29 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
     throw new CommandError(
       `DigestAuthenticationProvider.digestAlg in ${path} must be a hash such as SHA-256, not ${digestAlgorithm}`,
     )
-  const auth = findAuth(path, (login) => generateDigest(login, digestAlgorithm) === settings.get(SUPER_DIGEST), environment)
+  const auth = findAuth(path, (login) => generateDigest(login, digestAlgorithm) === settings.get(SUPER_DIGEST_KEY), environment)
   const wasArchive = settings.get('archive')?.toLowerCase() === 'true'
   const { voters, droppedLines } = readMemberList(path)
-  const unknownFlags = [...properties.keys()].filter((name) => isServerFlag(name) && !settings.has(keyOfFlag(name)))
+  const unknownFlags = [...properties.keys()].filter(
+    (name) => isServerSystemProperty(name) && !settings.has(configKeyOfProperty(name)),
+  )
   const ports = takePorts(settings, voters, wasArchive)
   if (ports[0] === undefined)
     throw new CommandError(`${path} names no client port. Add the old clientPort or secureClientPort to it`)
   const dropped = [...settings.keys()].filter((key) => DROPPED.test(key) || (wasArchive && ARCHIVE_ONLY.test(key)))
   for (const key of [...dropped, 'dataDir', 'standaloneEnabled', 'awaitRestore']) settings.delete(key)
   dropped.push(...droppedLines, ...unknownFlags.map((name) => `-D${redactFlagName(name)}`), ...debianFlags)
-  if (auth === null) settings.delete(SUPER_DIGEST)
+  if (auth === null) settings.delete(SUPER_DIGEST_KEY)
   for (const key of RESTORE_NEEDS.filter((each) => settings.get(each)?.toLowerCase() === 'false'))
     environment.error(`Warning: ${key}=false is kept, but prevents the restore. Set it to true on one member until then.\n`)
-  const isPlaced = (key: string): boolean => [...PORT_KEYS, ...ADDRESS_KEYS, 'admin.serverPort'].includes(key)
+  const isPlaced = (key: string): boolean => [...PORT_KEYS, ...BIND_ADDRESS_KEYS, 'admin.serverPort'].includes(key)
   const kept = [...settings].flatMap(([key, value]) => (isPlaced(key) ? [] : shownLine({ key, value })))
-  const report = { kept, dropped, filesToCopy: filesToCopy(settings, environment.workingDirectory), isPasswordNew: auth === null }
+  const report = {
+    kept,
+    dropped,
+    filesToCopy: referencedCredentialFiles(settings, environment.workingDirectory),
+    isPasswordNew: auth === null,
+  }
   const saslLogin = /(?<!\S)sasl \S+/.exec(environment.variables['TSKEEPER_AUTH'] ?? '')?.[0]
   return { settings, ports, digestAlgorithm, auth, saslLogin, report }
 }
@@ -154,10 +161,10 @@ function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<strin
     if (Number(settings.get(key)) > 0) listeners.set(key, `${Number(settings.get(key)) + shift}`)
   listeners.set(main, `${clientPort}`).set('admin.serverPort', `${adminPort}`)
   const bare = host.replace(/[[\]]/g, '')
-  for (const key of ADDRESS_KEYS) {
+  for (const key of BIND_ADDRESS_KEYS) {
     const address = settings.get(key) ?? ''
     if (address !== '' || (isOnLoopback && (key === 'admin.serverAddress' || listeners.has(key.replace('Address', '')))))
-      listeners.set(key, isOnLoopback ? bare : matchingListener(address, bare))
+      listeners.set(key, isOnLoopback ? bare : bindAddressForHost(address, bare))
   }
   return listeners
 }
@@ -173,7 +180,7 @@ export function reachableAddress(former: FormerEnsemble, member: NewMember): str
 }
 
 /** Throws a `CommandError` if an inherited TLS, metrics or observer port clashes with another port or is out of range. */
-export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMember[]): void {
+export function checkInheritedPorts(former: FormerEnsemble, members: readonly NewMember[]): void {
   const isFurther = (key: string): boolean =>
     /^(metrics|observer).*Port$/.test(key) || (key === 'secureClientPort' && former.settings.has('clientPort'))
   checkPorts(members, (member) =>
@@ -208,7 +215,7 @@ ${lines.join('\n')}
 `
 }
 
-export function formerEnsembleText(former: FormerEnsemble, member: NewMember): string {
+export function inheritedSettingsSummary(former: FormerEnsemble, member: NewMember): string {
   const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`

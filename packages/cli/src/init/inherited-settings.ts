@@ -19,9 +19,9 @@ import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/credentials.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { queryAdminFields } from '../survey/query-member.ts'
-import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'
+import { configKeyOfProperty, readServerSettings, readSystemPropertyFlags } from './server-settings.ts'
 
-export type Settings = ReadonlyMap<string, string>
+export type ServerSettingsMap = ReadonlyMap<string, string>
 
 /** The settings that decide which clients and members get access. */
 export const ACCESS_CONTROL_KEY_PATTERN: RegExp =
@@ -30,7 +30,7 @@ export const ACCESS_CONTROL_KEY_PATTERN: RegExp =
 export const ACCESS_GRANTING_KEY_PATTERN: RegExp = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
-export const ADDRESS_KEYS: readonly string[] = [
+export const BIND_ADDRESS_KEYS: readonly string[] = [
   'clientPortAddress',
   'secureClientPortAddress',
   'admin.serverAddress',
@@ -42,16 +42,16 @@ export const PORT_KEYS: readonly string[] = [
   'metricsProvider.httpPort',
   'metricsProvider.httpsPort',
 ]
-export const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
+export const SUPER_DIGEST_KEY = 'DigestAuthenticationProvider.superDigest'
 
 /** The settings of a configuration file and of -D flags, without the list of members. */
-export function readSettings(path: string, properties: Iterable<[string, string]> = []): Map<string, string> {
+export function readInheritableSettings(path: string, properties: Iterable<[string, string]> = []): Map<string, string> {
   const settings = [...readServerSettings(path, properties)]
   return new Map(settings.filter(([key]) => !isMembershipKey(key) && key !== 'dynamicConfigFile' && key !== 'peerType'))
 }
 
 /** Reads `myid` from the configured `dataDir`. NaN if that fails, as when zoo.cfg was copied from another machine. */
-export function serverIdOf(settings: Settings): number {
+export function serverIdOf(settings: ServerSettingsMap): number {
   try {
     return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
   } catch {
@@ -60,7 +60,7 @@ export function serverIdOf(settings: Settings): number {
 }
 
 export interface RunningSettings {
-  readonly running: readonly Settings[]
+  readonly running: readonly ServerSettingsMap[]
   /** False if no member has reported its flags. `running` then has only the lines of their files. */
   readonly hasFlags: boolean
   /** The keys that the running members got from zoo.cfg, as opposed to -D flags. */
@@ -91,7 +91,7 @@ export async function queryRunningSettings(members: readonly MemberInfo[], conne
 }
 
 /** The access control keys in which `settings` differs from all running members. */
-export function accessDifferences(settings: Settings, running: readonly Settings[]): string[] {
+export function differingAccessControlKeys(settings: ServerSettingsMap, running: readonly ServerSettingsMap[]): string[] {
   const isDropped = (key: string): boolean =>
     ACCESS_GRANTING_KEY_PATTERN.test(key) && running.length > 0 && !running.some((each) => each.has(key))
   const changed = [...(running[0] ?? [])].flatMap(([key, value]) => {
@@ -104,24 +104,28 @@ export function accessDifferences(settings: Settings, running: readonly Settings
 }
 
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
-export function currentSettings(path: string, { running, hasFlags }: RunningSettings, connector: Connector): Settings {
+export function readVerifiedSettings(
+  path: string,
+  { running, hasFlags }: RunningSettings,
+  connector: Connector,
+): ServerSettingsMap {
   const { environment, target } = connector
-  const { properties, problem: unread, debianNote } = readFlags(path, environment.variables)
+  const { properties, problem: unread, debianNote } = readSystemPropertyFlags(path, environment.variables)
   for (const text of [unread, debianNote]) if (text !== null) connector.warn(text)
   // Drop local -D flags that no running member has, because on a non-member machine they may be meant for a client.
   const flags = [...properties, ...parseLaunchArguments([], environment.variables).properties].filter(
-    ([name]) => name !== 'zookeeper.acceptLoss' && (!hasFlags || running.some((each) => each.has(keyOfFlag(name)))),
+    ([name]) => name !== 'zookeeper.acceptLoss' && (!hasFlags || running.some((each) => each.has(configKeyOfProperty(name)))),
   )
-  const settings = readSettings(path, flags)
+  const settings = readInheritableSettings(path, flags)
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
-  const missing = accessDifferences(settings, running)
+  const missing = differingAccessControlKeys(settings, running)
   // Servers redact the super digest, so detect a stale one by comparing it with the operator's password.
-  const digest = settings.get(SUPER_DIGEST) ?? ''
+  const digest = settings.get(SUPER_DIGEST_KEY) ?? ''
   const algorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
   const { auth = [] } = readCredentials(target.auth ?? [], environment.variables)
   const login = auth.map((each) => String(each.auth)).find((text) => text.startsWith(`${digest.split(':')[0]}:`))
   if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest) {
-    const problem = `Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`
+    const problem = `Your password does not match ${SUPER_DIGEST_KEY} in ${path}. Correct the login, or name a current file`
     // Only warn if the digest comes from a local -D flag and it is unknown whether the members use that flag.
     if (!hasFlags && flags.some(([, value]) => value === digest)) connector.warn(problem)
     else throw new CommandError(problem)
@@ -139,7 +143,10 @@ export function currentSettings(path: string, { running, hasFlags }: RunningSett
 }
 
 /** The certificates, login files and keytabs that the settings refer to. */
-export function filesToCopy(settings: Settings, workingDirectory: string): { path: string; setting: string }[] {
+export function referencedCredentialFiles(
+  settings: ServerSettingsMap,
+  workingDirectory: string,
+): { path: string; setting: string }[] {
   return [...settings].flatMap(([setting, value]) => {
     if (!FILE.test(setting) || value === '') return []
     const path = shownLine({ key: setting, value })

@@ -16,22 +16,22 @@ import type { Environment } from '../command/environment.ts'
 import { escapePropertyValue } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
 import {
-  checkFormerPorts,
+  checkInheritedPorts,
   type FormerEnsemble,
-  formerEnsembleText,
   inheritedConfig,
+  inheritedSettingsSummary,
   reachableAddress,
   readFormerEnsemble,
 } from './former-ensemble.ts'
-import { SUPER_DIGEST } from './inherited-settings.ts'
-import { type NewMember, readMembers } from './init-members.ts'
+import { SUPER_DIGEST_KEY } from './inherited-settings.ts'
+import { type NewMember, parseMembersOption } from './init-members.ts'
 import {
   checkDataDir,
-  installCommands,
+  installInstructionsText,
   type MemberFolder,
   planMemberFolder,
   shellQuote,
-  writeAllOrNone,
+  writeFilesOrRollBack,
 } from './member-folder.ts'
 
 const SYNTAX = {
@@ -82,13 +82,13 @@ export async function runInit(args: readonly string[], environment: Environment)
     values.from === undefined ? null : readFormerEnsemble(resolve(environment.workingDirectory, values.from), environment)
   const plan = planFiles(
     resolve(environment.workingDirectory, name),
-    readMembers(splitCommaLists(values.members), former?.ports),
+    parseMembersOption(splitCommaLists(values.members), former?.ports),
     dataDir,
     former,
   )
-  if (former !== null) checkFormerPorts(former, plan.members)
+  if (former !== null) checkInheritedPorts(former, plan.members)
   refuseExisting([plan.loginFile, plan.consolePasswordFile, ...plan.members.map(({ config }) => dirname(config))])
-  writeAllOrNone(contents(plan, former))
+  writeFilesOrRollBack(contents(plan, former))
   const count = plan.members.length
   if (count % 2 === 0) environment.error(`${count} members tolerate no more failures than ${count - 1}. Prefer an odd number.\n`)
   const members = plan.members.map(({ isOnLoopback, sharesHost, ...displayed }) => displayed)
@@ -123,7 +123,7 @@ function contents(
 ): ReadonlyMap<string, string | Uint8Array> {
   const login = `super:${newPassword()}`
   const auth = former?.auth ?? `${former?.saslLogin ?? ''} digest ${login}`.trim()
-  const superDigest = former?.settings.get(SUPER_DIGEST) ?? generateDigest(login, former?.digestAlgorithm)
+  const superDigest = former?.settings.get(SUPER_DIGEST_KEY) ?? generateDigest(login, former?.digestAlgorithm)
   const consolePassword = former?.settings.get('console.password') || newPassword()
   const snapshot = firstSnapshot()
   const files = new Map<string, string | Uint8Array>()
@@ -132,7 +132,7 @@ function contents(
   for (const member of members) {
     files.set(join(member.data, 'version-2', FIRST_SNAPSHOT_NAME), snapshot)
     files.set(join(member.data, 'myid'), `${member.id}\n`)
-    const added = { dataDir: member.dataDir, [SUPER_DIGEST]: superDigest, 'console.password': consolePassword }
+    const added = { dataDir: member.dataDir, [SUPER_DIGEST_KEY]: superDigest, 'console.password': consolePassword }
     files.set(
       member.config,
       former === null
@@ -193,10 +193,10 @@ function refuseExisting(paths: readonly string[]): void {
 
 function nextSteps({ loginFile, consolePasswordFile, members }: Plan, former: FormerEnsemble | null): string {
   if (former !== null && members[0] !== undefined) {
-    return `${formerEnsembleText(former, members[0])}Wrote the files to ${dirname(loginFile)}. Keep them: admin.env has the super user's password.
+    return `${inheritedSettingsSummary(former, members[0])}Wrote the files to ${dirname(loginFile)}. Keep them: admin.env has the super user's password.
 
 Start the members:
-${members.map(installCommands).join('')}
+${members.map(installInstructionsText).join('')}
 They admit no client until you have restored the data:
   set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper status --wait
@@ -206,7 +206,7 @@ They admit no client until you have restored the data:
   return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.
 
 Start the members:
-${members.map(installCommands).join('')}
+${members.map(installInstructionsText).join('')}
 Log in as the super user, who alone may create nodes directly below /, and give each application its node:
   set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper doctor ${members[0]?.host}:${members[0]?.clientPort}

@@ -25,13 +25,16 @@ export const MEMBERS_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
 /** Throws a `CommandError` for a list with which no ensemble could start. `formerPorts` are the defaults for a member that has its own machine. */
-export function readMembers(texts: readonly string[], formerPorts: readonly (number | undefined)[] = []): readonly NewMember[] {
+export function parseMembersOption(
+  texts: readonly string[],
+  formerPorts: readonly (number | undefined)[] = [],
+): readonly NewMember[] {
   if (texts.length === 0 || texts.length > MEMBERS_MAX)
     throw new CommandError(`--members must name from 1 to ${MEMBERS_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
-  const given = texts.map((text) => readAddress(text, '--members: a member'))
+  const given = texts.map((text) => parseHostAndPorts(text, '--members: a member'))
   const members = given.map(({ host, ports }, index): NewMember => {
     const isOnLoopback = isLoopbackHost(host)
-    const neighbours = given.flatMap((other, at) => (machineOf(other.host) === machineOf(host) ? [at] : []))
+    const neighbours = given.flatMap((other, at) => (normalizeLocalhost(other.host) === normalizeLocalhost(host) ? [at] : []))
     const sharesHost = neighbours.length > 1
     const former = isOnLoopback || sharesHost ? [] : formerPorts
     // Only loopback members get consecutive default ports. Another repeated host is probably a typo, which `checkPorts` reports.
@@ -50,7 +53,7 @@ export function readMembers(texts: readonly string[], formerPorts: readonly (num
 }
 
 /** Reads `HOST` and its ports, if it has any. `subject` begins the error message. */
-export function readAddress(text: string, subject: string): { readonly host: string; readonly ports: readonly number[] } {
+export function parseHostAndPorts(text: string, subject: string): { readonly host: string; readonly ports: readonly number[] } {
   const [, host = '', ports = ''] = MEMBER.exec(text.toLowerCase()) ?? []
   const isAddress = /^(\[.*|[\d.]*)$/.test(host)
   if (isAddress && (isIP(host.replace(/[[\]]/g, '')) === 0 || !/[1-9a-f]/.test(host))) {
@@ -63,22 +66,22 @@ export function readAddress(text: string, subject: string): { readonly host: str
 }
 
 export function isLoopbackHost(host: string): boolean {
-  return /^(\[::1\]|::1|127(\.\d+){3})$/.test(machineOf(host))
+  return /^(\[::1\]|::1|127(\.\d+){3})$/.test(normalizeLocalhost(host))
 }
 
-export function machineOf(host: string): string {
+export function normalizeLocalhost(host: string): string {
   return host === 'localhost' ? '127.0.0.1' : host
 }
 
 /** Normalizes an IPv6 address to its short form, because the member list spells addresses out and operators abbreviate them. */
-export function abbreviateAddress(host: string): string {
+export function shortenIpv6Address(host: string): string {
   const bare = host.replace(/[[\]]/g, '').toLowerCase()
   return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
 }
 
 /** Adapts another member's bind address to `host`. Wildcard addresses are kept, and loopback listeners stay on loopback. */
-export function matchingListener(address: string, host: string): string {
-  return isAnyAddress(address) || (isLoopbackHost(abbreviateAddress(address)) && !isLoopbackHost(host)) ? address : host
+export function bindAddressForHost(address: string, host: string): string {
+  return isAnyAddress(address) || (isLoopbackHost(shortenIpv6Address(address)) && !isLoopbackHost(host)) ? address : host
 }
 
 /** Throws if a port is out of range or used twice on one host. `portsOf` returns a member's additional ports. */
@@ -90,7 +93,7 @@ export function checkPorts(members: readonly NewMember[], portsOf?: (member: New
     for (const [kind, port] of Object.entries(ports)) {
       const user = `the ${kind} port of server ${id}`
       if (port < 1 || port > PORT_MAX) throw new CommandError(`--members: ${user} must be from 1 to ${PORT_MAX}, not ${port}`)
-      const address = `${machineOf(host)}:${port}`
+      const address = `${normalizeLocalhost(host)}:${port}`
       if (users.has(address)) {
         throw new CommandError(
           `--members: ${host}:${port} is both ${users.get(address)} and ${user}. Name another host or port, as in zk1:2181,zk1:2182`,

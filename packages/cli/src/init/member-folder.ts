@@ -10,7 +10,7 @@ import type { NewMember } from './init-members.ts'
 /** The directory in which the systemd units may write. */
 const DATA_DIRECTORY = '/var/lib/tskeeper'
 
-export type Machine = Pick<NewMember, 'id' | 'host' | 'isOnLoopback' | 'sharesHost'>
+export type MemberHostInfo = Pick<NewMember, 'id' | 'host' | 'isOnLoopback' | 'sharesHost'>
 
 export interface MemberFolder {
   /** The member's `zoo.cfg`. */
@@ -25,7 +25,7 @@ export function checkDataDir(dataDir: string | undefined): void {
     throw new CommandError(`--data-dir must be an absolute path, such as ${DATA_DIRECTORY}, not ${dataDir}`)
 }
 
-export function planMemberFolder(folder: string, member: Machine, chosenDataDir: string | undefined): MemberFolder {
+export function planMemberFolder(folder: string, member: MemberHostInfo, chosenDataDir: string | undefined): MemberFolder {
   const data = join(folder, 'data')
   const parent = chosenDataDir ?? DATA_DIRECTORY
   const installed = member.sharesHost || member.isOnLoopback ? posix.join(parent, `${member.id}`) : parent
@@ -34,7 +34,7 @@ export function planMemberFolder(folder: string, member: Machine, chosenDataDir:
 }
 
 /** Creates the files and their directories durably, for the owner only. After a failure it removes all that it has created. */
-export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
+export function writeFilesOrRollBack(files: ReadonlyMap<string, string | Uint8Array>): void {
   const undo: (() => void)[] = []
   const makeDirectory = (path: string): void => {
     if (existsSync(path) || path === dirname(path)) return
@@ -64,7 +64,15 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
 }
 
 /** The commands that install the folder and start its server. */
-export function installCommands({ id, host, isOnLoopback, sharesHost, config, data, dataDir }: Machine & MemberFolder): string {
+export function installInstructionsText({
+  id,
+  host,
+  isOnLoopback,
+  sharesHost,
+  config,
+  data,
+  dataDir,
+}: MemberHostInfo & MemberFolder): string {
   if (data === dataDir) return `  tskeeper serve ${shellQuote(config)}\n`
   const [file, unit] = sharesHost || isOnLoopback ? [`${id}.cfg`, `tskeeper@${id}`] : ['zoo.cfg', 'tskeeper']
   const folder = shellQuote(basename(dirname(config)))

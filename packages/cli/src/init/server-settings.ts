@@ -34,7 +34,7 @@ export function readServerSettings(path: string, properties: Iterable<[string, s
   try {
     return mergeSettings(
       parseProperties(readFileSync(path), path),
-      [...properties].filter(([name]) => isServerFlag(name)),
+      [...properties].filter(([name]) => isServerSystemProperty(name)),
     )
   } catch (error) {
     throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
@@ -42,19 +42,19 @@ export function readServerSettings(path: string, properties: Iterable<[string, s
 }
 
 /** False for the flags of Java's logging, JMX, the JVM and other programs. */
-export function isServerFlag(name: string): boolean {
+export function isServerSystemProperty(name: string): boolean {
   if (entryOfProperty(name) !== null) return name !== 'zookeeper.log.dir'
   return /^zookeeper\.(?!(trace|audit)?log\.|jmx\.|root\.logger|console\.threshold)/.test(name)
 }
 
 /** Converts the name of a -D flag to its zoo.cfg key. */
-export function keyOfFlag(name: string): string {
+export function configKeyOfProperty(name: string): string {
   const entry = entryOfProperty(name)
   return entry === null || entry.type === 'pattern' ? name.replace(/^zookeeper\./, '') : entry.key
 }
 
 /** Reads the -D flags from the environment, and from zookeeper-env.sh and java.env next to `path`, without executing those scripts. */
-export function readFlags(path: string, given: Environment['variables']): SystemPropertyFlags {
+export function readSystemPropertyFlags(path: string, given: Environment['variables']): SystemPropertyFlags {
   const directory = resolve(path, '..')
   // Skip empty scripts, because the packages install empty ones that other users cannot read.
   const scripts = ['zookeeper-env.sh', 'java.env']
@@ -87,9 +87,9 @@ function readDebianFlags(
     `tskeeper ignores ${flags} in ${file}. Move them to SERVER_JVMFLAGS in zookeeper-env.sh.`
   try {
     const text = existsSync(file) ? textOf(file).replace(/(^|\s)#.*/g, '') : ''
-    const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerFlag)
+    const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerSystemProperty)
     const debianFlags = names
-      .filter((name) => !readServerSettings(path, properties).has(keyOfFlag(name)))
+      .filter((name) => !readServerSettings(path, properties).has(configKeyOfProperty(name)))
       .map((name) => `-D${redactFlagName(name)}`)
     return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null }
   } catch {

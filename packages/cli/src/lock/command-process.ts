@@ -45,7 +45,7 @@ interface Report {
 }
 
 /** The exit code with which shells report a signal. */
-export function exitCodeOf(signal: NodeJS.Signals): number {
+export function exitCodeForSignal(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal]
 }
 
@@ -80,7 +80,7 @@ export class CommandProcess {
     const ended = once(this.thread, 'message').then(([report]): ExitStatus => {
       const { error, code, signal } = report as Report
       if (error !== undefined) throw error
-      if (signal !== null) return { exitCode: exitCodeOf(signal), isBySignal: true }
+      if (signal !== null) return { exitCode: exitCodeForSignal(signal), isBySignal: true }
       return signalNumber === 0 ? { exitCode: code ?? 0, isBySignal: false } : { exitCode: 128 + signalNumber, isBySignal: true }
     })
     return { pid: pid === NO_PID ? null : pid, ended }

@@ -7,18 +7,18 @@ import { type Acl, isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tsk
 import { shownText } from '@tskeeper/protocol/basics'
 import { type Lease, Lock, ScheduledJob } from '@tskeeper/recipes'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
-import { callersDescriptors, stdioWithDescriptors } from '../command/caller-environment.ts'
+import { inheritedFileDescriptors, stdioWithDescriptors } from '../command/caller-environment.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { programArguments } from '../command/program-paths.ts'
-import { withoutSecrets } from '../command/secrets.ts'
+import { relaunchArguments } from '../command/program-paths.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { SESSION_OPTIONS } from '../connect/options.ts'
+import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
-import { exitCodeOf } from './command-process.ts'
+import { exitCodeForSignal } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 import { withWaitingNotice } from './waiting-notice.ts'
 import {
@@ -26,8 +26,8 @@ import {
   EXIT_LOCK_LOST,
   EXIT_LOCK_NOT_ACQUIRED,
   FORWARDED_SIGNALS,
-  GROUP_POLL_MS,
   type LockHolderMessage,
+  PROCESS_GROUP_POLL_MS,
   runWatchdog,
   type WatchdogMessage,
 } from './watchdog.ts'
@@ -41,7 +41,7 @@ const CONNECT_MS_MAX = 15_000
 /** The minimum connect timeout, because even `--wait 0` needs time to find a server. */
 const CONNECT_MS_MIN = 5000
 /** The timeout of requests whose failure does not change the outcome. */
-const COURTESY_MS = 2000
+const BEST_EFFORT_TIMEOUT_MS = 2000
 const PROBE_RETRY_MS = 50
 /** The lock holder's name is truncated to this length, because other programs may store any data in a lock node. */
 const NAME_BYTES_MAX = 200
@@ -68,7 +68,7 @@ Exit code: that of the command; 75 if the lock was not acquired or the command h
       help: 'run at most once in each period of this length, such as 1h or 1d. Periods begin at its multiples since 1970 (UTC)',
     },
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
-    ...SESSION_OPTIONS,
+    ...SESSION_CONNECT_OPTIONS,
   },
 } as const
 
@@ -113,7 +113,7 @@ export async function runLock(args: readonly string[], environment: Environment)
   }
   // Re-raise SIGINT after Ctrl-C: a shell stops its script only if the program died of the signal, not if it exited with 130.
   const { ending } = outcome
-  const isInterrupted = ending === undefined || (ending.isBySignal && ending.exitCode === exitCodeOf('SIGINT'))
+  const isInterrupted = ending === undefined || (ending.isBySignal && ending.exitCode === exitCodeForSignal('SIGINT'))
   if (signals.hasReceivedSigint && isInterrupted) process.kill(process.pid, 'SIGINT')
   return outcome.exitCode
 }
@@ -135,7 +135,7 @@ function readJob(args: readonly string[], environment: Environment): Job | null 
     throw new CommandError('tskeeper lock needs process groups, which Windows lacks. Use WSL, or Lock of @tskeeper/recipes')
   const waitMs = values.wait === undefined ? null : durationMs('--wait', values.wait, 0)
   const periodMs = values['once-per'] === undefined ? null : durationMs('--once-per', values['once-per'], 1, PERIOD_HOURS_MAX)
-  return { path, command, values, waitMs, periodMs, descriptors: callersDescriptors() }
+  return { path, command, values, waitMs, periodMs, descriptors: inheritedFileDescriptors() }
 }
 
 function durationMs(option: string, text: string, leastMs: number, hoursMax: number = DURATION_HOURS_MAX): number {
@@ -168,7 +168,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     client = await connectTo(settings, target, options, { deadlineMs, signal: interrupted })
     // Wait only briefly for member discovery, which a hung member can delay. It then finishes in the background.
     if (target.options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
-      await Promise.race([addOtherMembers(client, settings), environment.sleep(COURTESY_MS)])
+      await Promise.race([addOtherMembers(client, settings), environment.sleep(BEST_EFFORT_TIMEOUT_MS)])
     const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
     const lock = new Lock(client, path, { data, ...access })
     const lease = await withWaitingNotice(acquire(lock, waitMs, interrupted), client, path, environment)
@@ -183,10 +183,10 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
     return outcome
   } catch (error) {
-    if (interrupted.aborted) return { exitCode: exitCodeOf(interrupted.reason as NodeJS.Signals) }
+    if (interrupted.aborted) return { exitCode: exitCodeForSignal(interrupted.reason as NodeJS.Signals) }
     throw error
   } finally {
-    await client?.close({ deadlineMs: COURTESY_MS })
+    await client?.close({ deadlineMs: BEST_EFFORT_TIMEOUT_MS })
     signals.close()
   }
 }
@@ -272,7 +272,7 @@ async function claimPeriod(
 }
 
 async function refusal(lock: Lock): Promise<CommandOutcome> {
-  const reason = await lock.contenders({ deadlineMs: COURTESY_MS }).then(
+  const reason = await lock.contenders({ deadlineMs: BEST_EFFORT_TIMEOUT_MS }).then(
     ([holder]) => `it is held by ${new TextDecoder().decode(holder?.data.subarray(0, NAME_BYTES_MAX)) || 'another client'}`,
     (error: Error) => error.message,
   )
@@ -290,7 +290,7 @@ async function supervise(
   const stdio: StdioOptions = stdioWithDescriptors(descriptors)
   stdio[stdio.includes('ignore') ? stdio.indexOf('ignore') : stdio.length] = 'ipc'
   const args = ['lock', WATCHDOG, `${lease.fencingToken}`, JSON.stringify(descriptors), ...command]
-  const watchdog = spawn(process.execPath, [...programArguments([]), ...args], {
+  const watchdog = spawn(process.execPath, [...relaunchArguments([]), ...args], {
     cwd: environment.workingDirectory,
     env: environment.variables,
     // Signals for this process's group, such as Ctrl-Z, must not reach the watchdog.
@@ -323,8 +323,8 @@ async function supervise(
   const { group, outcome } = known
   if (outcome !== undefined) return outcome
   group?.signal('SIGKILL')
-  while (group?.hasEnded() === false) await environment.sleep(GROUP_POLL_MS)
-  const ending = group && { ending: { exitCode: exitCodeOf('SIGKILL'), isBySignal: true } }
+  while (group?.hasEnded() === false) await environment.sleep(PROCESS_GROUP_POLL_MS)
+  const ending = group && { ending: { exitCode: exitCodeForSignal('SIGKILL'), isBySignal: true } }
   return { exitCode: EXIT_LOCK_LOST, ...ending, message: "The lock's watchdog was killed, so the command was ended" }
 }
 

@@ -9,9 +9,9 @@
 //
 // The watchdog writes nothing to stdout or stderr while the command runs, because a full pipe would block its timers.
 
-import { callersVariables, stdioWithDescriptors } from '../command/caller-environment.ts'
-import { EXIT_NOT_FOUND } from '../command/command-error.ts'
-import { CommandProcess, type ExitStatus, exitCodeOf } from './command-process.ts'
+import { callerEnvVariables, stdioWithDescriptors } from '../command/caller-environment.ts'
+import { EXIT_COMMAND_NOT_FOUND } from '../command/command-error.ts'
+import { CommandProcess, type ExitStatus, exitCodeForSignal } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 
 /** The exit code if the command did not run. This is EX_TEMPFAIL of sysexits.h. */
@@ -28,7 +28,7 @@ const TERM_SHARE = 3 / 4
 const KILL_SHARE = 7 / 8
 
 /** How often to look for processes that outlive the command. */
-export const GROUP_POLL_MS = 20
+export const PROCESS_GROUP_POLL_MS = 20
 
 export const FORWARDED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const
 
@@ -60,7 +60,7 @@ export async function runWatchdog(args: readonly string[], report: (text: string
   // Ignore these signals, because service managers send them to every process of a service, including the watchdog.
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => undefined)
   const child = new CommandProcess(command, {
-    env: { ...callersVariables(process.env), TSKEEPER_FENCING_TOKEN: token },
+    env: { ...callerEnvVariables(process.env), TSKEEPER_FENCING_TOKEN: token },
     // `detached` is Node's only way to create a process group.
     detached: true,
     stdio: stdioWithDescriptors(JSON.parse(descriptors)),
@@ -110,7 +110,7 @@ class Watchdog {
     if (message.type === 'held') this.extend(message.timeoutMs)
     else if (message.type === 'lost') this.lose(message.reason, 'SIGKILL')
     else if (this.group !== null) this.group.signal(message.signal)
-    else if (message.signal !== 'SIGWINCH') this.finish({ exitCode: exitCodeOf(message.signal) })
+    else if (message.signal !== 'SIGWINCH') this.finish({ exitCode: exitCodeForSignal(message.signal) })
   }
 
   private probe(): void {
@@ -137,7 +137,7 @@ class Watchdog {
   private start(): void {
     const { program } = this
     const failed = ({ code, message }: NodeJS.ErrnoException): void => {
-      if (code === 'ENOENT') this.finish({ exitCode: EXIT_NOT_FOUND, message: `${program}: command not found` })
+      if (code === 'ENOENT') this.finish({ exitCode: EXIT_COMMAND_NOT_FOUND, message: `${program}: command not found` })
       else this.finish({ exitCode: EXIT_NOT_EXECUTABLE, message: `${program} cannot be run: ${message}` })
     }
     this.isStarted = true
@@ -158,7 +158,7 @@ class Watchdog {
   }
 
   private awaitGroup(group: ProcessGroup, ending: ExitStatus): void {
-    if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, ending), GROUP_POLL_MS)
+    if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, ending), PROCESS_GROUP_POLL_MS)
     // Check the deadline here too: after the watchdog was paused, the command's exit may be reported before the timers fire.
     if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'
     if (this.loss === null) this.finish({ exitCode: ending.exitCode, ending })

@@ -18,35 +18,35 @@ import { type ParsedOptionValues, readCommandLine } from '../command/command-lin
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath } from '../connect/local-config.ts'
-import { SERVER_OPTIONS } from '../connect/options.ts'
+import { ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import {
-  accessDifferences,
-  currentSettings,
-  filesToCopy,
+  differingAccessControlKeys,
   queryRunningSettings,
-  readSettings,
+  readInheritableSettings,
+  readVerifiedSettings,
+  referencedCredentialFiles,
 } from '../init/inherited-settings.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
-import { checkDataDir, installCommands } from '../init/member-folder.ts'
-import { isArchiveInSync } from '../survey/archives.ts'
+import { checkDataDir, installInstructionsText } from '../init/member-folder.ts'
+import { isArchiveInSync } from '../survey/archive-status.ts'
 import { notServingReason } from '../survey/ensemble-info.ts'
 import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
-import { timeoutSeconds } from '../text/time-arguments.ts'
-import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
+import { parseTimeoutSeconds } from '../text/time-arguments.ts'
 import { type JoiningMember, planMember, serverLineOf, writeMemberFolder } from './new-member.ts'
+import { DEFAULT_ARCHIVE_RETENTION, planArchive, validateRetainOption } from './plan-archive-member.ts'
 import {
   commitNoOp,
+  idsCountingTowardQuorum,
   type MemberChange,
   type PolledEnsemble,
   pollEnsemble,
   pollNewMember,
   queryMembership,
   reconfigure,
-  reliableMemberIds,
 } from './reconfiguration.ts'
-import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
+import { recordReplacedAddresses, recordReplacementComplete } from './record-replacement.ts'
 
 const TIMEOUT_SECONDS = 1800
 const POLL_MS = 500
@@ -66,11 +66,14 @@ const SYNTAX = {
       help: 'the dataDir of the new member (default: that of FILE; on a shared host as for init)',
     },
     archive: { help: 'add an archive: an observer that serves no clients, and keeps the history for a restore' },
-    retain: { value: 'DURATION', help: `how long the archive keeps the history, as in 36h (default: ${RETAIN_DEFAULT})` },
+    retain: {
+      value: 'DURATION',
+      help: `how long the archive keeps the history, as in 36h (default: ${DEFAULT_ARCHIVE_RETENTION})`,
+    },
     'no-wait': { help: 'if the new member is not in sync yet, exit after writing its folder' },
     timeout: { value: 'TIME', help: `how long to wait, in seconds or as in 1h30m (default: ${TIMEOUT_SECONDS})` },
     json: { help: 'print the result as JSON, and the steps on stderr' },
-    ...SERVER_OPTIONS,
+    ...ENSEMBLE_CONNECT_OPTIONS,
   },
 } as const
 
@@ -95,10 +98,10 @@ export async function runMember(args: readonly string[], environment: Environmen
     throw new CommandError(`Expected ${SYNTAX.operands}, as in tskeeper member add 4 zk4, but got "${positionals.join(' ')}"`)
   if (!/^\d{1,15}$/.test(id) || (action === 'add' && (Number(id) < 1 || Number(id) > MEMBERS_MAX)))
     throw new CommandError(`ID must be the N of a line server.N, from 1 to ${MEMBERS_MAX}, not ${id}`)
-  timeoutSeconds(values.timeout, TIMEOUT_SECONDS)
+  parseTimeoutSeconds(values.timeout, TIMEOUT_SECONDS)
   checkDataDir(values['data-dir'])
   if (values.archive && action !== 'add') throw new CommandError(`--archive is an option of member add, not of member ${action}`)
-  checkRetain(values.retain, values.archive === true)
+  validateRetainOption(values.retain, values.archive === true)
   const connector = await Connector.open(values, values.json ? withTextOnStderr(environment) : environment)
   for (const name of ['config', 'dir', 'data-dir', 'no-wait'] as const)
     if (action === 'remove' && values[name] !== undefined) connector.warn(`member remove ignores --${name}`)
@@ -138,7 +141,7 @@ class Job {
     this.view = view
     this.connector = connector
     this.environment = connector.environment
-    this.endMs = performance.now() + timeoutSeconds(options.timeout, TIMEOUT_SECONDS) * 1000
+    this.endMs = performance.now() + parseTimeoutSeconds(options.timeout, TIMEOUT_SECONDS) * 1000
     this.isManual = view.membership.version === 0
   }
 
@@ -159,12 +162,12 @@ class Job {
         )
       } else {
         this.requirePlainList()
-        this.requireQuorum(next, reliableMemberIds(this.view), `Without server ${id}`)
+        this.requireQuorum(next, idsCountingTowardQuorum(this.view), `Without server ${id}`)
         // Until they restart, the other members still count the stopped server as a member.
         if (this.isManual)
           this.requireQuorum(
             membership,
-            reliableMemberIds(this.view).filter((each) => each !== id),
+            idsCountingTowardQuorum(this.view).filter((each) => each !== id),
             `With server ${id} stopped`,
           )
         if (this.isManual)
@@ -183,7 +186,7 @@ class Job {
     const newcomer = await this.prepare(isReplacement, address)
     const { member, next, config, settings } = newcomer
     const folder = resolve(config, '..')
-    const toCopy = filesToCopy(settings, this.environment.workingDirectory)
+    const toCopy = referencedCredentialFiles(settings, this.environment.workingDirectory)
     const files = (): object => ({ folder: existsSync(config) ? folder : null, filesToCopy: toCopy })
     const line = serverLineOf(member)
     const isHostChecked = settings.get('quorum.auth.kerberos.servicePrincipal')?.includes('_HOST') === true
@@ -201,8 +204,12 @@ class Job {
       // An archive is listed first, because only then does the leader measure its lag.
       if (!this.isManual && (isReplacement ? !isListed : (isHostChecked || isArchive(member)) && listed === undefined)) {
         if (!isReplacement && !isArchive(member))
-          this.requireQuorum(next, reliableMemberIds(this.view), `Until server ${id} has a vote`)
-        if (isReplacement && listed !== undefined && !(await this.record(recordOldMachine(listed, this.view, this.connector))))
+          this.requireQuorum(next, idsCountingTowardQuorum(this.view), `Until server ${id} has a vote`)
+        if (
+          isReplacement &&
+          listed !== undefined &&
+          !(await this.record(recordReplacedAddresses(listed, this.view, this.connector)))
+        )
           continue
         await this.send({ joining: isReplacement ? member : observer })
         continue
@@ -226,7 +233,8 @@ class Job {
           `the settings of server ${id} could not be compared with the members', because an admin port did not report them`,
         )
       if (isInSync && isListed && pending.length === 0) {
-        if (isReplacement && !this.isManual && !(await this.record(recordNewDisk(id, this.view, this.connector)))) continue
+        if (isReplacement && !this.isManual && !(await this.record(recordReplacementComplete(id, this.view, this.connector))))
+          continue
         if (!(await this.confirm())) continue
         rmSync(unfinishedMarker(folder, isReplacement), { force: true })
         return {
@@ -244,7 +252,7 @@ class Job {
       if (isInSync) {
         this.requireQuorum(
           { ...membership, members: new Map([...membership.members, [id, member]]) },
-          [...reliableMemberIds(this.view), id],
+          [...idsCountingTowardQuorum(this.view), id],
           `With server ${id}`,
         )
         if (listed !== undefined && serverLineOf(listed) !== serverLineOf(observer))
@@ -281,12 +289,12 @@ class Job {
     if (path === null)
       throw new CommandError("This machine has no zoo.cfg. Name a running member's file with --config, or set ZOOCFGDIR")
     const staying = view.members.filter((each) => each.id !== id)
-    const source = currentSettings(path, await queryRunningSettings(staying, connector), connector)
+    const source = readVerifiedSettings(path, await queryRunningSettings(staying, connector), connector)
     const folder = resolve(environment.workingDirectory, options.dir ?? `member-${id}`)
     const role = isReplacement && old !== undefined ? old.role : 'participant'
     const wish = { id, address, role, folder, dataDir: options['data-dir'] } as const
     const newcomer = options.archive
-      ? planArchive(wish, options.retain ?? RETAIN_DEFAULT, membership, source)
+      ? planArchive(wish, options.retain ?? DEFAULT_ARCHIVE_RETENTION, membership, source)
       : planMember(wish, membership, source)
     const isMoved = old === undefined || serverLineOf({ ...old, role: newcomer.member.role }) !== serverLineOf(newcomer.member)
     if (isMoved) this.requirePlainList()
@@ -296,7 +304,7 @@ class Job {
       throw new CommandError(
         `The id ${id} is taken by ${serverLineOf(old)}. Choose an id that no server has had, or use member replace`,
       )
-    const others = reliableMemberIds(view).filter((each) => each !== id)
+    const others = idsCountingTowardQuorum(view).filter((each) => each !== id)
     if (!isReplacement) this.requireQuorum(newcomer.next, [...others, id], `With server ${id}`)
     else if (!isResumed) {
       this.requireQuorum(membership, others, `While server ${id} is replaced`)
@@ -322,18 +330,18 @@ class Job {
     if (!this.isRepeated) {
       if (!existsSync(folder) && options.archive && (await pollNewMember(newcomer, view, connector))?.info.diagnosis != null)
         connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
-      const inFile = readSettings(path)
+      const inFile = readInheritableSettings(path)
       const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
       const lacking = writeMemberFolder(newcomer, flagKeys)
       if (lacking.length > 0)
         connector.warn(`${newcomer.config} lacks ${lacking.join(', ')}. Set the same -D flags on the new member`)
       writeFileSync(marker, '')
-    } else if (!reliableMemberIds(view).includes(id) && !options.archive)
+    } else if (!idsCountingTowardQuorum(view).includes(id) && !options.archive)
       throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)
     return newcomer
   }
 
-  private explainStart(newcomer: JoiningMember, files: ReturnType<typeof filesToCopy>): void {
+  private explainStart(newcomer: JoiningMember, files: ReturnType<typeof referencedCredentialFiles>): void {
     const { id, host, config, data, dataDir, settings } = newcomer
     if (this.isRepeated) {
       if (!this.options.archive) return
@@ -354,7 +362,7 @@ class Job {
       rows.length === 0 ? '' : `First copy these files to ${host}, readable only by the server's user:\n${rows.join('')}`
     this.environment.out(
       `The files of server ${id} are in ${resolve(config, '..')}. They contain the ensemble's secrets.\n` +
-        `${copying}${logs}Start server ${id}, with no older data in its directories:\n${installCommands(newcomer)}\n`,
+        `${copying}${logs}Start server ${id}, with no older data in its directories:\n${installInstructionsText(newcomer)}\n`,
     )
   }
 
@@ -365,7 +373,7 @@ class Job {
     if (own === undefined) return false
     const others = this.view.members.filter(({ id }) => id !== this.id)
     const { running, hasFlags } = await queryRunningSettings(others, this.connector)
-    const missing = accessDifferences(own, running)
+    const missing = differingAccessControlKeys(own, running)
     if (missing.length > 0)
       throw new CommandError(
         `Stop server ${this.id} now: it differs from the members in ${missing.join(', ')}. Start it from its new folder`,
@@ -470,7 +478,7 @@ While no further voter may fail, each restart interrupts the service.`
     const verifier = makeQuorumVerifier(result)
     const { voterCount, upCount, spareCount } = quorumStatus(
       verifier,
-      new Set([...reliableMemberIds(this.view), this.id]),
+      new Set([...idsCountingTowardQuorum(this.view), this.id]),
       new Set(),
     )
     const toleratedFailures = quorumStatus(verifier, verifier.voters, new Set()).spareCount

@@ -4,8 +4,8 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AdminResponse, sendAdminCommand } from '../connect/admin-client.ts'
-import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
-import { type AdminTarget, adminTarget, checkDefaultServer } from '../survey/find-ensemble.ts'
+import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS, PERMISSION_ADVICE } from '../connect/options.ts'
+import { type AdminTarget, resolveAdminTarget, verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
 
 /** The timeout for asking a member whether it is the leader. Slower members are skipped. */
 const PROBE_MS = 5000
@@ -19,7 +19,7 @@ const SYNTAX = {
     'Makes another voter the leader of an ensemble, while the clients stay connected.\n' +
     'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.\n' +
     "This machine's server is the one with the admin port localhost:8080.",
-  options: { ...SERVER_OPTIONS, json: { help: 'print the result as JSON' } },
+  options: { ...ENSEMBLE_CONNECT_OPTIONS, json: { help: 'print the result as JSON' } },
 } as const
 
 export async function runMoveLeader(args: readonly string[], environment: Environment): Promise<number> {
@@ -29,9 +29,9 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = await adminTarget(connectTargetOf(given.values, addresses), environment)
+  const target = await resolveAdminTarget(connectTargetOf(given.values, addresses), environment)
   const server = await chooseServer(target, environment)
-  if (target.isDefault) await checkDefaultServer(server, target.connector, 'move-leader')
+  if (target.isDefault) await verifyDefaultAdminPort(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
   const reply = await sendAdminCommand(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch(
     (error: unknown) => {

@@ -17,14 +17,21 @@ import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import {
   ACCESS_CONTROL_KEY_PATTERN,
-  ADDRESS_KEYS,
+  BIND_ADDRESS_KEYS,
   PORT_KEYS,
-  readSettings,
-  type Settings,
+  readInheritableSettings,
+  type ServerSettingsMap,
   serverIdOf,
 } from '../init/inherited-settings.ts'
-import { abbreviateAddress, isLoopbackHost, machineOf, matchingListener, PORT_MAX, readAddress } from '../init/init-members.ts'
-import { type Machine, type MemberFolder, planMemberFolder, writeAllOrNone } from '../init/member-folder.ts'
+import {
+  bindAddressForHost,
+  isLoopbackHost,
+  normalizeLocalhost,
+  PORT_MAX,
+  parseHostAndPorts,
+  shortenIpv6Address,
+} from '../init/init-members.ts'
+import { type MemberFolder, type MemberHostInfo, planMemberFolder, writeFilesOrRollBack } from '../init/member-folder.ts'
 
 const DEFAULT_ADMIN_PORT = 8080
 
@@ -37,28 +44,28 @@ export interface NewMemberOptions {
   readonly dataDir: string | undefined
 }
 
-export interface JoiningMember extends Machine, MemberFolder {
+export interface JoiningMember extends MemberHostInfo, MemberFolder {
   readonly member: Member
   /** For an archive: the member including its client ports, which its `server.N` line omits. */
   readonly listening?: Member
   /** The member list with the new member. */
   readonly next: Membership
-  readonly settings: Settings
+  readonly settings: ServerSettingsMap
   readonly adminPort: number
 }
 
 /** Throws a `CommandError` for an address at which the member could not run. */
-export function planMember(wish: NewMemberOptions, membership: Membership, source: Settings): JoiningMember {
-  const { id, role } = wish
+export function planMember(options: NewMemberOptions, membership: Membership, source: ServerSettingsMap): JoiningMember {
+  const { id, role } = options
   const old = membership.members.get(id)
   const others = [...membership.members.values()].filter((each) => each.id !== id)
-  const given = wish.address === undefined ? null : readAddress(wish.address, 'The address')
-  const host = given === null ? hostOf(old) : abbreviateAddress(given.host)
+  const given = options.address === undefined ? null : parseHostAndPorts(options.address, 'The address')
+  const host = given === null ? hostOf(old) : shortenIpv6Address(given.host)
   const isOnLoopback = isLoopbackHost(host)
   const apart = others.find((each) => isLoopbackHost(hostOf(each)) !== isOnLoopback)
   if (given !== null && apart !== undefined)
     throw new CommandError(`${host} and ${hostOf(apart)} could not reach each other. Use loopback for all members or for none`)
-  const sharesHost = others.some((each) => machineOf(hostOf(each)) === machineOf(host))
+  const sharesHost = others.some((each) => normalizeLocalhost(hostOf(each)) === normalizeLocalhost(host))
 
   // Prefer the member that owns the source zoo.cfg as the template, because the ports in that file are that member's.
   const model = [membership.members.get(serverIdOf(source)), ...others, old].find(
@@ -72,7 +79,7 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
   const moved = (port: number, from: Member | undefined): number =>
     port > 0 && (movesPorts || port === portOf(from)) ? port + clientPort - portOf(from) : port
   const client = (address: Member['client'] | undefined): Member['client'] =>
-    address == null ? null : { host: matchingListener(address.host, host), port: moved(address.port, base) }
+    address == null ? null : { host: bindAddressForHost(address.host, host), port: moved(address.port, base) }
   const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
   // The fallback client address, because `reconfig` accepts only `server.N` lines with a client port.
   const listed = {
@@ -97,12 +104,12 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
     : { ...old, role }
 
   const machine = { id, host, isOnLoopback, sharesHost }
-  const folder = planMemberFolder(wish.folder, machine, wish.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
+  const folder = planMemberFolder(options.folder, machine, options.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
   const adminPort = chosenAdminPort ?? moved(Number(source.get('admin.serverPort') ?? DEFAULT_ADMIN_PORT), model)
   const settings = new Map(source)
   settings.delete('archive')
   for (const [key, value] of source) {
-    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, matchingListener(value, host))
+    if (BIND_ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, bindAddressForHost(value, host))
     if (PORT_KEYS.includes(key)) settings.set(key, `${moved(Number(value), model)}`)
     if (key === 'dataLogDir' && movesPorts) settings.set(key, folder.data === folder.dataDir ? folder.data : `${value}-${id}`)
     // Drop client port keys that the `server.N` line covers, as the server does when it rewrites zoo.cfg.
@@ -114,7 +121,9 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
   const next = { ...membership, members: new Map([...membership.members, [id, member] as const].toSorted(([a], [b]) => a - b)) }
   const ports = [clientPort, ...member.addresses.flatMap((each) => [each.quorumPort, each.electionPort]), adminPort || 1]
   const invalid = ports.find((port) => !(port >= 1 && port <= PORT_MAX))
-  const neighbour = others.find((each) => machineOf(hostOf(each)) === machineOf(host) && portOf(each) === clientPort)
+  const neighbour = others.find(
+    (each) => normalizeLocalhost(hostOf(each)) === normalizeLocalhost(host) && portOf(each) === clientPort,
+  )
   const problem =
     (invalid === undefined ? null : `a port must be from 1 to ${PORT_MAX}, not ${invalid}`) ??
     (neighbour === undefined ? portClashOf(next) : `server ${neighbour.id} has the client port ${clientPort} there`)
@@ -124,7 +133,7 @@ export function planMember(wish: NewMemberOptions, membership: Membership, sourc
 }
 
 function hostOf(member: Member | undefined): string {
-  return abbreviateAddress(member?.addresses[0]?.host ?? '')
+  return shortenIpv6Address(member?.addresses[0]?.host ?? '')
 }
 
 /** The member's `server.N` line. */
@@ -142,7 +151,7 @@ export function writeMemberFolder(
 ): string[] {
   const folder = dirname(config)
   if (existsSync(folder)) {
-    const found = existsSync(config) ? readSettings(config) : new Map<string, string>()
+    const found = existsSync(config) ? readInheritableSettings(config) : new Map<string, string>()
     const keys = [...new Set([...settings.keys(), ...found.keys()])].filter((key) => settings.get(key) !== found.get(key))
     // Compare the `server.N` line too, unless a server started in this folder has moved it to a dynamic configuration file.
     const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
@@ -167,7 +176,7 @@ export function writeMemberFolder(
   for (const name of disk.list('/version-2'))
     files.set(join(staged, 'data', 'version-2', name), disk.readFile(`/version-2/${name}`))
   for (const path of files.keys()) rmSync(path, { force: true })
-  writeAllOrNone(files)
+  writeFilesOrRollBack(files)
   renameSync(staged, folder)
   syncDirectoryEntry(folder)
   return []

@@ -7,7 +7,7 @@ import { CommandError } from '../command/command-error.ts'
 import { splitCommaLists } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
-import { connectFailure, connectTo } from '../connect/session.ts'
+import { connectTo, toConnectError } from '../connect/session.ts'
 import { capitalize, isServing, type MemberInfo, notServingReason } from '../survey/ensemble-info.ts'
 import {
   countsTowardQuorum,
@@ -22,7 +22,7 @@ import { type JoiningMember, serverLineOf } from './new-member.ts'
 
 export const REQUEST_TIMEOUT_MS = 30_000
 /** The transient error codes. After one of them, the next poll shows whether the reconfiguration is still needed. */
-const PASSING = [
+const TRANSIENT_ERROR_CODES = [
   'CONNECTION_LOSS',
   'SESSION_EXPIRED',
   'TIMEOUT',
@@ -104,7 +104,7 @@ export async function pollNewMember(
 }
 
 /** The ids of the members that currently count toward the quorum. */
-export function reliableMemberIds({ status }: PolledEnsemble): number[] {
+export function idsCountingTowardQuorum({ status }: PolledEnsemble): number[] {
   return status.members.filter(countsTowardQuorum).flatMap(({ info }) => info.id ?? [])
 }
 
@@ -144,7 +144,7 @@ export async function openOperatorSession(id: number, { status }: PolledEnsemble
   if (isHttpsNamed && options.tls === undefined && (options.auth?.length ?? 0) > 0)
     connector.warn(`your login goes to the client port ${address} in plain text. For TLS, add --require-tls`)
   return connectTo(connector, { ...settings, servers: address }).catch((error: unknown) => {
-    throw connectFailure(address, error)
+    throw toConnectError(address, error)
   })
 }
 
@@ -169,7 +169,7 @@ export async function commitNoOp(id: number, view: PolledEnsemble, connector: Co
 }
 
 export function isTransientCode(code: string): boolean {
-  return PASSING.includes(code)
+  return TRANSIENT_ERROR_CODES.includes(code)
 }
 
 /** Sends the reconfiguration. Returns null on success, or an error code to recheck. Throws a `CommandError` if a retry cannot help. */

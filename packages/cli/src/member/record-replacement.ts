@@ -12,7 +12,7 @@ import { isTransientCode, openOperatorSession, type PolledEnsemble, REQUEST_TIME
 const READ_ONLY = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 
 /** Records the replaced machine's addresses. Call it before the member list changes. Returns an error code if it must be retried. */
-export function recordOldMachine(old: Member, view: PolledEnsemble, connector: Connector): Promise<string | null> {
+export function recordReplacedAddresses(old: Member, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const addresses = old.addresses.map(({ host, electionPort }) => addressText({ host, port: electionPort }))
   return update(old.id, view, connector, ({ formerAddresses, zxid }) => ({
     formerAddresses: [...new Set([...formerAddresses, ...addresses])],
@@ -21,7 +21,7 @@ export function recordOldMachine(old: Member, view: PolledEnsemble, connector: C
 }
 
 /** Records that the replacement is complete. Call it once the new server is in sync. Returns an error code if it must be retried. */
-export function recordNewDisk(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
+export function recordReplacementComplete(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   return update(id, view, connector, ({ formerAddresses }) =>
     formerAddresses.length === 0 ? null : { formerAddresses, zxid: view.membership.version },
   )

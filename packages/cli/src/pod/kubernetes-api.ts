@@ -36,7 +36,7 @@ interface ClaimObject {
 }
 
 /** The ids of current and former pods whose claim is bound to a volume or has a data source. */
-export async function readVolumeIds(pod: PodSettings): Promise<readonly number[]> {
+export async function readServerIdsWithVolumes(pod: PodSettings): Promise<readonly number[]> {
   const ids: number[] = []
   for (let id = 1; pod.claim !== null && id <= PODS_MAX; id++) {
     const claim = await find<ClaimObject>(pod, corePath(pod, `persistentvolumeclaims/${pod.claim}-${podName(pod, id)}`))
@@ -108,7 +108,7 @@ export async function readPodsDuringRollout(pod: PodSettings): Promise<readonly 
   return pods
 }
 
-export async function isDeleted(pod: PodSettings): Promise<boolean> {
+export async function isPodTerminating(pod: PodSettings): Promise<boolean> {
   return (await callApi<PodObject>(pod, 'GET', podPath(pod, pod.id))).metadata.deletionTimestamp !== undefined
 }
 

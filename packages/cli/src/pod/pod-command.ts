@@ -8,7 +8,13 @@ import type { LauncherLog } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
-import { configPath, knownMembersFile, readPassword, writeConfiguration, writeInitialMembership } from './pod-files.ts'
+import {
+  findDynamicConfigFile,
+  podConfigPath,
+  readOrCreatePassword,
+  writeInitialMembership,
+  writePodConfig,
+} from './pod-files.ts'
 import { PodReconciler } from './pod-reconciler.ts'
 import { type PodSettings, readPodSettings } from './pod-settings.ts'
 
@@ -30,7 +36,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
   const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
   if (pod.claim !== null) void member.monitorPods()
-  let membersFile = knownMembersFile(pod)
+  let membersFile = findDynamicConfigFile(pod)
   if (membersFile === null) {
     const members = await member.firstMembers()
     if (members === null) return 0
@@ -38,9 +44,9 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   }
   // Read the password only once. The Secret may change while the pod runs, but the server accepts only the password that it
   // started with.
-  const password = readPassword(pod)
-  writeConfiguration(pod, membersFile, password)
-  const ended = runServer([configPath(pod)], { signals, intent: () => member.intent })
+  const password = readOrCreatePassword(pod)
+  writePodConfig(pod, membersFile, password)
+  const ended = runServer([podConfigPath(pod)], { signals, intent: () => member.intent })
   void member.reconcileUntilStopped(password).then(() => signals.emit('SIGTERM'))
   return ended
 }

@@ -16,18 +16,18 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { readPropertiesFile } from '../command/config-values.ts'
 import { type PodSettings } from './pod-settings.ts'
 
-export function configPath({ dataDir }: PodSettings): string {
+export function podConfigPath({ dataDir }: PodSettings): string {
   return `${dataDir}/conf/zoo.cfg`
 }
 
 /** The file with the last membership that this server knew; null on a new disk. */
-export function knownMembersFile(pod: PodSettings): string | null {
-  const path = readPropertiesFile(configPath(pod))?.get('dynamicConfigFile')
+export function findDynamicConfigFile(pod: PodSettings): string | null {
+  const path = readPropertiesFile(podConfigPath(pod))?.get('dynamicConfigFile')
   return path !== undefined && existsSync(path) ? path : null
 }
 
 /** The file that an operator creates to let a server start with an empty disk. The server deletes it after use. */
-export function emptyDiskPermitPath({ dataDir }: PodSettings): string {
+export function initializeMarkerPath({ dataDir }: PodSettings): string {
   return `${dataDir}/initialize`
 }
 
@@ -45,12 +45,12 @@ export function writeInitialMembership(pod: PodSettings, { lines, hasData }: Ini
     disk.makeDirectory(directories.snapshotDirectory)
     beginAwaitingLeader(disk, directories)
   }
-  const path = `${configPath(pod)}.dynamic.0`
+  const path = `${podConfigPath(pod)}.dynamic.0`
   writeAtomically(path, `${lines.join('\n')}\n`)
   return path
 }
 
-export function writeConfiguration(pod: PodSettings, membersFile: string, password: string): void {
+export function writePodConfig(pod: PodSettings, membersFile: string, password: string): void {
   const lines = [
     ...[pod.settingsPath, pod.secretSettingsPath].flatMap((path) =>
       path === null ? [] : [readText(readFileSync(path), path).trimEnd()],
@@ -62,12 +62,12 @@ export function writeConfiguration(pod: PodSettings, membersFile: string, passwo
     `DigestAuthenticationProvider.superDigest=${generateDigest(`super:${password}`)}`,
     `dynamicConfigFile=${membersFile}`,
   ]
-  writeAtomically(configPath(pod), `${lines.join('\n')}\n`)
+  writeAtomically(podConfigPath(pod), `${lines.join('\n')}\n`)
   writeAtomically(`${pod.dataDir}/myid`, `${pod.id}\n`)
 }
 
 /** Returns the Secret's password. If it is missing, as with `helm template`, or empty, the pod generates and stores its own. */
-export function readPassword({ passwordPath, dataDir }: PodSettings): string {
+export function readOrCreatePassword({ passwordPath, dataDir }: PodSettings): string {
   const shared = existsSync(passwordPath) ? readText(readFileSync(passwordPath), passwordPath).trim() : ''
   if (shared !== '') return shared
   const ownPath = `${dataDir}/conf/password`

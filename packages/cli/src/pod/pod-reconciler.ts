@@ -4,7 +4,13 @@ import { lookup } from 'node:dns/promises'
 import { existsSync } from 'node:fs'
 import { connect, silentLogger } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { deletePod, isDeleted, readPodsDuringRollout, readReplicaCount, readVolumeIds } from './kubernetes-api.ts'
+import {
+  deletePod,
+  isPodTerminating,
+  readPodsDuringRollout,
+  readReplicaCount,
+  readServerIdsWithVolumes,
+} from './kubernetes-api.ts'
 import {
   decideBootstrap,
   INITIAL_MEMBERS_MAX,
@@ -16,9 +22,9 @@ import {
   type StatefulSetView,
   stuckPods,
 } from './membership-decisions.ts'
-import { emptyDiskPermitPath, type InitialMembership } from './pod-files.ts'
-import { readPodReports, reportEmptyDisk } from './pod-reports.ts'
-import { hostOf, memberLine, type PodSettings, podName } from './pod-settings.ts'
+import { type InitialMembership, initializeMarkerPath } from './pod-files.ts'
+import { fetchPodReports, serveEmptyDiskReport } from './pod-reports.ts'
+import { type PodSettings, podHostName, podName, podServerLine } from './pod-settings.ts'
 
 const PAUSE_MS = 1000
 const IDLE_PAUSE_MS = 3000
@@ -56,7 +62,7 @@ export class PodReconciler {
 
   /** Waits for the initial membership of a new disk. Returns null if the pod is terminated first. */
   async firstMembers(): Promise<InitialMembership | null> {
-    await using _ = await reportEmptyDisk(this.pod)
+    await using _ = await serveEmptyDiskReport(this.pod)
     while (this.intent === 'stay') {
       const members = await this.attempt('No list of members yet', () => this.findMembers())
       if (members !== null) return members
@@ -87,7 +93,7 @@ export class PodReconciler {
       await this.attempt('Cannot check the pods', async () => {
         // Check once whether the pod is already being deleted. Process 1 ignores a SIGTERM that arrives before it has a handler,
         // and Kubernetes does not send another.
-        if (!isSignalChecked && (await isDeleted(pod))) this.end()
+        if (!isSignalChecked && (await isPodTerminating(pod))) this.end()
         isSignalChecked = true
         for (const stuck of stuckPods(pod.id, await readPodsDuringRollout(pod))) {
           const sinceMs = before.get(stuck.uid) ?? performance.now()
@@ -107,11 +113,11 @@ export class PodReconciler {
     const subject = `The size of ${pod.set} is unknown`
     const size = await readReplicaCount(pod, (error) => this.tell(subject, error))
     if (typeof size === 'number') this.lastLogged.delete(subject)
-    const localReports = await readPodReports(pod, [pod.id])
+    const localReports = await fetchPodReports(pod, [pod.id])
     if (localReports[0]?.isServing) this.servedAtMs = performance.now()
     const last = Math.max(pod.id, INITIAL_MEMBERS_MAX, typeof size === 'number' ? size : 0, ...(localReports[0]?.podVoters ?? []))
     const others = isOthersWanted ? idsUpTo(last).filter((id) => id !== pod.id) : []
-    return { id: pod.id, size, reports: [...localReports, ...(await readPodReports(pod, others))] }
+    return { id: pod.id, size, reports: [...localReports, ...(await fetchPodReports(pod, others))] }
   }
 
   private async findMembers(): Promise<InitialMembership> {
@@ -120,24 +126,24 @@ export class PodReconciler {
     // `replicas`.
     if (!(await isResolved(pod, pod.id)))
       throw new Error(
-        `the name of this pod, ${hostOf(pod, pod.id)}, is unknown to DNS. If this persists, correct the value clusterDomain`,
+        `the name of this pod, ${podHostName(pod, pod.id)}, is unknown to DNS. If this persists, correct the value clusterDomain`,
       )
     const view = await this.observe(true)
     // If there is a leader, the volumes do not matter, so a pod can join even while the API server is down.
-    const volumeIds = view.reports.some(({ isServing }) => isServing) ? [] : await readVolumeIds(pod)
+    const volumeIds = view.reports.some(({ isServing }) => isServing) ? [] : await readServerIdsWithVolumes(pod)
     const unasked = volumeIds.filter((id) => !view.reports.some((report) => report.id === id))
-    const reports = [...view.reports, ...(await readPodReports(pod, unasked))]
-    const start = decideBootstrap({ ...view, reports }, existsSync(emptyDiskPermitPath(pod)) ? [] : volumeIds)
+    const reports = [...view.reports, ...(await fetchPodReports(pod, unasked))]
+    const start = decideBootstrap({ ...view, reports }, existsSync(initializeMarkerPath(pod)) ? [] : volumeIds)
     if (start.kind === 'wait') throw new Error(`this pod has an empty disk, and waits for ${awaitedText(pod, start.unheard)}`)
     if (start.kind === 'copy') {
       const others = start.source.lines.filter((line) => !line.startsWith(`server.${pod.id}=`))
-      return { lines: [...others, memberLine(pod, pod.id)], hasData: start.hasData }
+      return { lines: [...others, podServerLine(pod, pod.id)], hasData: start.hasData }
     }
     const founders = idsUpTo(start.count)
     const resolved = await Promise.all(founders.slice(1).map((id) => isResolved(pod, id)))
     if (resolved.length > 0 && !resolved.includes(true))
-      throw new Error(`this pod has an empty disk, and waits for ${hostOf(pod, 2)}`)
-    return { lines: founders.map((id) => memberLine(pod, id)), hasData: false }
+      throw new Error(`this pod has an empty disk, and waits for ${podHostName(pod, 2)}`)
+    return { lines: founders.map((id) => podServerLine(pod, id)), hasData: false }
   }
 
   /** Returns true if the server may stop. */
@@ -165,7 +171,7 @@ export class PodReconciler {
     const options = { auth, logger: silentLogger, deadlineMs: CONNECT_MS, requestTimeoutMs: REQUEST_MS }
     await using client = await connect(`127.0.0.1:${port}`, options)
     await client.reconfig({
-      ...(joining.length > 0 && { joining: joining.map((id) => memberLine(pod, id)) }),
+      ...(joining.length > 0 && { joining: joining.map((id) => podServerLine(pod, id)) }),
       ...(leaving.length > 0 && { leaving }),
       fromVersion: BigInt(fromVersion),
     })
@@ -195,7 +201,7 @@ export class PodReconciler {
 }
 
 function isResolved(pod: PodSettings, id: number): Promise<boolean> {
-  return lookup(hostOf(pod, id)).then(
+  return lookup(podHostName(pod, id)).then(
     () => true,
     () => false,
   )
@@ -205,7 +211,7 @@ function awaitedText(pod: PodSettings, unheard: readonly number[]): string {
   if (unheard.length === 0) return pod.id === 1 ? 'the size of the set or a leader' : `${podName(pod, 1)} or a leader`
   return (
     `${unheard.map((id) => podName(pod, id)).join(', ')}, whose volumes may have data. Let these pods run, by scaling up if necessary, ` +
-    `or delete their claims. To begin without them, and lose their data, create the file ${emptyDiskPermitPath(pod)} in each waiting pod`
+    `or delete their claims. To begin without them, and lose their data, create the file ${initializeMarkerPath(pod)} in each waiting pod`
   )
 }
 

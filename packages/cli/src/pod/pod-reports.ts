@@ -4,19 +4,19 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { type AdminConnector, COMMANDS_PREFIX, sendAdminCommand } from '../connect/admin-client.ts'
+import { ADMIN_COMMANDS_PATH, type AdminConnector, sendAdminCommand } from '../connect/admin-client.ts'
 import type { PodReport } from './membership-decisions.ts'
-import { hostOf, type PodSettings } from './pod-settings.ts'
+import { type PodSettings, podHostName } from './pod-settings.ts'
 
 const TIMEOUT_MS = 3000
 /** Plain HTTP without credentials, which is enough to query other pods. */
 const PLAIN: AdminConnector = { secure: () => Promise.resolve(null), authorization: () => 'ip' }
 
 /** Tells other pods that this pod's disk is empty, until the result is disposed. Health probes fail meanwhile. */
-export async function reportEmptyDisk(pod: PodSettings): Promise<AsyncDisposable> {
+export async function serveEmptyDiskReport(pod: PodSettings): Promise<AsyncDisposable> {
   const server = createServer(({ url }, response) => {
     response.writeHead(url === '/health/member' ? 200 : 503, { 'content-type': 'application/json' })
-    response.end(JSON.stringify({ empty_disk_of: hostOf(pod, pod.id) }))
+    response.end(JSON.stringify({ empty_disk_of: podHostName(pod, pod.id) }))
   })
   await once(server.listen(pod.adminPort), 'listening')
   return {
@@ -28,18 +28,18 @@ export async function reportEmptyDisk(pod: PodSettings): Promise<AsyncDisposable
 }
 
 /** Queries the pods in parallel, and omits those that do not answer. */
-export async function readPodReports(pod: PodSettings, ids: readonly number[]): Promise<readonly PodReport[]> {
+export async function fetchPodReports(pod: PodSettings, ids: readonly number[]): Promise<readonly PodReport[]> {
   return (await Promise.all(ids.map((id) => readReport(pod, id)))).filter((report) => report !== null)
 }
 
 async function readReport(pod: PodSettings, id: number): Promise<PodReport | null> {
-  const origin = `http://${id === pod.id ? '127.0.0.1' : hostOf(pod, id)}:${pod.adminPort}`
+  const origin = `http://${id === pod.id ? '127.0.0.1' : podHostName(pod, id)}:${pod.adminPort}`
   const query = (path: string, name: string) =>
     sendAdminCommand(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
     const reply = await query('/health', 'member')
     // Release 0.2.0 reports the same fields, except for the intent, in its diagnosis.
-    return parseReport(pod, id, (reply.status === 404 ? await query(COMMANDS_PREFIX, 'diagnosis') : reply).fields)
+    return parsePodReport(pod, id, (reply.status === 404 ? await query(ADMIN_COMMANDS_PATH, 'diagnosis') : reply).fields)
   } catch (error) {
     // The pod is not running yet, or has no address.
     if (error instanceof CommandError) return null
@@ -48,14 +48,14 @@ async function readReport(pod: PodSettings, id: number): Promise<PodReport | nul
 }
 
 /** Returns null if the wrong server answered: a cached DNS entry may point to another pod that now has the address. */
-export function parseReport(pod: PodSettings, id: number, fields: Readonly<Record<string, unknown>>): PodReport | null {
-  if (fields['empty_disk_of'] === hostOf(pod, id))
+export function parsePodReport(pod: PodSettings, id: number, fields: Readonly<Record<string, unknown>>): PodReport | null {
+  if (fields['empty_disk_of'] === podHostName(pod, id))
     return { id, isServing: false, intent: 'stay', version: 0, voters: [], podVoters: [], lines: [] }
   const { server_id: serverId, membership: text, reason, intent } = fields
   if (serverId !== id || typeof text !== 'string') return null
   const membership = parseMembershipText(text, true)
   const voters = [...membership.members.values()].filter(({ role }) => role === 'participant')
-  const podVoters = voters.filter((voter) => voter.addresses.some(({ host }) => host === hostOf(pod, voter.id)))
+  const podVoters = voters.filter((voter) => voter.addresses.some(({ host }) => host === podHostName(pod, voter.id)))
   if (id !== pod.id && podVoters.length === 0) return null
   return {
     id,

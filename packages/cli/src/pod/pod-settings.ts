@@ -23,11 +23,11 @@ export interface PodSettings {
   /** The client address at the end of each `server.N` line. */
   readonly clientAddress: string
   readonly adminPort: number
-  readonly api: ApiSettings
+  readonly api: KubernetesApiSettings
 }
 
 /** The address of the API server, and the pod's service account. */
-export interface ApiSettings {
+export interface KubernetesApiSettings {
   readonly host: string
   readonly port: number
   /** The directory with `token` and `ca.crt`. */
@@ -78,11 +78,11 @@ export function podName({ set }: PodSettings, id: number): string {
   return `${set}-${id - 1}`
 }
 
-export function hostOf(pod: PodSettings, id: number): string {
+export function podHostName(pod: PodSettings, id: number): string {
   return `${podName(pod, id)}.${pod.domain}`
 }
 
 /** The `server.N` line of a pod. */
-export function memberLine(pod: PodSettings, id: number): string {
-  return `server.${id}=${hostOf(pod, id)}:2888:3888:participant;${pod.clientAddress}`
+export function podServerLine(pod: PodSettings, id: number): string {
+  return `server.${id}=${podHostName(pod, id)}:2888:3888:participant;${pod.clientAddress}`
 }

@@ -7,7 +7,7 @@ import type { Contender, LineState } from '@tskeeper/protocol/recipe-state'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { SESSION_OPTIONS } from '../connect/options.ts'
+import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
@@ -37,7 +37,7 @@ It recognises the nodes of tskeeper's recipes, Curator, kazoo and go-zookeeper, 
       help: `search at most this many nodes, and list no node with more children (default: ${NODES_MAX})`,
     },
     json: { help: 'print one JSON object' },
-    ...SESSION_OPTIONS,
+    ...SESSION_CONNECT_OPTIONS,
   },
 } as const
 

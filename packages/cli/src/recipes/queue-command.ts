@@ -9,7 +9,7 @@ import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
-import { SESSION_OPTIONS } from '../connect/options.ts'
+import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
@@ -26,7 +26,7 @@ const QUEUES_MAX = 50
 const SEARCHED_MAX = 10_000
 const DISPLAYED_DATA_MAX = 200
 /** How many jobs are requeued or discarded at once. */
-const AT_ONCE = 32
+const CONCURRENT_JOBS_MAX = 32
 
 const SYNTAX = {
   command: 'tskeeper queue',
@@ -41,7 +41,7 @@ In a PriorityQueue whose priorities are timestamps, jobs with a future one are c
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
     yes: { short: 'y', help: 'do not ask before --discard all' },
     json: { help: 'print one JSON object' },
-    ...SESSION_OPTIONS,
+    ...SESSION_CONNECT_OPTIONS,
   },
 } as const
 
@@ -65,8 +65,8 @@ export async function runQueue(args: readonly string[], environment: Environment
     const isMissing = (await client.exists(path)) === null
     if (isMissing)
       environment.error(`${shownText(path)} does not exist: the path is wrong, or the servers have removed an empty queue\n`)
-    if (values.requeue !== undefined) return await mend(client, path, 'requeue', values, environment)
-    if (values.discard !== undefined) return await mend(client, path, 'discard', values, environment)
+    if (values.requeue !== undefined) return await requeueOrDiscard(client, path, 'requeue', values, environment)
+    if (values.discard !== undefined) return await requeueOrDiscard(client, path, 'discard', values, environment)
     const hasJobs = await show(client, queue, values, environment)
     if (!hasJobs && !isMissing) environment.error(await otherQueuesText(client, path))
     return 0
@@ -120,7 +120,7 @@ function moreText(count: number): string {
   return count > 0 ? `and ${count} more\n` : ''
 }
 
-async function mend(
+async function requeueOrDiscard(
   client: ZooKeeper,
   path: string,
   action: 'requeue' | 'discard',
@@ -147,8 +147,8 @@ async function mend(
   try {
     for await (const job of queue.allFailures()) {
       const isNamed = [jobIdOf(job.path), job.path].filter((word) => wanted.delete(word)).length > 0
-      if (isAll || isNamed) await (closing ??= closeClaims(client, `${path}/failed`))
-      if ((isAll || isNamed) && batch.push(job) === AT_ONCE) await flush()
+      if (isAll || isNamed) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
+      if ((isAll || isNamed) && batch.push(job) === CONCURRENT_JOBS_MAX) await flush()
       if (!isAll && wanted.size === 0) break
     }
     await flush()
@@ -165,7 +165,7 @@ async function mend(
  * A job is claimed before it moves, and the recipe would create the directory of the claims with the open ACL. So this creates it
  * with the ACL of the queue, and keeps the servers from removing it before the session ends.
  */
-async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
+async function protectClaimsDirectory(client: ZooKeeper, queue: string): Promise<void> {
   const claims = `${queue}/taken`
   const { acl } = await inheritedAcl(client, queue, {})
   const isNew = (await client.exists(claims)) === null
@@ -178,7 +178,7 @@ async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
     if (isNew) await client.create(claims, '', { mode: 'container', ...(acl && { acl }) }).catch(createPersistent)
     await client.create(`${claims}/_tskeeper_command_${hexText(client.sessionId)}`, '', { mode: 'ephemeral' })
   } catch (error) {
-    if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return closeClaims(client, queue)
+    if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return protectClaimsDirectory(client, queue)
     throw error
   }
   // Delete the new directory and fail if it is open to everyone because the queue's ACL was masked and not inherited.

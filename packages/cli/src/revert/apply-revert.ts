@@ -7,13 +7,13 @@ import { formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { applyPlan, CONFLICT_CODES, type PlanOutcome } from '../subtree/apply-plan.ts'
-import type { ChangePlan, CreatedKind, PlanStep } from '../subtree/change-plan.ts'
+import type { ChangePlan, CreateModeOptions, PlanStep } from '../subtree/change-plan.ts'
 import { dryRun, dryRunSetAcl } from '../subtree/dry-run.ts'
-import type { ChangeContext } from '../subtree/interruption.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import type { CounterRaise } from '../subtree/sequence-counters.ts'
+import type { SubtreeChangeContext } from '../subtree/signal-interruption.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
-import { describeFailure } from '../text/error-text.ts'
+import { toShellError } from '../text/error-text.ts'
 import type { RevertPlan, RevertStep } from './revert-plan.ts'
 
 /**
@@ -41,7 +41,7 @@ export async function checkRevertSteps(
     const verb = { create: 'create', delete: 'delete', set: 'write', 'set-acl': 'set the ACL of' }[step.type]
     const what = step === trials.get('ttl') ? 'TTL nodes' : shownText(step.path)
     throw new CommandError(
-      `Nothing was changed: the servers refuse to ${verb} ${what}\n${describeFailure(error, step.path).message}`,
+      `Nothing was changed: the servers refuse to ${verb} ${what}\n${toShellError(error, step.path).message}`,
     )
   })
 }
@@ -58,7 +58,7 @@ function tryStep(client: ZooKeeper, step: RevertStep): Promise<ZooKeeperError | 
 export function applyRevert(
   client: ZooKeeper,
   plan: RevertPlan,
-  context: ChangeContext,
+  context: SubtreeChangeContext,
   raises: ReadonlyMap<string, CounterRaise> = new Map(),
 ): Promise<PlanOutcome> {
   // The present readers of these nodes must not see their past data, so their ACLs change together with the data.
@@ -83,7 +83,7 @@ export function applyRevert(
   return applyPlan(client, { steps, raises, skipsChanged: true, report }, context)
 }
 
-function kindOf({ kind, ttlMs }: PastNode): CreatedKind {
+function kindOf({ kind, ttlMs }: PastNode): CreateModeOptions {
   if (kind === 'ttl' && ttlMs !== null) return { mode: 'ttl', ttlMs }
   return { mode: kind === 'container' ? 'container' : 'persistent' }
 }

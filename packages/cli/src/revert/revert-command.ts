@@ -3,40 +3,40 @@
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { LineOutput } from '../command/line-output.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { DEFAULT_CLIENT_ADDRESS, withoutChroot } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import {
-  connectorOf,
+  discoverHistoryServers,
   HISTORY_LOCATION_OPTIONS,
   type HistoryLocation,
   hasLocalData,
-  historyLocationAt,
+  openHistoryConnector,
   serversToQuery,
   singlePathArgument,
 } from '../history/history-location.ts'
 import type { PlanOutcome } from '../subtree/apply-plan.ts'
-import { pathList } from '../subtree/comparison.ts'
-import { interruptible } from '../subtree/interruption.ts'
 import { absolutePathUnder, type LiveNode, readLiveSubtree } from '../subtree/node-record.ts'
 import {
-  COUNTERS_HELP,
-  type CounterPolicy,
+  COUNTERS_OPTION_HELP,
+  type CounterCopyPolicy,
   type CounterRaise,
-  counterPolicy,
+  parseCounterPolicy,
   planCounterRaises,
 } from '../subtree/sequence-counters.ts'
+import { runInterruptibly } from '../subtree/signal-interruption.ts'
+import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
-import { describeFailure } from '../text/error-text.ts'
-import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../text/time-arguments.ts'
+import { toShellError } from '../text/error-text.ts'
+import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
-import { finalCounters, requiredCounters } from './revert-counters.ts'
+import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
 import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
 
@@ -45,12 +45,12 @@ const SYNTAX = {
   operands: 'PATH',
   description:
     'Returns a subtree to an earlier state while its clients keep working. It first shows the changes and asks for ' +
-    `confirmation.\nMOMENT is ${MOMENT_HELP}.`,
+    `confirmation.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment to return to' },
     json: { help: 'print the steps and the result as JSON, and all other text to stderr' },
     yes: { help: 'do not ask for confirmation' },
-    counters: { value: 'all|none', help: COUNTERS_HELP },
+    counters: { value: 'all|none', help: COUNTERS_OPTION_HELP },
     'trust-history': { help: 'do not verify that the history is exact, is complete and belongs to these servers' },
     ...HISTORY_LOCATION_OPTIONS,
     server: {
@@ -72,12 +72,12 @@ export async function runRevert(args: readonly string[], environment: Environmen
   if (given === null) return 0
   const { values } = given
   const typed = singlePathArgument(given.positionals, SYNTAX)
-  const moment = parseMoment('--to', values.to, Date.now())
+  const moment = parsePointInTime('--to', values.to, Date.now())
   const settings = new ConnectSettings(values, environment, 'revert')
   const [servers, session] = [settings.servers, await settings.session()]
   let client: ZooKeeper | null = null
   try {
-    const counters = counterPolicy('--counters', values.counters ?? null)
+    const counters = parseCounterPolicy('--counters', values.counters ?? null)
     // The history uses absolute server paths, so resolve the chroot here and connect without it.
     const path = absolutePathUnder(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
@@ -93,7 +93,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     if (!isZooKeeperError(error) && !(error instanceof ShellError)) throw error
     // The shell's message for a bad argument names a path, which does not fit an invalid connect string.
     const isBadAddress = client === null && isZooKeeperError(error, 'BAD_ARGUMENTS')
-    throw new CommandError(isBadAddress ? error.message : describeFailure(error, null).message)
+    throw new CommandError(isBadAddress ? error.message : toShellError(error, null).message)
   } finally {
     await client?.close()
   }
@@ -107,11 +107,11 @@ async function historyLocation(
 ): Promise<HistoryLocation> {
   const location = { ...values, server: undefined }
   // Share one connector, so that connection warnings are printed even for queries whose other warnings are suppressed.
-  if (location.admin !== undefined) return { ...location, connector: await connectorOf(location, environment) }
+  if (location.admin !== undefined) return { ...location, connector: await openHistoryConnector(location, environment) }
   const isLocal = values.server !== undefined && hasLocalData(environment)
   return isLocal || (await serversToQuery(location, environment)) === null
     ? location
-    : historyLocationAt(servers, location, environment)
+    : discoverHistoryServers(servers, location, environment)
 }
 
 interface Report {
@@ -122,7 +122,12 @@ interface Report {
   readonly skipped: readonly string[]
 }
 
-async function revert(request: RevertRequest, source: RevertSource, counters: CounterPolicy, isAgreed: boolean): Promise<Report> {
+async function revert(
+  request: RevertRequest,
+  source: RevertSource,
+  counters: CounterCopyPolicy,
+  isAgreed: boolean,
+): Promise<Report> {
   const { client, path, environment } = request
   environment.progress?.('Reading the present nodes')
   await client.sync()
@@ -130,7 +135,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   warnOfFastClock(request, now)
   const plan = planRevert(source.nodes, now)
   await checkRevertSteps(client, plan, await withParent(request, now, plan))
-  const wanted = counters === 'none' ? [] : await requiredCounters(source, now, plan, request)
+  const wanted = counters === 'none' ? [] : await requiredSequenceCounters(source, now, plan, request)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
@@ -156,7 +161,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
     await refuseOutdated(client, plan)
   }
   environment.progress?.(`Reverting ${plan.steps.length} nodes`)
-  const outcome = await interruptible({ operation: {}, environment, warn }, (context) =>
+  const outcome = await runInterruptibly({ operation: {}, environment, warn }, (context) =>
     applyRevert(client, plan, context, raises),
   )
   environment.out(outcomeText(outcome))
@@ -170,7 +175,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
  */
 function warnOfFastClock({ moment, environment }: RevertRequest, now: ReadonlyMap<string, LiveNode>): void {
   const lastMs = [...now.values()].reduce((latest, { stat }) => Math.max(latest, stat.mtime), 0)
-  if ('zxid' in moment || lastMs <= Date.now() + CLOCK_SKEW_MS) return
+  if ('zxid' in moment || lastMs <= Date.now() + CLOCK_SKEW_TOLERANCE_MS) return
   environment.error(
     `A change is dated ${timeText(lastMs)}, in the future. The leader's clock is ahead of this one, ` +
       'so that time may stand for an earlier state than you mean. A zxid as the moment is exact\n',
@@ -207,15 +212,15 @@ async function refuseOutdated(client: ZooKeeper, { steps }: RevertPlan): Promise
   })
   if (changed.size === 0) return
   throw new CommandError(
-    `Nothing was changed, because another client has changed these nodes since the preview: ${pathList([...changed].sort())}\n` +
+    `Nothing was changed, because another client has changed these nodes since the preview: ${truncatedPathList([...changed].sort())}\n` +
       'Run the command again. With --yes it skips such nodes and reverts the others',
   )
 }
 
 function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, environment: Environment): void {
-  const output = new LineOutput(environment)
+  const output = new BufferedOutput(environment)
   for (const step of plan.steps) output.write(`${revertStepText(step)}\n`)
-  for (const [path, to] of [...finalCounters(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1)))
+  for (const [path, to] of [...sequenceCountersAfterRevert(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1)))
     output.write(`# ${shownText(path)}  sequence counter to ${to}\n`)
   const notes = [
     ['Kept, since they belong to current clients', plan.kept],
@@ -224,13 +229,13 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
     ['Not reverted, since ephemeral nodes of clients are in their place', plan.blocked],
     ['ACL not reverted, since you lack the admin permission on these nodes (nor data that new readers would see)', plan.locked],
   ] as const
-  for (const [note, paths] of notes) if (paths.length > 0) output.write(`${note}: ${pathList(paths)}\n`)
+  for (const [note, paths] of notes) if (paths.length > 0) output.write(`${note}: ${truncatedPathList(paths)}\n`)
   output.flush()
 }
 
 function outcomeText({ doneCount, changed, overwritten }: PlanOutcome): string {
   const lines = [doneCount === 1 ? 'Reverted 1 node.' : `Reverted ${doneCount} nodes.`]
-  if (changed.length > 0) lines.push(`Skipped, since another client has changed them meanwhile: ${pathList(changed)}`)
+  if (changed.length > 0) lines.push(`Skipped, since another client has changed them meanwhile: ${truncatedPathList(changed)}`)
   for (const { path, zxid } of overwritten) {
     lines.push(
       `${shownText(path)} had been deleted and created again meanwhile. To see the overwritten data: tskeeper get ${shownText(path)} --at ${hexText(zxid - 1n)}`,

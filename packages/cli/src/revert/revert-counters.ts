@@ -8,7 +8,12 @@ import { CommandError } from '../command/command-error.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
 import { queryHistory } from '../history/query-history.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
-import { type CounterRaise, type RequiredCounter, sequenceCounterAfter, sequenceCounterOf } from '../subtree/sequence-counters.ts'
+import {
+  type CounterRaise,
+  type RequiredCounter,
+  sequenceCounterAfterChild,
+  sequenceCounterOf,
+} from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
 import { type RevertRequest, type RevertSource, withoutWarnings } from './revert-source.ts'
 
@@ -16,7 +21,7 @@ import { type RevertRequest, type RevertSource, withoutWarnings } from './revert
  * A node's history after the target moment. If its sequence counter was `n` at that moment, the highest value since then is
  * `max(n + added, floor)`.
  */
-interface LaterLife {
+interface LaterNodeHistory {
   added: number
   floor: number
   isDeleted: boolean
@@ -26,14 +31,14 @@ interface LaterLife {
 }
 
 /** Computes the sequence counters that the revert must raise. Warns about counters that cannot be determined. */
-export async function requiredCounters(
+export async function requiredSequenceCounters(
   source: RevertSource,
   now: ReadonlyMap<string, LiveNode>,
   { steps }: RevertPlan,
   request: RevertRequest,
 ): Promise<RequiredCounter[]> {
   const created = new Set(steps.filter(({ type }) => type === 'create').map(({ path }) => path))
-  const lives = new Map<string, LaterLife>()
+  const lives = new Map<string, LaterNodeHistory>()
   const lasting = [...source.nodes].filter(([path, { kind }]) => {
     return kind !== 'ephemeral' && (created.has(path) || now.get(path)?.stat.ephemeralOwner === 0n)
   })
@@ -41,7 +46,7 @@ export async function requiredCounters(
     const hasSurvived = source.successor === null && now.get(path)?.stat.czxid === stat.czxid
     lives.set(path, { added: 0, floor: 0, isDeleted: false, isSequential: false, hasSurvived })
   }
-  const isComplete = await readLaterLives(source, lives, request).catch((error: unknown) => {
+  const isComplete = await readLaterHistories(source, lives, request).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     return false
   })
@@ -56,7 +61,7 @@ export async function requiredCounters(
     const life = later?.hasSurvived === true && !mayBeSetBack ? undefined : later
     const then = sequenceCounterOf(past.stat)
     const byName = (names: readonly string[]): number =>
-      names.reduce((most, name) => Math.max(most, sequenceCounterAfter(name, then)), 0)
+      names.reduce((most, name) => Math.max(most, sequenceCounterAfterChild(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
     if (later !== undefined && !request.isTrusted) {
       // A missing part of the history may hold a restore, or a whole lifetime of a deleted node.
@@ -90,7 +95,10 @@ export async function requiredCounters(
 }
 
 /** The next sequence number of each node after the revert, including the increase from recreated children. */
-export function finalCounters({ steps }: RevertPlan, raises: ReadonlyMap<string, CounterRaise>): Map<string, number> {
+export function sequenceCountersAfterRevert(
+  { steps }: RevertPlan,
+  raises: ReadonlyMap<string, CounterRaise>,
+): Map<string, number> {
   const creations = creationCounts(steps)
   return new Map([...raises].map(([path, { to }]) => [path, to + (creations.get(path) ?? 0)]))
 }
@@ -117,15 +125,15 @@ async function parentCounter(
   created: ReadonlySet<string>,
 ): Promise<RequiredCounter[]> {
   const name = baseName(path)
-  const to = source.parentCounter === null ? counterAfterName(name) : sequenceCounterAfter(name, source.parentCounter)
+  const to = source.parentCounter === null ? counterAfterName(name) : sequenceCounterAfterChild(name, source.parentCounter)
   const stat = to > 0 && created.has(path) ? await client.exists(parentPath(path)) : null
   return stat === null ? [] : [{ path: parentPath(path), from: sequenceCounterOf(stat), to, least: to - 1, isOwn: false }]
 }
 
 /** Updates `lives` from the history. Returns whether that is complete from the target moment until now. */
-async function readLaterLives(
+async function readLaterHistories(
   { location, zxid, successor, isBehind }: RevertSource,
-  lives: ReadonlyMap<string, LaterLife>,
+  lives: ReadonlyMap<string, LaterNodeHistory>,
   request: RevertRequest,
 ): Promise<boolean> {
   const { path, environment } = request
@@ -151,16 +159,16 @@ async function readLaterLives(
     parent.added++
     parent.isSequential ||= counterAfterName(name) > 0
   }
-  return (successor === null || (await readLivesAfterRestore(successor, lives, request))) && isComplete
+  return (successor === null || (await readHistoriesAfterRestore(successor, lives, request))) && isComplete
 }
 
 /**
  * A restore resets the counters to those of the backup, so only the names of children show how far they rose afterwards. Returns
  * false if that history has a gap.
  */
-async function readLivesAfterRestore(
+async function readHistoriesAfterRestore(
   location: HistoryLocation,
-  lives: ReadonlyMap<string, LaterLife>,
+  lives: ReadonlyMap<string, LaterNodeHistory>,
   { path, environment }: RevertRequest,
 ): Promise<boolean> {
   let isComplete = true

@@ -7,10 +7,10 @@ import { isSameData } from '@tskeeper/history/tree-difference'
 import { baseName, childPath, PIN_NAME, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { type TreeView, truncatedResponseError } from '../history/query-history.ts'
-import { isSameAcl } from '../subtree/comparison.ts'
+import { type PastTreeView, truncatedResponseError } from '../history/query-history.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
-import { isMasked, maskPasswordHash } from '../text/acl-text.ts'
+import { isSameAcl } from '../subtree/subtree-diff.ts'
+import { hasMaskedPasswordHash, maskPasswordHash } from '../text/acl-text.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 
 export type RevertStep =
@@ -45,13 +45,13 @@ const SYSTEM_PATH = '/zookeeper'
 const QUOTA_USAGE = /^\/zookeeper\/quota\/.*\/zookeeper_stats$/
 
 /** Yields the nodes of the past subtree at `root`, parents first. */
-export function* pastNodes(tree: Pick<TreeView, 'node'>, root: string): Generator<[path: string, node: PastNode]> {
+export function* walkPastSubtree(tree: Pick<PastTreeView, 'node'>, root: string): Generator<[path: string, node: PastNode]> {
   const waiting = [root]
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     const node = path === SYSTEM_PATH ? null : tree.node(path)
     if (node === null && path !== root && path !== SYSTEM_PATH) throw truncatedResponseError(path)
     if (node === null) continue
-    if (node === 'denied' || node.acl.some(isMasked)) throw unreadableNodeError(path)
+    if (node === 'denied' || node.acl.some(hasMaskedPasswordHash)) throw unreadableNodeError(path)
     // Drop the temporary ACL entries that another command, such as `cp`, may have had on the node at that moment.
     yield [path, { ...node, acl: withoutTemporaryEntries(node.acl) }]
     for (const name of [...node.children].reverse()) waiting.push(path === '/' ? `/${name}` : `${path}/${name}`)
@@ -92,7 +92,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
     else if (live === undefined) creations.push({ type: 'create', path, past: node })
     else {
       // Servers mask password hashes for users without the admin permission.
-      const isLocked = live.acl.some(isMasked)
+      const isLocked = live.acl.some(hasMaskedPasswordHash)
       const acl = isLocked ? node.acl.map(maskPasswordHash) : node.acl
       const wouldReveal = isLocked && hasNewReaders(acl, live.acl)
       if (!isSameData(node.data, live.data) && !QUOTA_USAGE.test(path) && !wouldReveal)

@@ -11,11 +11,11 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { historyPointText, INEXACT_TREE_WARNING } from '../history/gap-warnings.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
-import { loadPastTree, type TreeView } from '../history/query-history.ts'
+import { loadPastTree, type PastTreeView } from '../history/query-history.ts'
 import { dryRun } from '../subtree/dry-run.ts'
-import { sequenceCounterAfter, sequenceCounterOf } from '../subtree/sequence-counters.ts'
+import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import { forEachConcurrently, ignoreErrorCodes, walkTree } from '../subtree/tree-walk.ts'
-import { addContainerPins, pastNodes, unreadableNodeError } from './revert-plan.ts'
+import { addContainerPins, unreadableNodeError, walkPastSubtree } from './revert-plan.ts'
 
 export interface RevertRequest {
   readonly client: ZooKeeper
@@ -92,7 +92,7 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   // sure to include the target moment.
   const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
   const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutWarnings(environment))
-  const nodes = new Map(pastNodes(tree, path))
+  const nodes = new Map(walkPastSubtree(tree, path))
   addContainerPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : historyPointText(tree.moment)
   const isReached = 'zxid' in moment || tree.moment?.missing === null || (end?.isLevel === true && owner === null)
@@ -116,10 +116,10 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
 
 async function readParentCounter(
   location: HistoryLocation,
-  tree: TreeView,
+  tree: PastTreeView,
   { path, moment, environment }: RevertRequest,
 ): Promise<number | null> {
-  if (sequenceCounterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
+  if (sequenceCounterAfterChild(baseName(path), SEQUENCE_MAX) === 0) return null
   const query = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
   const above = location.admin === undefined ? tree : await loadPastTree(location, query, withoutWarnings(environment))
@@ -211,7 +211,7 @@ async function compareEnd(location: HistoryLocation, { client, path, environment
   return { zxid: end.zxid, serversZxid: before, isLevel: end.zxid >= before, commonZxid, hasOtherChildren, reapablePaths }
 }
 
-function isHidden(tree: TreeView, path: string): boolean {
+function isHidden(tree: PastTreeView, path: string): boolean {
   const node = tree.node(path)
   return node === null || node === 'denied'
 }

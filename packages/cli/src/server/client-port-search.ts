@@ -13,13 +13,13 @@ export interface ConfigReader {
 }
 
 /** The address, if one was found, and the messages that describe the search. */
-export interface ClientPortSearch {
+export interface ClientPortSearchResult {
   readonly lines: readonly string[]
   readonly address: ClientAddress | null
 }
 
 /** Tries `clientPort`, then this server's `server.N` line in the main and the dynamic file, then `secureClientPort`. */
-export function findClientPort(reader: ConfigReader): ClientPortSearch {
+export function findClientPort(reader: ConfigReader): ClientPortSearchResult {
   const lines: string[] = []
   const plain = addressFrom(reader.keys, 'clientPort', false) ?? localAddress(reader, lines)
   const secure = addressFrom(reader.keys, 'secureClientPort', true)
@@ -75,7 +75,7 @@ function portNumber(text: string | undefined): number | null {
   return text !== undefined && /^\d+$/.test(text) && Number(text) > 0 && Number(text) <= 65535 ? Number(text) : null
 }
 
-function found(lines: readonly string[], address: ClientAddress): ClientPortSearch {
+function found(lines: readonly string[], address: ClientAddress): ClientPortSearchResult {
   const line = `Client port found: ${address.port}. Client address: ${address.host}. Client SSL: ${address.isSecure}.`
   return { lines: [...lines, line], address }
 }

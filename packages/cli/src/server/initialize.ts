@@ -16,7 +16,7 @@ import { helpText, readCommandLine } from '../command/command-line.ts'
 import { configuredDirectory, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
-import { locatePidFile, readServerPid } from './pid-file.ts'
+import { locatePidFile, readRunningServerPid } from './pid-file.ts'
 
 const OPTIONS = {
   configfile: { value: 'FILE', help: 'the configuration file that names the directories' },
@@ -124,7 +124,7 @@ function parseOptions(command: string, args: readonly string[], environment: Env
 
 function isServerRunning(settings: LaunchSettings, environment: Environment): boolean {
   const pidFile = locatePidFile(settings, environment)
-  return pidFile !== null && readServerPid(pidFile, settings, environment) !== null
+  return pidFile !== null && readRunningServerPid(pidFile, settings, environment) !== null
 }
 
 function occupied(name: string, directory: string): string {

@@ -26,7 +26,7 @@ function usualPidFile(settings: LaunchSettings, environment: Environment): strin
   const dataDir = configuredValue(settings, 'dataDir')
   if (dataDir === null) return null
   const [usual = null, ...others] = directoryNames(dataDir, existsSync).map((name) => `${name}/zookeeper_server.pid`)
-  return others.find((path) => readServerPid(path, settings, environment) !== null) ?? usual
+  return others.find((path) => readRunningServerPid(path, settings, environment) !== null) ?? usual
 }
 
 /** Returns null if the file does not exist. Throws a `CommandError` if it does not contain a process id. */
@@ -47,7 +47,7 @@ export function readPid(path: string): number | null {
  * Returns the process id in the file if that process is a server with this configuration, and otherwise null. After a reboot or
  * in a new container, the id may belong to another program or another server.
  */
-export function readServerPid(path: string, settings: LaunchSettings, environment: Environment): number | null {
+export function readRunningServerPid(path: string, settings: LaunchSettings, environment: Environment): number | null {
   const pid = readPid(path)
   if (pid === null || !isAlive(pid)) return null
   // `readPropertiesFile` tolerates a broken configuration, so that a server with ZOOPIDFILE can still be stopped.

@@ -1,7 +1,7 @@
 import { isAlive } from '@tskeeper/storage/disk/lock-holder'
 import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'
-import { locatePidFile, readServerPid } from './pid-file.ts'
+import { locatePidFile, readRunningServerPid } from './pid-file.ts'
 import { start } from './start.ts'
 import { stop } from './stop.ts'
 
@@ -13,7 +13,7 @@ const STEP_MS = 100
 /** Stops the server, waits, and starts it. */
 export async function restart(settings: LaunchSettings, environment: Environment): Promise<number> {
   const pidFile = locatePidFile(settings, environment)
-  const pid = pidFile === null ? null : readServerPid(pidFile, settings, environment)
+  const pid = pidFile === null ? null : readRunningServerPid(pidFile, settings, environment)
   await stop(settings, environment)
   await environment.sleep(PAUSE_MS)
   for (let waitedMs = PAUSE_MS; pid !== null && isAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS)

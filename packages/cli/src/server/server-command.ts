@@ -2,7 +2,7 @@
 // with 0, as Apache's does.
 
 import { nearestName, shownLines } from '@tskeeper/protocol/basics'
-import { EXIT_NOT_FOUND } from '../command/command-error.ts'
+import { EXIT_COMMAND_NOT_FOUND } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { isAutocreateDisabled, type LaunchSettings, printLauncherBanner, readLaunchSettings } from '../command/launch-settings.ts'
 
@@ -32,7 +32,7 @@ const verbs: ReadonlyMap<string, Verb> = new Map<string, Verb>(
     stop: async (settings, environment) => (await import('./stop.ts')).stop(settings, environment),
     restart: async (settings, environment) => (await import('./restart.ts')).restart(settings, environment),
     status: async (settings, environment) => (await import('./status.ts')).status(settings, environment),
-    'print-cmd': async (settings, environment) => (await import('./print-command.ts')).printCommand(settings, environment),
+    'print-cmd': async (settings, environment) => (await import('./print-start-command.ts')).printCommand(settings, environment),
     version: async (_settings, environment) => {
       const { BUILT_ON, SERVER_VERSION, COMPATIBLE_RELEASE } = await import('../command/version.ts')
       environment.out(`Apache ZooKeeper, version ${COMPATIBLE_RELEASE}-tskeeper.${SERVER_VERSION} ${BUILT_ON} UTC\n`)
@@ -61,7 +61,7 @@ export async function runServerCommand(args: readonly string[], environment: Env
     environment.error(
       `There is no server ${verb}.${meant === null ? '' : ` Did you mean server ${meant}?`}\n${usage('tskeeper server')}`,
     )
-    return EXIT_NOT_FOUND
+    return EXIT_COMMAND_NOT_FOUND
   }
   return runVerb(parsed, environment, 'tskeeper server')
 }

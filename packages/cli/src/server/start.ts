@@ -6,9 +6,9 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { createFile } from '@tskeeper/storage/disk/node-file-access'
 import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { type LaunchSettings, outputFile, serverCommandLine } from '../command/launch-settings.ts'
+import { type LaunchSettings, serverCommandLine, serverOutputPath } from '../command/launch-settings.ts'
 import { programDirectory } from '../command/program-paths.ts'
-import { locatePidFile, readServerPid } from './pid-file.ts'
+import { locatePidFile, readRunningServerPid } from './pid-file.ts'
 import { serverEnvironment } from './server-environment.ts'
 
 /** A server that is still running after this time counts as started. */
@@ -24,12 +24,12 @@ export async function start(settings: LaunchSettings, environment: Environment):
   environment.out('Starting zookeeper ... ')
   const pidFile = locatePidFile(settings, environment)
   if (pidFile === null) return fail('FAILED TO START', whyNoDataDir(settings), environment)
-  const runningPid = readServerPid(pidFile, settings, environment)
+  const runningPid = readRunningServerPid(pidFile, settings, environment)
   if (runningPid !== null) {
     environment.out(`already running as process ${runningPid}.\n`)
     return 1
   }
-  const logFile = outputFile(settings, environment)
+  const logFile = serverOutputPath(settings, environment)
   const child = launch(settings, logFile, environment)
   if (child instanceof Error) return fail('SERVER DID NOT START', child.message, environment)
   try {

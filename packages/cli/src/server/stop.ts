@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs'
 import { isAlive } from '@tskeeper/storage/disk/lock-holder'
 import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'
-import { locatePidFile, readPid, readServerPid } from './pid-file.ts'
+import { locatePidFile, readPid, readRunningServerPid } from './pid-file.ts'
 
 /** The shortest delay between sending SIGTERM and printing STOPPED. */
 const PAUSE_MS = 1000
@@ -19,7 +19,7 @@ export async function stop(settings: LaunchSettings, environment: Environment): 
     environment.out(`no zookeeper to stop (could not find file ${pidFile ?? 'zookeeper_server.pid'})\n`)
     return 0
   }
-  const pid = readServerPid(pidFile, settings, environment)
+  const pid = readRunningServerPid(pidFile, settings, environment)
   if (pid === null) {
     const what = isAlive(writtenPid) ? 'is another program now' : 'has ended'
     environment.out(`no zookeeper to stop (process ${writtenPid} in ${pidFile} ${what})\n`)

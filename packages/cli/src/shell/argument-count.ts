@@ -1,14 +1,14 @@
 // Rejects arguments that would make a command write something other than the user intended.
 
 import { ShellError } from '../command/shell-error.ts'
-import { readAcl } from '../text/acl-text.ts'
-import type { CommandCall } from './command.ts'
+import { parseAclArgument } from '../text/acl-text.ts'
+import type { CommandInvocation } from './command.ts'
 
 /** Thrown for a line with extra arguments, which Apache's shell and release 0.1.0 silently ignore. */
 export class SuperfluousWordsError extends ShellError {}
 
 /** Returns a check that rejects more than `wordsMax` arguments. */
-export function maxArguments(wordsMax: number): (call: CommandCall) => void {
+export function maxArgumentsCheck(wordsMax: number): (call: CommandInvocation) => void {
   return ({ command, words }) => {
     const unexpected = words[wordsMax]
     if (unexpected === undefined) return
@@ -18,9 +18,9 @@ export function maxArguments(wordsMax: number): (call: CommandCall) => void {
   }
 }
 
-/** Like `maxArguments`, where the last argument is an ACL. An invalid ACL is left for the command to report, as in Apache's shell. */
-export function maxArgumentsWithAcl(wordsMax: number): (call: CommandCall) => void {
+/** Like `maxArgumentsCheck`, where the last argument is an ACL. An invalid ACL is left for the command to report, as in Apache's shell. */
+export function maxArgumentsWithAclCheck(wordsMax: number): (call: CommandInvocation) => void {
   return (call) => {
-    if (readAcl(call.words[wordsMax - 1] ?? '').acl.length > 0) maxArguments(wordsMax)(call)
+    if (parseAclArgument(call.words[wordsMax - 1] ?? '').acl.length > 0) maxArgumentsCheck(wordsMax)(call)
   }
 }

@@ -1,13 +1,13 @@
 // The shell's built-in commands, which control the session and the shell instead of nodes.
 
 import { ShellError } from '../command/shell-error.ts'
-import { type CommandCall, type CommandResult, optionLines, type ShellCommand } from './command.ts'
+import { type CommandInvocation, type CommandResult, optionHelpLines, type ShellCommand } from './command.ts'
 import { serverCommands } from './command-table.ts'
-import type { History } from './history.ts'
+import type { CommandHistory } from './history.ts'
 
 /** The operations on the shell that built-in commands use. */
 export interface ShellControl {
-  readonly history: History
+  readonly history: CommandHistory
   /** Whether events are printed. */
   printsWatches: boolean
   open(servers: string | undefined): Promise<void>
@@ -23,7 +23,7 @@ export interface Builtin extends Omit<ShellCommand, 'run' | 'options'> {
   readonly needsSession: boolean
   /** Whether the command also prints `Not connected` if there is no live session. */
   readonly tellsSession?: boolean
-  readonly run: (call: CommandCall, shell: ShellControl) => Promise<CommandResult>
+  readonly run: (call: CommandInvocation, shell: ShellControl) => Promise<CommandResult>
 }
 
 const quit: Builtin = {
@@ -124,14 +124,14 @@ export function usageText(): string[] {
 }
 
 /** Lists the commands that Apache's shell lacks. */
-export function extraCommandsText(): string {
+export function nonApacheCommandsText(): string {
   const extras = [...serverCommands, ...builtins].filter((command) => command.isExtra === true)
   const names = extras.map((command) => command.name).sort()
   return `Only here: ${names.join(', ')}; for details, type help and the name`
 }
 
 /** Whether the command is one that Apache's shell lacks. */
-export function isExtraCommand(words: readonly string[]): boolean {
+export function isNonApacheCommand(words: readonly string[]): boolean {
   return [...serverCommands, ...builtins].some((command) => command.isExtra === true && command.name === words[0])
 }
 
@@ -140,18 +140,18 @@ export function commandNames(): string[] {
   return [...serverCommands, ...builtins].map((command) => command.name).sort()
 }
 
-async function help(call: CommandCall): Promise<CommandResult> {
+async function help(call: CommandInvocation): Promise<CommandResult> {
   const [name] = call.words
-  if (name === undefined) return { out: [...usageText(), '', extraCommandsText()], json: { commands: commandNames() } }
+  if (name === undefined) return { out: [...usageText(), '', nonApacheCommandsText()], json: { commands: commandNames() } }
   const command = [...serverCommands, ...builtins].find((candidate) => candidate.name === name)
   if (command === undefined)
     throw new ShellError(`Command not found: Command not found ${name}`, { code: 'NO_COMMAND', exitCode: 127 })
-  const options = 'options' in command ? optionLines(command.options) : []
+  const options = 'options' in command ? optionHelpLines(command.options) : []
   const lines = [`${name} ${command.synopsis}`, command.purpose, ...options]
   return { out: lines, json: { name, synopsis: command.synopsis, purpose: command.purpose } }
 }
 
-async function printWatches(call: CommandCall, shell: ShellControl): Promise<CommandResult> {
+async function printWatches(call: CommandInvocation, shell: ShellControl): Promise<CommandResult> {
   const [wanted] = call.words
   const json = (): CommandResult['json'] => ({ printwatches: shell.printsWatches })
   if (wanted === undefined) return { out: [`printwatches is ${shell.printsWatches ? 'on' : 'off'}`], json: json() }
@@ -159,7 +159,7 @@ async function printWatches(call: CommandCall, shell: ShellControl): Promise<Com
   return { json: json() }
 }
 
-async function redo(call: CommandCall, shell: ShellControl): Promise<CommandResult> {
+async function redo(call: CommandInvocation, shell: ShellControl): Promise<CommandResult> {
   const [text] = call.words
   if (text === undefined) return { json: null }
   const line = shell.history.redo(call.intOf(text), (entered) => entered.trim().split(/\s+/)[0] === 'redo')

@@ -6,7 +6,7 @@ import { validatePath } from '@tskeeper/protocol'
 import type { Environment } from '../command/environment.ts'
 import type { OptionSpec, ParsedArguments } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
-import type { TreeClient } from '../subtree/tree-client.ts'
+import type { ReadOnlyTreeClient } from '../subtree/read-only-tree-client.ts'
 import type { JsonValue } from '../text/json-values.ts'
 import type { ColourizeFn } from './terminal.ts'
 
@@ -23,8 +23,8 @@ export interface CommandResult {
 }
 
 /** The context of a read-only command. */
-export interface ReadContext {
-  readonly client: TreeClient
+export interface ReadCommandContext {
+  readonly client: ReadOnlyTreeClient
   /** Pass this to every client operation, so that Ctrl-C cancels it. */
   readonly operation: OperationOptions
   readonly signal: AbortSignal
@@ -42,12 +42,12 @@ export interface ReadContext {
 }
 
 /** The context of a command that needs a session, but nothing else of the shell. */
-export interface NodeContext extends ReadContext {
+export interface SessionCommandContext extends ReadCommandContext {
   readonly client: ZooKeeper
 }
 
 /** The context of any command. */
-export interface CommandContext extends NodeContext {
+export interface CommandContext extends SessionCommandContext {
   /** Adds an identity to the session. */
   addAuth(credentials: AuthCredentials): Promise<void>
   /** Connects to another ensemble with the same identities. The client is closed when the command ends. */
@@ -55,7 +55,7 @@ export interface CommandContext extends NodeContext {
 }
 
 /** Runs a command. */
-export type RunCommand = (call: CommandCall, context: CommandContext) => Promise<CommandResult>
+export type ShellCommandHandler = (call: CommandInvocation, context: CommandContext) => Promise<CommandResult>
 
 /** A row of the table of commands. */
 export interface ShellCommand {
@@ -73,33 +73,33 @@ export interface ShellCommand {
   /** The free-text argument is required unless this option is given. */
   readonly textOption?: string
   /** Validates the arguments before any request is sent, and throws if they are invalid. */
-  readonly check?: (call: CommandCall) => void
+  readonly check?: (call: CommandInvocation) => void
   /** Whether the usage line is followed by the table of options. */
   readonly hasOptionTable?: boolean
   /** Apache's shell lacks this command, so it is omitted from the usage text that scripts compare. */
   readonly isExtra?: boolean
-  readonly run: RunCommand
+  readonly run: ShellCommandHandler
 }
 
 /** A command that also works on a past tree. */
 export interface ReadCommand extends ShellCommand {
-  readonly run: (call: CommandCall, context: ReadContext) => Promise<CommandResult>
+  readonly run: (call: CommandInvocation, context: ReadCommandContext) => Promise<CommandResult>
 }
 
 /** A command that also works without the shell. */
-export interface NodeCommand extends ShellCommand {
-  readonly run: (call: CommandCall, context: NodeContext) => Promise<CommandResult>
+export interface SessionCommand extends ShellCommand {
+  readonly run: (call: CommandInvocation, context: SessionCommandContext) => Promise<CommandResult>
 }
 
 export const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"
 
 /** The context of a command that runs without the shell, as in `tskeeper get`. */
-export function oneShotContext<Client extends TreeClient>(
+export function oneShotContext<Client extends ReadOnlyTreeClient>(
   client: Client,
   isJson: boolean,
   print: (line: string) => void,
   environment: Environment,
-): ReadContext & { readonly client: Client } {
+): ReadCommandContext & { readonly client: Client } {
   const { signal } = new AbortController()
   const warn = (line: string): void => environment.error(`${line}\n`)
   return {
@@ -117,7 +117,7 @@ export function oneShotContext<Client extends TreeClient>(
 }
 
 /** A command with its parsed arguments and options. */
-export class CommandCall {
+export class CommandInvocation {
   readonly command: ShellCommand
   readonly words: readonly string[]
   private readonly options: ReadonlyMap<string, string>
@@ -135,7 +135,7 @@ export class CommandCall {
 
   /** The first argument. Throws unless it is a valid path. */
   get path(): string {
-    return validPath(this.rawPath)
+    return requireValidPath(this.rawPath)
   }
 
   has(option: string): boolean {
@@ -169,11 +169,11 @@ export class CommandCall {
 export function usageLines(command: ShellCommand): string[] {
   const line = `${command.name} ${command.synopsis}`
   if (command.hasOptionTable !== true) return [line]
-  return [line, ...optionLines(command.options.filter((option) => option.isExtra !== true))]
+  return [line, ...optionHelpLines(command.options.filter((option) => option.isExtra !== true))]
 }
 
 /** The table of options, in alphabetical order. */
-export function optionLines(options: readonly OptionSpec[]): string[] {
+export function optionHelpLines(options: readonly OptionSpec[]): string[] {
   const names = options.map((option) => `-${option.name}${option.value === undefined ? '' : ' <arg>'}`)
   const width = Math.max(0, ...names.map((name) => name.length))
   return options
@@ -182,13 +182,13 @@ export function optionLines(options: readonly OptionSpec[]): string[] {
 }
 
 /** Returns the path, or throws if it is invalid. */
-export function validPath(path: string): string {
+export function requireValidPath(path: string): string {
   const problem = validatePath(path)
   if (problem !== null) throw new ShellError(problem, { code: 'BAD_ARGUMENTS', path })
   return path
 }
 
 /** `[a, b]`. */
-export function listText(items: readonly string[]): string {
+export function bracketedListText(items: readonly string[]): string {
   return `[${items.join(', ')}]`
 }

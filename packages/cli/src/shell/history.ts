@@ -4,7 +4,7 @@ import { ShellError } from '../command/shell-error.ts'
 const DISPLAYED_COUNT = 11
 
 /** The lines that were entered, numbered from 0. */
-export class History {
+export class CommandHistory {
   private readonly lines: string[] = []
 
   /** The number that the next line gets; the prompt shows it. */

@@ -6,13 +6,13 @@ import { resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { OptionSpec } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
-import type { CommandCall, ReadContext } from './command.ts'
+import type { CommandInvocation, ReadCommandContext } from './command.ts'
 
 /** The file name that means standard input. */
 export const STANDARD_INPUT = '-'
 
 /** Opens a file, or standard input for `-`. Standard input is available only to a command given on the command line. */
-export async function openInput(file: string, context: ReadContext): Promise<AsyncIterable<Uint8Array>> {
+export async function openInput(file: string, context: ReadCommandContext): Promise<AsyncIterable<Uint8Array>> {
   if (file === STANDARD_INPUT) {
     if (context.isSingleCommand) return process.stdin
     throw new ShellError(
@@ -29,7 +29,7 @@ export async function openInput(file: string, context: ReadContext): Promise<Asy
 }
 
 /** All bytes of the file, or of the standard input for `-`. */
-export async function readInput(file: string, context: ReadContext): Promise<Uint8Array> {
+export async function readInput(file: string, context: ReadCommandContext): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   for await (const chunk of await openInput(file, context)) chunks.push(chunk)
   return Buffer.concat(chunks)
@@ -58,10 +58,10 @@ export const DATA_FILE_OPTION: OptionSpec = {
 }
 
 /** Returns the content of the `-file` option's file if it is given, and otherwise `word`. */
-export async function dataOf(
-  call: CommandCall,
+export async function readDataArgument(
+  call: CommandInvocation,
   word: string | undefined,
-  context: ReadContext,
+  context: ReadCommandContext,
 ): Promise<Uint8Array | string | null> {
   const file = call.value(DATA_FILE_OPTION.name)
   return file === null ? (word ?? null) : readInput(file, context)

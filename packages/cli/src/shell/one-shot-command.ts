@@ -10,12 +10,19 @@ import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
 import { refuseInvalidUtf8, ShellError } from '../command/shell-error.ts'
 import { refuseUnreachable } from '../connect/four-letter-client.ts'
-import { SESSION_OPTIONS } from '../connect/options.ts'
+import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { readAcl } from '../text/acl-text.ts'
-import { describeFailure } from '../text/error-text.ts'
-import { CommandCall, LOGIN_ADVICE, type NodeCommand, oneShotContext, optionLines, validPath } from './command.ts'
+import { parseAclArgument } from '../text/acl-text.ts'
+import { toShellError } from '../text/error-text.ts'
+import {
+  CommandInvocation,
+  LOGIN_ADVICE,
+  oneShotContext,
+  optionHelpLines,
+  requireValidPath,
+  type SessionCommand,
+} from './command.ts'
 import { createCommand } from './commands/create.ts'
 import { watchCommand } from './commands/watch-view.ts'
 import { deleteCommand, setCommand } from './commands/write.ts'
@@ -23,7 +30,7 @@ import { DATA_FILE_OPTION, STANDARD_INPUT } from './input.ts'
 
 type Name = 'create' | 'set' | 'delete' | 'watch'
 
-const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
+const COMMANDS: Readonly<Record<Name, SessionCommand>> = {
   // `-e` is not offered, because an ephemeral node would be deleted as soon as the command exits.
   create: {
     ...createCommand,
@@ -51,8 +58,8 @@ To run a command instead, put it last, after two dashes. It runs at the start an
 
 const OPTIONS = {
   json: { help: 'print the result or the error as JSON' },
-  ...SESSION_OPTIONS,
-  server: { ...SESSION_OPTIONS.server, help: "client ports (default: TSKEEPER_SERVER, or else this machine's server)" },
+  ...SESSION_CONNECT_OPTIONS,
+  server: { ...SESSION_CONNECT_OPTIONS.server, help: "client ports (default: TSKEEPER_SERVER, or else this machine's server)" },
 } as const
 
 const EXIT_CODES: Readonly<Record<string, number>> = {
@@ -74,7 +81,7 @@ const EXIT_HELP =
 
 export async function runOneShotCommand(name: Name, args: readonly string[], environment: Environment): Promise<number> {
   const command = COMMANDS[name]
-  const description = [command.purpose, ...optionLines(command.options).map((line) => ` ${line}`), EXIT_HELP].join('\n')
+  const description = [command.purpose, ...optionHelpLines(command.options).map((line) => ` ${line}`), EXIT_HELP].join('\n')
   const syntax = { command: `tskeeper ${name}`, operands: command.synopsis, description, options: OPTIONS }
   const isJson = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined).includes('--json')
   let path: string | null = null
@@ -96,15 +103,11 @@ export async function runOneShotCommand(name: Name, args: readonly string[], env
     lines.forEach(print)
     return exitCode
   } catch (error) {
-    return report(
-      error instanceof CommandError ? new ShellError(error.message) : describeFailure(error, path),
-      isJson,
-      environment,
-    )
+    return report(error instanceof CommandError ? new ShellError(error.message) : toShellError(error, path), isJson, environment)
   }
 }
 
-async function callOf(command: NodeCommand, args: readonly string[], environment: Environment): Promise<CommandCall> {
+async function callOf(command: SessionCommand, args: readonly string[], environment: Environment): Promise<CommandInvocation> {
   const parsed = parse(command, args)
   const [words, options] = [[...parsed.words], new Map(parsed.options)]
   // The command of `watch` is all that follows the path and `--`.
@@ -129,12 +132,12 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
       environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)
     }
   }
-  if (command.name === 'create' && words[2] !== undefined && readAcl(words[2]).acl.length === 0)
+  if (command.name === 'create' && words[2] !== undefined && parseAclArgument(words[2]).acl.length === 0)
     throw new ShellError(`${words[2]} is not an ACL such as world:anyone:r. Data with spaces needs quotes`, {
       code: 'INVALID_ACL',
     })
-  const call = new CommandCall(command, { words, options })
-  validPath(command.name === 'create' && call.has('s') ? `${call.rawPath}1` : call.rawPath)
+  const call = new CommandInvocation(command, { words, options })
+  requireValidPath(command.name === 'create' && call.has('s') ? `${call.rawPath}1` : call.rawPath)
   command.check?.(call)
   return call
 }
@@ -147,11 +150,11 @@ async function hasInput(): Promise<boolean> {
 }
 
 /** Parses the options. Errors omit the Java exception name, which only scripts for Apache's shell expect. */
-function parse(command: NodeCommand, args: readonly string[]): ReturnType<typeof parseOptions> {
+function parse(command: SessionCommand, args: readonly string[]): ReturnType<typeof parseOptions> {
   try {
     return parseOptions(args, command.options)
   } catch (error) {
-    const problem = describeFailure(error, null).message.replace(/^\S+Exception: /, '')
+    const problem = toShellError(error, null).message.replace(/^\S+Exception: /, '')
     throw new ShellError(`${problem}. Data that starts with a dash goes after --. See tskeeper ${command.name} --help`)
   }
 }

@@ -1,8 +1,8 @@
 // Parses the arguments of `zkCli.sh`: options, optionally followed by one command.
 
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
-import { withoutSecrets } from '../command/secrets.ts'
-import { ACCESS_OPTIONS, type ConnectOptionValues } from '../connect/options.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
+import { AUTH_AND_TLS_OPTIONS, type ConnectOptionValues } from '../connect/options.ts'
 
 /** How the shell was called. */
 export interface ShellArguments {
@@ -26,7 +26,7 @@ const DEFAULT_SESSION_TIMEOUT_MS = 30_000
 
 const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help'])
 /** Matches the connection options with one or two dashes. Ignoring a TLS option could send credentials in plain text. */
-const SHARED = new RegExp(`^--?(server|${Object.keys(ACCESS_OPTIONS).join('|')})(?:=(.*))?$`, 's')
+const SHARED = new RegExp(`^--?(server|${Object.keys(AUTH_AND_TLS_OPTIONS).join('|')})(?:=(.*))?$`, 's')
 
 /** Unknown options are ignored, as in Apache's shell. */
 export function readShellArguments(args: readonly string[]): ShellArguments {

@@ -4,11 +4,11 @@ import { isatty } from 'node:tty'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { withoutSecrets } from '../command/secrets.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { preflightTls, type SessionTarget } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { commandNames, isExtraCommand } from './builtins.ts'
+import { commandNames, isNonApacheCommand } from './builtins.ts'
 import { Shell } from './shell.ts'
 import { readShellArguments, type ShellArguments } from './shell-arguments.ts'
 import { ShellSession, type ShellSessionOptions } from './shell-session.ts'
@@ -89,7 +89,7 @@ class ShellRun {
   constructor(parsed: ShellArguments, connection: Connection, environment: Environment) {
     this.parsed = parsed
     const isAlone = parsed.command !== null
-    this.hasPlainOutput = isAlone && isExtraCommand(parsed.command)
+    this.hasPlainOutput = isAlone && isNonApacheCommand(parsed.command)
     const isPersonHere = !isAlone && isatty(STDIN) && isatty(STDOUT)
     // A dumb terminal gets the prompt, but no line editing.
     const isInteractive = isPersonHere && environment.variables['TERM'] !== 'dumb'

@@ -13,7 +13,7 @@ import {
 import { messageOf } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { serverCount } from '../connect/options.ts'
-import { attemptLogger, type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
+import { connectFailureLogger, type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
 import { keeperErrorText } from '../text/error-text.ts'
 
 /** The longest wait for the server when closing. After that, the session is left to expire. */
@@ -127,7 +127,7 @@ export class ShellSession {
 
   /** Closes the current session and starts a new one, by default on the same servers. */
   async open(servers: string = this.connectString): Promise<void> {
-    const logger = attemptLogger((failure) => {
+    const logger = connectFailureLogger((failure) => {
       this.failedAttempts++
       this.lastFailure = failure
       this.wake()
@@ -177,7 +177,7 @@ export class ShellSession {
     const refused = new AbortController()
     let reason = 'no answer'
     let failedAttempts = 0
-    const logger = attemptLogger((failure) => {
+    const logger = connectFailureLogger((failure) => {
       reason = failure
       failedAttempts++
       if (failedAttempts >= serverCount(servers)) refused.abort()
@@ -281,7 +281,7 @@ function loginRefused(path: string | null, schemes: readonly string[], kerberosF
 }
 
 /** Formats an event as Apache's shell does: `WATCHER::` and the event, each after an empty line. */
-export function eventText(event: DisplayedEvent): string {
+export function watchedEventText(event: DisplayedEvent): string {
   const { state, type, path, zxid } = event
   return `\nWATCHER::\n\nWatchedEvent state:${state} type:${type} path:${path} zxid: ${zxid}\n`
 }

@@ -1,20 +1,20 @@
 // Runs command lines: finds the command, parses its arguments, waits for a connection, and prints the result.
 
 import { setMaxListeners } from 'node:events'
-import { EXIT_NOT_FOUND } from '../command/command-error.ts'
+import { EXIT_COMMAND_NOT_FOUND } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { describeFailure } from '../text/error-text.ts'
+import { toShellError } from '../text/error-text.ts'
 import type { JsonValue } from '../text/json-values.ts'
 import { SuperfluousWordsError } from './argument-count.ts'
-import { type Builtin, builtins, extraCommandsText, type ShellControl, usageText } from './builtins.ts'
-import { CommandCall, type CommandContext, type CommandResult, type ShellCommand } from './command.ts'
+import { type Builtin, builtins, nonApacheCommandsText, type ShellControl, usageText } from './builtins.ts'
+import { type CommandContext, CommandInvocation, type CommandResult, type ShellCommand } from './command.ts'
 import { olderSpellings, serverCommands } from './command-table.ts'
-import { History } from './history.ts'
-import { type DisplayedEvent, eventText, type ShellSession } from './shell-session.ts'
+import { CommandHistory } from './history.ts'
+import { type DisplayedEvent, type ShellSession, watchedEventText } from './shell-session.ts'
 import type { ColourizeFn } from './terminal.ts'
-import { type CommentSyntax, commandWords, JSON_FLAG } from './tokenizer.ts'
+import { type CommentSyntax, JSON_FLAG, wordsWithoutComment } from './tokenizer.ts'
 
 /** Releases a resource when its command ends. */
 type Cleanup = () => Promise<void>
@@ -41,7 +41,7 @@ export interface ShellOptions {
 }
 
 export class Shell implements ShellControl {
-  readonly history: History = new History()
+  readonly history: CommandHistory = new CommandHistory()
   printsWatches = true
   /** Whether any line was refused because it had too many arguments. */
   hasRefusedWords = false
@@ -84,7 +84,7 @@ export class Shell implements ShellControl {
   }
 
   async runLine(line: string): Promise<number> {
-    const words = commandWords(line, syntaxOf)
+    const words = wordsWithoutComment(line, syntaxOf)
     return words.length === 0 ? this.lastExitCode : this.run(words)
   }
 
@@ -97,7 +97,7 @@ export class Shell implements ShellControl {
       return await this.dispatch(rest, wantsJson)
     } catch (error) {
       if (error instanceof SuperfluousWordsError) this.hasRefusedWords = true
-      const failure = describeFailure(error, null)
+      const failure = toShellError(error, null)
       this.printFailure(failure, wantsJson)
       return failure.exitCode
     }
@@ -131,7 +131,7 @@ export class Shell implements ShellControl {
       output.out(`${JSON.stringify({ event: { ...event, zxid: event.zxid.toString() } })}\n`)
       return
     }
-    const text = eventText(event)
+    const text = watchedEventText(event)
     if (hasPlainOutput && event.path === null) output.error(text)
     else output.out(text, hasColour ? (displayed) => `\u001b[2m${displayed.slice(0, -1)}\u001b[22m\n` : undefined)
   }
@@ -158,7 +158,7 @@ export class Shell implements ShellControl {
     const { session } = this.options
     if (builtin.needsSession && !session.isAlive) return this.tellNotConnected(isJson)
     const row: ShellCommand = { ...builtin, options: [], run: async () => ({ json: null }) }
-    const call = new CommandCall(row, { words: rest, options: new Map() })
+    const call = new CommandInvocation(row, { words: rest, options: new Map() })
     checkWordCount(call)
     this.isUnderstood = true
     // `quit` returns the exit code of the previous command.
@@ -172,8 +172,8 @@ export class Shell implements ShellControl {
   private refuse(name: string, isJson: boolean): number {
     const message = `Command not found: Command not found ${name}`
     const text = [...usageText(), message].join('\n')
-    this.printFailure(new ShellError(isJson ? message : text, { code: 'NO_COMMAND', hint: extraCommandsText() }), isJson)
-    return EXIT_NOT_FOUND
+    this.printFailure(new ShellError(isJson ? message : text, { code: 'NO_COMMAND', hint: nonApacheCommandsText() }), isJson)
+    return EXIT_COMMAND_NOT_FOUND
   }
 
   private tellNotConnected(isJson: boolean): number {
@@ -185,7 +185,7 @@ export class Shell implements ShellControl {
   }
 
   private async runCommand(command: ShellCommand, rest: readonly string[], isJson: boolean): Promise<number> {
-    const call = new CommandCall(command, parseOptions(rest, command.options))
+    const call = new CommandInvocation(command, parseOptions(rest, command.options))
     checkWordCount(call)
     command.check?.(call)
     this.isUnderstood = true
@@ -208,7 +208,7 @@ export class Shell implements ShellControl {
       }
       return result.exitCode ?? 0
     } catch (error) {
-      throw describeFailure(error, path)
+      throw toShellError(error, path)
     } finally {
       this.running = null
       await Promise.all(cleanups.map((cleanup) => cleanup()))
@@ -275,7 +275,7 @@ function syntaxOf(name: string): CommentSyntax | null {
   return command === undefined ? null : { options: [], ...command }
 }
 
-function checkWordCount(call: CommandCall): void {
+function checkWordCount(call: CommandInvocation): void {
   const { wordsMin, wordsMax = Number.POSITIVE_INFINITY } = call.command
   if (call.words.length < wordsMin || call.words.length > wordsMax) throw call.usage()
 }
@@ -289,6 +289,6 @@ function takeJson(words: readonly string[]): { readonly isJson: boolean; readonl
 }
 
 /** Whether the command's purpose is to write the data of nodes to stdout. */
-function printsData({ name }: ShellCommand, call: CommandCall): boolean {
+function printsData({ name }: ShellCommand, call: CommandInvocation): boolean {
   return name === 'get' || name === 'watch' || (name === 'export' && (call.words[1] ?? '-') === '-')
 }

@@ -47,7 +47,7 @@ export function splitWords(line: string, quoted: Set<number> = new Set()): strin
  * marker such as `#` or `//`. Apache's shell has no comments and ignores extra words. So where the command requires an argument
  * or accepts data, such a word is an ordinary argument: `set /colour #fff # white` stores `#fff`.
  */
-export function commandWords(line: string, syntaxOf: (name: string) => CommentSyntax | null): string[] {
+export function wordsWithoutComment(line: string, syntaxOf: (name: string) => CommentSyntax | null): string[] {
   const quoted = new Set<number>()
   const words = splitWords(line, quoted)
   const unquoted = (index: number): string => (quoted.has(index) ? '' : (words[index] ?? ''))

@@ -6,20 +6,20 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
-import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
-import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../survey/archives.ts'
-import { DIGEST_MISMATCH_ADVICE } from '../survey/digests.ts'
+import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
+import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../survey/archive-status.ts'
+import { DIGEST_MISMATCH_ADVICE } from '../survey/digest-comparison.ts'
 import { capitalize, hasUnknownAddress, NON_MEMBER_ADVICE, notServingReason, softwareVersionOf } from '../survey/ensemble-info.ts'
 import {
   countsTowardQuorum,
   type EnsembleMemberStatus,
   type EnsembleStatus,
   measureEnsembleStatus,
-  multipleStandalonesText,
+  multipleStandaloneServersWarning,
 } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
-import { timeoutSeconds } from '../text/time-arguments.ts'
+import { parseTimeoutSeconds } from '../text/time-arguments.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500
@@ -37,9 +37,9 @@ const SYNTAX = {
     wait: { help: 'wait until all members except archives are in contact with the leader and have its data' },
     timeout: { value: 'TIME', help: `the limit for --wait, in seconds or as in 1h30m (default: ${TIMEOUT_SECONDS})` },
     json: { help: 'print the result as JSON' },
-    ...SERVER_OPTIONS,
+    ...ENSEMBLE_CONNECT_OPTIONS,
     auth: {
-      ...SERVER_OPTIONS.auth,
+      ...ENSEMBLE_CONNECT_OPTIONS.auth,
       help: "credentials, if Apache's servers require authentication to list their members (default: TSKEEPER_AUTH)",
     },
   },
@@ -50,7 +50,7 @@ export async function runStatus(args: readonly string[], environment: Environmen
   if (given === null) return 0
   const { wait: isWaiting, timeout, json: isJson } = given.values
   if (timeout !== undefined && !isWaiting) throw new CommandError('--timeout limits --wait, so it needs that option')
-  const seconds = timeoutSeconds(timeout, TIMEOUT_SECONDS)
+  const seconds = parseTimeoutSeconds(timeout, TIMEOUT_SECONDS)
   const connector = await Connector.open(connectTargetOf(given.values, given.positionals), environment)
   const start = await discoverySeedsOf(connector)
   environment.progress?.('Asking the members')
@@ -208,7 +208,7 @@ function verdictOf(status: EnsembleStatus): string {
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
     return areOthersUnknown(status)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
-      : (multipleStandalonesText(status.members.map(({ info }) => info)) ??
+      : (multipleStandaloneServersWarning(status.members.map(({ info }) => info)) ??
           'A standalone server has no other voter to take over.')
   }
   const { count, upCount, unknownCount, spareCount } = voters

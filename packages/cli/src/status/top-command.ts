@@ -7,10 +7,10 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
+import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { adminUnavailableReason, adminUrlOf, findEnsemble } from '../survey/find-ensemble.ts'
-import { type AbsentMember, type TopOutput, topLines } from './top-text.ts'
+import { type AbsentMember, formatTopOutput, type TopOutput } from './top-text.ts'
 
 /** The timeout of one `top` request, for which the member samples its load for two seconds. */
 const TIMEOUT_MS = 10_000
@@ -30,7 +30,7 @@ const SYNTAX = {
   options: {
     once: { help: 'measure for two seconds, print the result and exit (the default without a terminal)' },
     json: { help: 'like --once, as JSON' },
-    ...SERVER_OPTIONS,
+    ...ENSEMBLE_CONNECT_OPTIONS,
   },
 } as const
 
@@ -48,7 +48,7 @@ export async function runTop(args: readonly string[], environment: Environment):
   }
   let top = await meter.measure()
   for (let round = 1; top.largest === null && round < SIZE_ROUNDS_MAX; round++) top = await meter.measure()
-  environment.out(`${json ? JSON.stringify(top, null, 2) : topLines(top).join('\n')}\n`)
+  environment.out(`${json ? JSON.stringify(top, null, 2) : formatTopOutput(top).join('\n')}\n`)
   return 0
 }
 
@@ -137,7 +137,7 @@ async function refresh(
         const top = await meter.measure(quit.signal)
         // Move the terminal's earlier content into its scrollback, instead of overwriting it.
         if (round === 1) stdout.write('\n'.repeat(stdout.rows))
-        if (!quit.signal.aborted) draw(topLines(top, stdout.rows > 0 ? stdout : null))
+        if (!quit.signal.aborted) draw(formatTopOutput(top, stdout.rows > 0 ? stdout : null))
       } catch (error) {
         if (quit.signal.aborted) return
         if (!(error instanceof NoReportError) || error.isLoginRefused || round === 1) throw error

@@ -39,7 +39,7 @@ const NUMBER_WIDTH = 9
 const HELD_MS_MIN = 10
 
 /** With a screen, rows and lines are cut to fit it. */
-export function topLines(top: TopOutput, screen: Screen | null = null): string[] {
+export function formatTopOutput(top: TopOutput, screen: Screen | null = null): string[] {
   const { members, absent, clients, busiest, growing, largest } = top
   const memberCount = members.length + absent.length
   const source = memberCount === 1 ? members[0]?.address : `${members.length} of ${memberCount} members`

@@ -18,14 +18,14 @@ import {
 } from '@tskeeper/client'
 import { baseName, type ExpectedStat, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
-import { describeFailure } from '../text/error-text.ts'
+import { toShellError } from '../text/error-text.ts'
 import { type BatchItem, batchesOf, batchItemsOf, type ChangePlan, type PlanStep } from './change-plan.ts'
-import { mayFitQuotaAfter } from './dry-run.ts'
-import { type ChangeContext, interruptedError } from './interruption.ts'
+import { mayFitQuotaAfterFreeing } from './dry-run.ts'
 import { nodeIdentityCheck, supportsNodeIdentityChecks } from './node-identity-check.ts'
-import { OpenAclNodes } from './open-acl-nodes.ts'
-import { checkCounterRaises, counterRaiseOps } from './sequence-counters.ts'
-import { ACL_RESTORE_TIMEOUT_MS, TemporaryAccess } from './temporary-access.ts'
+import { OpenAclPreserver } from './open-acl-preserver.ts'
+import { counterRaiseOps, verifyCountersRaised } from './sequence-counters.ts'
+import { interruptedError, type SubtreeChangeContext } from './signal-interruption.ts'
+import { ACL_RESTORE_TIMEOUT_MS, TemporaryAclGrants } from './temporary-acl-grants.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 export interface PlanOutcome {
@@ -51,7 +51,7 @@ export const CONFLICT_CODES: ReadonlySet<string> = new Set([
 const PIPELINE = { width: 10, batchSizeMax: 100 }
 
 /** Throws a `ShellError` with the plan's report unless the plan is complete. */
-export function applyPlan(client: ZooKeeper, plan: ChangePlan, context: ChangeContext): Promise<PlanOutcome> {
+export function applyPlan(client: ZooKeeper, plan: ChangePlan, context: SubtreeChangeContext): Promise<PlanOutcome> {
   return new PlanExecution(client, plan, context).run()
 }
 
@@ -67,12 +67,12 @@ interface Refusal {
 class PlanExecution {
   private readonly client: ZooKeeper
   private readonly plan: ChangePlan
-  private readonly context: ChangeContext
+  private readonly context: SubtreeChangeContext
   /** Aborts pending requests after a grace period once the command is interrupted, so that their replies can still be counted. */
   private readonly timeoutController = new AbortController()
   private readonly operation: OperationOptions = { signal: this.timeoutController.signal }
-  private readonly access: TemporaryAccess
-  private readonly openNodes: OpenAclNodes
+  private readonly access: TemporaryAclGrants
+  private readonly openNodes: OpenAclPreserver
   /** Maps each node that this command changed to a zxid at or after that change, but before any later change by another client. */
   private readonly done = new Map<string, bigint>()
   /** The items that need no further attempt. */
@@ -92,12 +92,12 @@ class PlanExecution {
   private hasFreedSpace = false
   private hasOpenedParents = false
 
-  constructor(client: ZooKeeper, plan: ChangePlan, context: ChangeContext) {
+  constructor(client: ZooKeeper, plan: ChangePlan, context: SubtreeChangeContext) {
     this.client = client
     this.plan = plan
     this.context = context
-    this.access = new TemporaryAccess(client, this.operation)
-    this.openNodes = new OpenAclNodes(client, this.access)
+    this.access = new TemporaryAclGrants(client, this.operation)
+    this.openNodes = new OpenAclPreserver(client, this.access)
   }
 
   async run(): Promise<PlanOutcome> {
@@ -138,7 +138,7 @@ class PlanExecution {
       await forEachConcurrently(some, (step) => this.setAcl(step))
       this.stopIfRefused()
     }
-    await checkCounterRaises(
+    await verifyCountersRaised(
       client,
       [...raises.values()].filter(({ path }) => !this.blocking.create.has(path)),
       operation,
@@ -295,7 +295,7 @@ class PlanExecution {
       .filter((step) => step.type === 'set')
       .filter((step) => (step.data?.length ?? 0) < step.oldLength)
     const freeing = [...deletions, ...shorter].filter((step) => !this.finished.has(step))
-    if (!(await mayFitQuotaAfter(this.client, freeing, refused, (unit) => this.operationsOf(unit)))) throw error
+    if (!(await mayFitQuotaAfterFreeing(this.client, freeing, refused, (unit) => this.operationsOf(unit)))) throw error
     for (const batch of [...batchesOf(deletions), ...batchesOf(shorter)]) await this.commit(batch)
   }
 
@@ -370,7 +370,7 @@ class PlanExecution {
 
   private async unfinished(error: unknown): Promise<ShellError> {
     const open = await this.access.restoreAcls((path, stat) => this.hasOwnData(path, stat))
-    const { message, code, path } = describeFailure(error, null)
+    const { message, code, path } = toShellError(error, null)
     const isUnknown = this.doubtful.size > 0 || (isZooKeeperError(error) && error.mayHaveBeenApplied)
     const lines = this.plan.report({ done: new Set(this.done.keys()), isUnknown, hasConflict: this.hasConflict })
     if (open.length > 0) lines.push(`These nodes still have a temporary ACL entry for this session: ${open.join(', ')}`)

@@ -6,7 +6,7 @@ import { type Acl, parentPath } from '@tskeeper/protocol'
 import type { ShellError } from '../command/shell-error.ts'
 import type { CounterRaise } from './sequence-counters.ts'
 
-export type CreatedKind = { readonly mode: 'container' | 'persistent' } | { readonly mode: 'ttl'; readonly ttlMs: number }
+export type CreateModeOptions = { readonly mode: 'container' | 'persistent' } | { readonly mode: 'ttl'; readonly ttlMs: number }
 
 /**
  * A step with `seen` applies only to the node as the command has read it. A step without it applies to any node at its path. A null
@@ -17,7 +17,7 @@ export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
       readonly type: 'create'
       readonly data: Uint8Array | null
       readonly acl: readonly Acl[] | null
-      readonly kind?: CreatedKind
+      readonly kind?: CreateModeOptions
     }
   | { readonly type: 'set'; readonly data: Uint8Array | null; readonly acl: readonly Acl[] | null; readonly oldLength: number }
   | { readonly type: 'set-acl'; readonly acl: readonly Acl[]; readonly version?: number }

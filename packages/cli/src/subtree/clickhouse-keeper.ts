@@ -1,7 +1,7 @@
 // Special handling for copies from ClickHouse Keeper.
 
 import type { OperationOptions } from '@tskeeper/client'
-import type { TreeClient } from './tree-client.ts'
+import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 import { ignoreErrorCodes } from './tree-walk.ts'
 
 /** Keeper's own nodes. If they were copied, ClickHouse would send operations that only Keeper supports. */
@@ -16,7 +16,10 @@ export const CLICKHOUSE_KEEPER_WARNING =
  * Looks for Keeper's own nodes. Returns `original` if the server is Keeper, which shows in that no transaction created these
  * nodes. Returns `copy` if they were copied from Keeper to this server.
  */
-export async function findKeeperNodes(client: TreeClient, operation: OperationOptions): Promise<'original' | 'copy' | 'none'> {
+export async function detectClickHouseKeeperNodes(
+  client: ReadOnlyTreeClient,
+  operation: OperationOptions,
+): Promise<'original' | 'copy' | 'none'> {
   const stats = await Promise.all(
     CLICKHOUSE_KEEPER_CHILDREN.map((path) => client.exists(path, operation).catch(ignoreErrorCodes('NO_AUTH'))),
   )

@@ -8,10 +8,10 @@ import { dryRun } from './dry-run.ts'
 import { inheritedAcl } from './inherited-acl.ts'
 import { absolutePathUnder, guessSequenceCounter, type NodeRecord } from './node-record.ts'
 import {
-  type CounterTarget,
+  type CounterRaiseContext,
   planCounterRaises,
   type RequiredCounter,
-  sequenceCounterAfter,
+  sequenceCounterAfterChild,
   sequenceCounterOf,
 } from './sequence-counters.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
@@ -27,7 +27,7 @@ export interface NodeRef {
 }
 
 /** The destination of a subtree. */
-export interface SubtreeTarget extends CounterTarget {
+export interface CopyDestination extends CounterRaiseContext {
   /** The path of the subtree's root at the destination. */
   readonly root: string
   /** Whether existing nodes are overwritten with the subtree's data and ACLs. */
@@ -35,7 +35,7 @@ export interface SubtreeTarget extends CounterTarget {
 }
 
 /** The nodes to write, and the existing nodes that they collide with. */
-export interface WritePlan {
+export interface SubtreeCopyPlan {
   /** Parents first. */
   readonly steps: readonly PlanStep[]
   /** The paths that already exist, whether or not they may be overwritten. */
@@ -55,11 +55,11 @@ const NEAR_NUMBERS = 10_000
  * Checks the target and plans the writes. Throws if a node would have no parent. Ephemeral nodes are not written, but the numbers
  * in their names count toward their parents' sequence counters. `source` is null if the records come from a file.
  */
-export async function planWrite(
-  target: SubtreeTarget,
+export async function planSubtreeCopy(
+  target: CopyDestination,
   records: Iterable<NodeRecord>,
   source: NodeRef | null,
-): Promise<WritePlan> {
+): Promise<SubtreeCopyPlan> {
   const wanted = new Map<string, NodeRecord>()
   const children = new Map<string, string[]>()
   for (const record of records) {
@@ -108,7 +108,9 @@ export async function planWrite(
     const createdCount = created.length + Number(pins.has(path))
     const isOwn = stat === undefined || (acl !== null && target.mayOverwrite)
     const original = counter ?? guessSequenceCounter(below)
-    const numbers = new Set(created.map((child) => sequenceCounterAfter(baseName(child), original)).filter((after) => after > 0))
+    const numbers = new Set(
+      created.map((child) => sequenceCounterAfterChild(baseName(child), original)).filter((after) => after > 0),
+    )
     // Without an exported counter, only consecutive numbers distinguish sequential names from ones like acct-0004711000.
     const isSequential = counter !== null || source !== null || [...numbers].some((after) => numbers.has(after + 1))
     const least = isSequential ? [...numbers].reduce((highest, after) => Math.max(highest, after), 0) : 0
@@ -131,26 +133,30 @@ export async function planWrite(
  * Whether `/` can be overwritten without losing data or an ACL. Versions of 0 do not prove that: a chroot node may be created with either,
  * and `tskeeper init` restricts the root's ACL.
  */
-async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | undefined, top: NodeRecord): Promise<boolean> {
+async function isReplaceable({ client, operation }: CopyDestination, stat: Stat | undefined, top: NodeRecord): Promise<boolean> {
   if (stat?.version !== 0 || stat.aversion !== 0 || stat.dataLength > 0) return false
   if (top.acl === null || !hasContent(top) || (client.chroot === '' && !isOpen(top.acl))) return true
   return isOpen((await client.getAcl('/', operation)).acl)
 }
 
 /** The sequence counter that the target's parent needs, so that it does not reissue the name of a copied sequential root. */
-async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: NodeRef | null): Promise<RequiredCounter> {
+async function parentCounter(
+  { root, operation }: CopyDestination,
+  from: number,
+  source: NodeRef | null,
+): Promise<RequiredCounter> {
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
   if (source === null || !source.path.endsWith(name.slice(-10)) || !/\d{10}$/.test(name))
-    return { ...counter, to: sequenceCounterAfter(name, from + NEAR_NUMBERS) - 1, least: 0 }
+    return { ...counter, to: sequenceCounterAfterChild(name, from + NEAR_NUMBERS) - 1, least: 0 }
   const stat = await source.client.exists(parentPath(source.path), operation).catch(ignoreErrorCodes('NO_AUTH'))
-  const to = (stat == null ? counterAfterName(name) : sequenceCounterAfter(name, sequenceCounterOf(stat))) - 1
+  const to = (stat == null ? counterAfterName(name) : sequenceCounterAfterChild(name, sequenceCounterOf(stat))) - 1
   return { ...counter, to, least: to }
 }
 
 /** Plans a pin child for each container that gets new data, so that the servers do not reap it. Keyed by container path. */
 async function findPins(
-  { client, operation, warn }: SubtreeTarget,
+  { client, operation, warn }: CopyDestination,
   wanted: ReadonlyMap<string, NodeRecord>,
   present: ReadonlyMap<string, Stat>,
 ): Promise<Map<string, PlanStep>> {
@@ -175,9 +181,9 @@ async function findPins(
 }
 
 /** Adds the counter raises, without changing anything. Throws if `-counters all` is impossible. */
-export async function withCounterRaises(
-  target: SubtreeTarget,
-  { steps, counters }: WritePlan,
+export async function addSequenceCounterRaises(
+  target: CopyDestination,
+  { steps, counters }: SubtreeCopyPlan,
   nextStep: string,
 ): Promise<ChangePlan> {
   const raises = await planCounterRaises(target, counters, steps.find(({ type }) => type === 'create')?.path ?? null, '-counters')
@@ -210,7 +216,7 @@ function isOpen(acl: readonly Acl[]): boolean {
   return acl.every(({ scheme, id, perms }) => scheme === 'world' && id === 'anyone' && perms === Perm.all)
 }
 
-async function findPresent(target: SubtreeTarget, paths: readonly string[]): Promise<Map<string, Stat>> {
+async function findPresent(target: CopyDestination, paths: readonly string[]): Promise<Map<string, Stat>> {
   const { client, root, operation } = target
   const present = new Map<string, Stat>()
   const checkNode = async (path: string): Promise<void> => {

@@ -28,7 +28,7 @@ export async function dryRun(client: ZooKeeper, operations: readonly Transaction
  * False if a quota would still refuse the `refused` items after the `freeing` ones. It dry-runs them with data that is shorter by
  * the freed bytes, because a session may be unable to read the quota.
  */
-export async function mayFitQuotaAfter(
+export async function mayFitQuotaAfterFreeing(
   client: ZooKeeper,
   freeing: readonly BatchItem[],
   refused: readonly BatchItem[],

@@ -1,6 +1,6 @@
 import { type Acl, isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
 import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
-import { isMasked } from '../text/acl-text.ts'
+import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 
 /**
  * The ACL of the nearest existing node, so that a restricted parent also protects a recipe's nodes. Without the admin permission there, the
@@ -13,7 +13,7 @@ export async function inheritedAcl(
 ): Promise<{ readonly acl?: readonly Acl[] }> {
   try {
     const { acl } = await client.getAcl(path, options)
-    return acl.some(isMasked) ? {} : { acl: withoutTemporaryEntries(acl) }
+    return acl.some(hasMaskedPasswordHash) ? {} : { acl: withoutTemporaryEntries(acl) }
   } catch (error) {
     if (isZooKeeperError(error, 'CONNECTION_LOSS')) return inheritedAcl(client, path, options)
     if (isZooKeeperError(error, 'NO_NODE') && path !== '/') return inheritedAcl(client, parentPath(path), options)

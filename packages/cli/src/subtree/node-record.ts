@@ -16,12 +16,12 @@ import {
 } from '@tskeeper/protocol'
 import { rules } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
-import { isMasked } from '../text/acl-text.ts'
+import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
-import { CLICKHOUSE_KEEPER_PATH, CLICKHOUSE_KEEPER_WARNING, findKeeperNodes } from './clickhouse-keeper.ts'
+import { CLICKHOUSE_KEEPER_PATH, CLICKHOUSE_KEEPER_WARNING, detectClickHouseKeeperNodes } from './clickhouse-keeper.ts'
+import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 import { COUNTER_INCREMENTS_MAX, sequenceCounterOf } from './sequence-counters.ts'
-import type { TreeClient } from './tree-client.ts'
-import { ignoreErrorCodes, type WalkedNode, walkTreeWith } from './tree-walk.ts'
+import { ignoreErrorCodes, type WalkedNode, walkTreeWithFetcher } from './tree-walk.ts'
 
 /** Servers do not reveal containers and TTL nodes to clients, so those count as persistent. */
 export type NodeKind = 'persistent' | 'ephemeral'
@@ -42,7 +42,7 @@ export interface NodeRecord {
 }
 
 /** A node read from a source, with its Stat at that time. */
-export interface SourceNode extends NodeRecord {
+export interface NodeRecordWithStat extends NodeRecord {
   readonly stat: Stat
 }
 
@@ -55,7 +55,7 @@ export interface LiveNode {
 }
 
 /** The options for reading a subtree. */
-export interface ReadingOptions {
+export interface ReadSubtreeOptions {
   readonly operation: OperationOptions
   readonly hasAcl: boolean
   readonly hasCounters?: boolean
@@ -70,21 +70,25 @@ export interface ReadingOptions {
 /** The server's own nodes, which are never copied. */
 const SYSTEM_PATH = '/zookeeper'
 
-export function kindOf(stat: Pick<Stat, 'ephemeralOwner'>): NodeKind {
+export function nodeKindOfStat(stat: Pick<Stat, 'ephemeralOwner'>): NodeKind {
   return stat.ephemeralOwner === 0n ? 'persistent' : 'ephemeral'
 }
 
 /** Yields the subtree at `root`, parents first, without the server's own nodes. */
-export async function* readSubtree(client: TreeClient, root: string, options: ReadingOptions): AsyncGenerator<SourceNode> {
+export async function* readSubtree(
+  client: ReadOnlyTreeClient,
+  root: string,
+  options: ReadSubtreeOptions,
+): AsyncGenerator<NodeRecordWithStat> {
   const { operation, hasAcl, hasCounters = false } = options
   // Below a chroot, `/zookeeper` and `/keeper` are ordinary application nodes, so they are not skipped.
   const hasChroot = client instanceof ZooKeeper && client.chroot !== ''
-  const keeperNodes = hasChroot ? 'none' : await findKeeperNodes(client, operation)
+  const keeperNodes = hasChroot ? 'none' : await detectClickHouseKeeperNodes(client, operation)
   const isOwn = (path: string): boolean =>
     !hasChroot && (path === SYSTEM_PATH || (keeperNodes !== 'none' && path === CLICKHOUSE_KEEPER_PATH))
   if (hasCounters && keeperNodes === 'original') options.warn?.(CLICKHOUSE_KEEPER_WARNING)
   for await (const { path, data, acl, stat, children } of readNodes(client, root, operation, hasAcl, isOwn)) {
-    const masked = acl.find(isMasked)
+    const masked = acl.find(hasMaskedPasswordHash)
     if (masked !== undefined && options.onHidden === undefined) throw hiddenList(path, masked)
     if (masked !== undefined) options.onHidden?.(path)
     const implied = impliedCounter(children)
@@ -92,7 +96,7 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
     yield {
       path: relativePath(root, path),
       data,
-      kind: kindOf(stat),
+      kind: nodeKindOfStat(stat),
       acl: hasAcl ? openIfEmpty(withoutTemporaryEntries(acl)) : null,
       // Record a high counter even if the names imply it, because an import does not trust large numbers in names.
       counter: !hasCounters || (counter === implied && counter <= COUNTER_INCREMENTS_MAX) ? null : counter,
@@ -103,7 +107,7 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
 
 /** Reads the subtree at `root` into a map by path, parents first. The map is empty if the root does not exist. */
 export async function readLiveSubtree(
-  client: TreeClient,
+  client: ReadOnlyTreeClient,
   root: string,
   operation: OperationOptions,
 ): Promise<Map<string, LiveNode>> {
@@ -119,13 +123,13 @@ export async function readLiveSubtree(
 type ReadNode = LiveNode & WalkedNode
 
 function readNodes(
-  client: TreeClient,
+  client: ReadOnlyTreeClient,
   root: string,
   operation: OperationOptions,
   hasAcl: boolean,
   isOmitted: (path: string) => boolean,
 ): AsyncGenerator<ReadNode> {
-  return walkTreeWith(root, async function read(path): Promise<ReadNode> {
+  return walkTreeWithFetcher(root, async function read(path): Promise<ReadNode> {
     const [{ data, isNull, stat }, names, list] = await Promise.all([
       client.get(path, operation),
       client.children(path, { ...operation, withPin: true }),
@@ -155,11 +159,11 @@ export function guessSequenceCounter(children: readonly string[]): number {
 
 /** Collects `readSubtree` into a map by relative path. */
 export async function collectSubtree(
-  client: TreeClient,
+  client: ReadOnlyTreeClient,
   root: string,
-  options: ReadingOptions,
-): Promise<Map<string, SourceNode>> {
-  const nodes = new Map<string, SourceNode>()
+  options: ReadSubtreeOptions,
+): Promise<Map<string, NodeRecordWithStat>> {
+  const nodes = new Map<string, NodeRecordWithStat>()
   for await (const node of readSubtree(client, root, options)) nodes.set(node.path, node)
   return nodes
 }
@@ -282,7 +286,7 @@ function readAclField(value: unknown): readonly Acl[] | null {
     const hasUnknownLetters =
       typeof item === 'string' && parsePerms(item.slice(item.lastIndexOf(':') + 1)).unknownLetters.length > 0
     if (entry === null || hasUnknownLetters) throw badField('acl', 'scheme:id:perms', item)
-    if (isMasked(entry))
+    if (hasMaskedPasswordHash(entry))
       throw badField('acl', 'the entry with the hash of the password, which only administrators of the node see', item)
     return entry
   })

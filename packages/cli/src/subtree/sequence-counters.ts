@@ -5,7 +5,7 @@
 import { type OperationOptions, type Stat, TransactionError, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
 import { childPath, counterChildName, formatSequence, SEQUENCE_MAX } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
-import { describeFailure } from '../text/error-text.ts'
+import { toShellError } from '../text/error-text.ts'
 import { forEachConcurrently } from './tree-walk.ts'
 
 /** The default limit on create-delete pairs per command. A million take minutes, and over 100 MB of logs on each server. */
@@ -17,9 +17,9 @@ export const COUNTER_INCREMENTS_MAX = 1_000_000
 const TRIAL_COUNTER = 1000
 
 /** `limited` is the default: up to `COUNTER_INCREMENTS_MAX`. */
-export type CounterPolicy = 'all' | 'limited' | 'none'
+export type CounterCopyPolicy = 'all' | 'limited' | 'none'
 
-export const COUNTERS_HELP =
+export const COUNTERS_OPTION_HELP =
   "all: copy the sequence counters even if that is slow, as it is on Apache's servers; none: do not copy them"
 
 /** A counter that must be at least `to` before the command creates the node's children. */
@@ -46,17 +46,17 @@ export interface CounterRaise extends RequiredCounter {
   readonly canJump: boolean
 }
 
-export interface CounterTarget {
+export interface CounterRaiseContext {
   readonly client: ZooKeeper
   readonly operation: OperationOptions
-  readonly counters: CounterPolicy
+  readonly counters: CounterCopyPolicy
   readonly warn: (line: string) => void
   /** The command deletes nodes, so a quota that is full now may then allow a raise. */
   readonly freesQuota?: boolean
 }
 
 /** Parses the value of the counters option. `name` is its spelling, for the error message. */
-export function counterPolicy(name: string, value: string | null): CounterPolicy {
+export function parseCounterPolicy(name: string, value: string | null): CounterCopyPolicy {
   if (value === null) return 'limited'
   if (value === 'all' || value === 'none') return value
   throw new ShellError(`${name} must be all or none, not ${value}`, { code: 'BAD_ARGUMENTS' })
@@ -74,7 +74,7 @@ export function sequenceCounterOf({ cversion, numChildren }: Pick<Stat, 'cversio
  * The parent's sequence counter just after it issued this name. Returns 0 if the name has no number below `counter`, the parent's
  * current counter.
  */
-export function sequenceCounterAfter(name: string, counter: number): number {
+export function sequenceCounterAfterChild(name: string, counter: number): number {
   const number = Number(/\d{10}$/.exec(name)?.[0])
   return number < counter ? number + 1 : 0
 }
@@ -84,7 +84,7 @@ export function sequenceCounterAfter(name: string, counter: number): number {
  * With the policy `all`, a forbidden raise throws. `firstNew` is the first node to be created.
  */
 export async function planCounterRaises(
-  target: CounterTarget,
+  target: CounterRaiseContext,
   wanted: readonly RequiredCounter[],
   firstNew: string | null,
   option: string,
@@ -116,7 +116,7 @@ export async function planCounterRaises(
     const outcome = isOwn && hasTrial ? inNew : await tryJump(target, path, Math.min(to, SEQUENCE_MAX - 2), false)
     if (outcome instanceof TransactionError && (!isOwn || isLockedOut)) {
       if (!isAll) return leaveBehind(counter, from, `the servers refuse to create and delete a child (${outcome.code})`)
-      const reason = describeFailure(outcome, path).message
+      const reason = toShellError(outcome, path).message
       const message = `Nothing was changed: the sequence counter of ${path} must rise from ${from} to ${to}, which takes creating and deleting a child`
       throw new ShellError(`${message}\n${reason}\nWithout ${option} all, the counter stays lower`, { code: outcome.code, path })
     }
@@ -153,7 +153,7 @@ export async function planCounterRaises(
  * or deleted.
  */
 async function tryJump(
-  { client, operation, freesQuota = false }: CounterTarget,
+  { client, operation, freesQuota = false }: CounterRaiseContext,
   path: string,
   to: number,
   isNew: boolean,
@@ -188,7 +188,7 @@ export function counterRaiseOps(parent: string, to: number): TransactionOperatio
 }
 
 /** Throws if a counter did not jump, because a server that cannot jump may have become the leader after the trial. */
-export async function checkCounterRaises(
+export async function verifyCountersRaised(
   client: ZooKeeper,
   raises: Iterable<CounterRaise>,
   operation: OperationOptions,

@@ -2,7 +2,7 @@
 
 import { type ChildrenOptions, type ErrorCode, isZooKeeperError, type Stat } from '@tskeeper/client'
 import { childPath } from '@tskeeper/protocol'
-import type { TreeClient } from './tree-client.ts'
+import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 
 /** The number of concurrent requests. */
 const WINDOW = 64
@@ -30,7 +30,7 @@ type Outcome<T> = { readonly value: T } | { readonly error: unknown }
  * the walk are skipped, but the root must exist.
  */
 export function walkTree(
-  client: TreeClient,
+  client: ReadOnlyTreeClient,
   root: string,
   operation: ChildrenOptions,
   limits: WalkLimits = {},
@@ -40,7 +40,7 @@ export function walkTree(
     const isDeepest = limits.levels !== undefined && depthBelow(root, path) >= limits.levels
     return { path, stat, children: isDeepest ? [] : children.sort().map((name) => childPath(path, name)) }
   }
-  return walkTreeWith(root, fetch, limits.onDenied)
+  return walkTreeWithFetcher(root, fetch, limits.onDenied)
 }
 
 /** The depth of `path` below `root`. */
@@ -53,7 +53,7 @@ export function depthBelow(root: string, path: string): number {
  * Like `walkTree`, but `fetch` reads each node. With `onDenied`, unreadable nodes below the root are reported and skipped;
  * without it, they make the walk fail.
  */
-export async function* walkTreeWith<T extends { readonly children: readonly string[] }>(
+export async function* walkTreeWithFetcher<T extends { readonly children: readonly string[] }>(
   root: string,
   fetch: (path: string) => Promise<T>,
   onDenied?: (path: string) => void,

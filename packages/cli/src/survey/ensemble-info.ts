@@ -31,25 +31,25 @@ export interface MemberInfo {
   readonly isAdminVerified: boolean
   readonly client: ClientPortStatus
   /** Null for Apache's servers and older releases, and if the admin port does not answer. */
-  readonly diagnosis: Diagnosis | null
+  readonly diagnosis: ServerDiagnosis | null
   /** Why there is no diagnosis. */
   readonly adminProblem: string | null
   /** How far the member's clock is ahead of the local one, at least. The round-trip time is subtracted. */
   readonly clockAheadMs: number | null
   /** Election ports that this machine cannot reach. They are probed only for members that are not serving. */
-  readonly closedPorts: readonly ClosedPort[]
+  readonly closedPorts: readonly UnreachableElectionPort[]
 }
 
 /** `silent`: the port does not answer. `unasked`: the member has no plain client port, or the port is unknown. */
 export type ClientPortStatus = SrvrAnswer | { readonly kind: 'silent'; readonly problem: string } | { readonly kind: 'unasked' }
 
-export interface ClosedPort {
+export interface UnreachableElectionPort {
   readonly address: string
   readonly problem: string
 }
 
 /** The fields of `GET /commands/diagnosis` that the checks use. */
-export interface Diagnosis {
+export interface ServerDiagnosis {
   readonly server_id: number | null
   readonly version: string
   /** Milliseconds since 1970. */
@@ -192,7 +192,7 @@ export function notServingReason({ endpoint, diagnosis, client, adminProblem }: 
 }
 
 /** The members that returned a diagnosis. */
-export function membersWithDiagnosis(info: EnsembleInfo): readonly (MemberInfo & { readonly diagnosis: Diagnosis })[] {
+export function membersWithDiagnosis(info: EnsembleInfo): readonly (MemberInfo & { readonly diagnosis: ServerDiagnosis })[] {
   return info.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
 }
 

@@ -2,10 +2,16 @@
 
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { type ArchiveStatus, archivesOf } from './archives.ts'
-import { type DigestMismatch, digestMismatchText, digestWarningsOf, findDigestMismatch, withDigests } from './digests.ts'
+import { type ArchiveStatus, archiveStatusesOf } from './archive-status.ts'
+import {
+  type DigestMismatch,
+  digestMismatchText,
+  digestWarningsOf,
+  fetchMissingDigests,
+  findDigestMismatch,
+} from './digest-comparison.ts'
 import { hasUnknownAddress, isNonMember, isServing, type MemberInfo } from './ensemble-info.ts'
-import type { Ensemble } from './query-ensemble.ts'
+import type { DiscoveredEnsemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
 export interface EnsembleMemberStatus {
@@ -47,17 +53,17 @@ export interface EnsembleStatus {
 
 type Reading = Omit<EnsembleMemberStatus, 'lag' | 'isMember' | 'whyDetached' | 'isCompleteAt'>
 
-export async function measureEnsembleStatus(ensemble: Ensemble, connector: Connector): Promise<EnsembleStatus> {
+export async function measureEnsembleStatus(ensemble: DiscoveredEnsemble, connector: Connector): Promise<EnsembleStatus> {
   // The leader is read before the others. Otherwise the writes between two answers would count as lag.
   const first = ensemble.members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
-  const replies = await Promise.all(readings.map(({ info }) => withDigests(info, connector)))
-  return ensembleStatusOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
+  const replies = await Promise.all(readings.map(({ info }) => fetchMissingDigests(info, connector)))
+  return ensembleStatusOf({ ...ensemble, members: replies }, await queryLeaderFollowerCount(replies, connector))
 }
 
 /** Asks the newest leader for its number of followers. Null if it names them instead, or does not report them. */
-export async function followerCountOf(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
+export async function queryLeaderFollowerCount(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
   return leader === undefined || leader.info.diagnosis?.learner_ids !== undefined
@@ -66,7 +72,7 @@ export async function followerCountOf(members: readonly MemberInfo[], connector:
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
-export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | null = null): EnsembleStatus {
+export function ensembleStatusOf(ensemble: DiscoveredEnsemble, followerCount: number | null = null): EnsembleStatus {
   const { members, membership } = ensemble
   const readings = members.map(readingOf).map((each) => {
     const isMember = !isNonMember(each.info, membership)
@@ -84,7 +90,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
   const difference = findDigestMismatch({ members, membership })
   const dataWarnings = difference === null ? digestWarningsOf(members) : [digestMismatchText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
-  const found = { members: standings, archives: archivesOf(ensemble, leader?.info), difference, dataWarnings, leader }
+  const found = { members: standings, archives: archiveStatusesOf(ensemble, leader?.info), difference, dataWarnings, leader }
   // A member serves only while it has a leader, so without a membership a serving member implies a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
@@ -100,7 +106,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
 }
 
 /** A warning if the user named several distinct standalone servers, and otherwise null. */
-export function multipleStandalonesText(members: readonly MemberInfo[]): string | null {
+export function multipleStandaloneServersWarning(members: readonly MemberInfo[]): string | null {
   const alone = members.filter(({ diagnosis }) => diagnosis?.server_state === 'standalone')
   if (new Set(alone.flatMap(({ diagnosis }) => diagnosis?.instance ?? [])).size < 2) return null
   return `The servers at ${alone.map(({ address }) => address).join(', ')} run standalone, and each has its own data.`

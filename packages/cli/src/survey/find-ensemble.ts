@@ -5,7 +5,7 @@ import { type Membership, parseMembershipText } from '@tskeeper/server/internal/
 import { CommandError } from '../command/command-error.ts'
 import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { adminAddress, sendAdminCommand } from '../connect/admin-client.ts'
+import { parseAdminUrl, sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import {
   defaultConfigPath,
@@ -14,10 +14,16 @@ import {
   localEndpoint,
   readLocalConfig,
 } from '../connect/local-config.ts'
-import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
-import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, givenConnectString, SERVER_VARIABLE } from '../connect/options.ts'
+import {
+  clientAddresses,
+  type Endpoint,
+  guessEndpoints,
+  type KnownEndpoint,
+  reportsSameClientPort,
+} from '../connect/member-endpoints.ts'
+import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, explicitConnectString, SERVER_ENV_VARIABLE } from '../connect/options.ts'
 import { capitalize, type MemberInfo, notServingReason } from './ensemble-info.ts'
-import { type DiscoverySeeds, type Ensemble, queryEnsemble } from './query-ensemble.ts'
+import { type DiscoveredEnsemble, type DiscoverySeeds, queryEnsemble } from './query-ensemble.ts'
 
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
 const MEMBERSHIP_TIMEOUT_MS = 4000
@@ -33,7 +39,7 @@ export interface AdminTarget {
 }
 
 /** Asks all members. Those that do not answer are part of the result. */
-export async function findEnsemble(connector: Connector): Promise<Ensemble> {
+export async function findEnsemble(connector: Connector): Promise<DiscoveredEnsemble> {
   return queryEnsemble(await discoverySeedsOf(connector), connector)
 }
 
@@ -42,7 +48,8 @@ export async function discoverySeedsOf(connector: Connector): Promise<DiscoveryS
   const { target, environment } = connector
   const named = await explicitSeeds(target, environment)
   const localPath = named === null ? defaultConfigPath(environment) : null
-  const start = named ?? (localPath === null ? await defaultSeeds() : localSeeds(readLocalConfig(localPath, environment)))
+  const start =
+    named ?? (localPath === null ? await defaultSeeds() : seedsFromLocalConfig(readLocalConfig(localPath, environment)))
   return withMembershipReader(start, connector)
 }
 
@@ -64,11 +71,11 @@ export async function explicitSeeds(
     throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
   if (server.length > 0) return clientStart(server, 'A server')
   if (admin === undefined) {
-    const text = givenConnectString({}, environment)
-    return text === undefined ? null : clientStart([text], SERVER_VARIABLE)
+    const text = explicitConnectString({}, environment)
+    return text === undefined ? null : clientStart([text], SERVER_ENV_VARIABLE)
   }
   const endpoints = splitCommaLists(admin).map(
-    (text): Endpoint => ({ id: null, client: null, admin: adminAddress(text, '--admin') }),
+    (text): Endpoint => ({ id: null, client: null, admin: parseAdminUrl(text, '--admin') }),
   )
   if (endpoints.length === 0) throw new CommandError('--admin must be the host and the admin port of a member, but is empty')
   return { endpoints, membership: null, known: [], areAdminsNamed: true }
@@ -77,11 +84,11 @@ export async function explicitSeeds(
 async function clientStart(connectStrings: readonly string[], source: string): Promise<DiscoverySeeds> {
   const addresses = (await Promise.all(connectStrings.map((text) => clientAddresses(text.trim(), source)))).flat()
   const distinct = new Map(addresses.map((address) => [`${address.host} ${address.port}`, address]))
-  return { endpoints: endpointsOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
+  return { endpoints: guessEndpoints([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
 }
 
 /** Returns the server of a local configuration file as the discovery seed. */
-export function localSeeds(localConfig: LocalConfig): DiscoverySeeds {
+export function seedsFromLocalConfig(localConfig: LocalConfig): DiscoverySeeds {
   const { info, config } = localConfig
   if (config === null) throw new CommandError(`A server cannot start with ${info.path}: ${info.error}`)
   return {
@@ -150,13 +157,17 @@ export function adminUnavailableReason(member: MemberInfo): string {
  * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
  * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
  */
-export async function adminTarget(target: ConnectTarget, environment: Environment, option = '--admin'): Promise<AdminTarget> {
+export async function resolveAdminTarget(
+  target: ConnectTarget,
+  environment: Environment,
+  option = '--admin',
+): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
   const start = server.length === 0 && admin !== undefined ? null : await explicitSeeds(target, environment)
   if (start === null) {
     const items = splitCommaLists(admin ?? [DEFAULT_ADMIN_ADDRESS])
-    const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
+    const servers = (items.length === 0 ? [''] : items).map((text) => parseAdminUrl(text, option))
     for (const url of servers) connector.trust(url, true)
     return { servers, connector, isDefault: admin === undefined }
   }
@@ -171,13 +182,13 @@ export async function adminTarget(target: ConnectTarget, environment: Environmen
  * that changes something never prefers the server in zoo.cfg: a script of an earlier release would then act on another ensemble
  * than before. `usage` is the command as far as the address, such as `restore BACKUP`.
  */
-export async function checkDefaultServer(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
+export async function verifyDefaultAdminPort(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
   const { fields } = await sendAdminCommand(server, 'diagnosis', anonymous)
   const advice = `Name the server with its client port, as in tskeeper ${usage} zk1:2181, or with --admin`
   if (fields['command'] !== 'diagnosis')
     throw new CommandError(`${server.host} is not the admin port of a tskeeper server. ${advice}`)
   const localConfig = defaultLocalEndpoint(environment)
-  if (localConfig === null || (localConfig.admin?.port === server.port && hasPortOf(localConfig, fields))) return
+  if (localConfig === null || (localConfig.admin?.port === server.port && reportsSameClientPort(localConfig, fields))) return
   environment.error(
     `Warning: the command goes to ${server.host}, which may not be the server in ${defaultConfigPath(environment)}. ${advice}\n`,
   )

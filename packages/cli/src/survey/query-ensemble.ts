@@ -6,16 +6,16 @@ import { hostPortOf } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
 import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import {
-  addressesOf,
   type Endpoint,
   guessMemberEndpoint,
   hasClientAddress,
-  hasPortOf,
   type KnownEndpoint,
-  unmatchedMembers,
+  membersWithoutEndpoint,
+  reportsSameClientPort,
+  resolveHostAddresses,
 } from '../connect/member-endpoints.ts'
-import { type ClosedPort, type EnsembleInfo, isServing, type MemberInfo } from './ensemble-info.ts'
-import { type MemberProbeResult, queryAdminAnnouncement, queryMember } from './query-member.ts'
+import { type EnsembleInfo, isServing, type MemberInfo, type UnreachableElectionPort } from './ensemble-info.ts'
+import { type MemberProbeResult, queryAdminPortInfo, queryMember } from './query-member.ts'
 
 export interface DiscoverySeeds {
   /** The servers to query first. */
@@ -34,10 +34,10 @@ export interface DiscoverySeeds {
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
 }
 
-export type Ensemble = Omit<EnsembleInfo, 'file'>
+export type DiscoveredEnsemble = Omit<EnsembleInfo, 'file'>
 
 /** Discovers and queries all members, and tells the connector which admin ports may receive credentials. */
-export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
+export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<DiscoveredEnsemble> {
   const ensemble = await search(start, connector)
   // Two members can resolve to the same admin port, so the verified ports are marked as trusted last.
   for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
@@ -48,13 +48,13 @@ export async function queryEnsemble(start: DiscoverySeeds, connector: Connector)
   return { ...ensemble, members: members.filter((each) => !archives.includes(each)), archives }
 }
 
-async function search(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
+async function search(start: DiscoverySeeds, connector: Connector): Promise<DiscoveredEnsemble> {
   const isTlsRequired = start.areAdminsNamed && start.endpoints.some(({ admin }) => admin?.protocol === 'https:')
   const query = (endpoint: Endpoint): Promise<MemberProbeResult> => queryMember(endpoint, connector, isTlsRequired)
   const identified = await Promise.all(
     start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await query(endpoint), endpoint, start), start)),
   )
-  const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
+  const membership = (await majorityMembership(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer: reply }) => memberInfo(reply, null, true)), membership }
   const checked = async (reply: MemberProbeResult, endpoint: Endpoint, own: Membership | null): Promise<MemberProbeResult> => {
     const reason = await whyForeign(reply, own, membership)
@@ -80,7 +80,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Ense
   const direct = first.filter(isDirect)
   const aliases = first.filter((reply) => !direct.includes(reply))
   const known = [...first.flatMap((reply) => knownEndpoint(reply, membership)), ...start.known]
-  const endpoints = unmatchedMembers(
+  const endpoints = membersWithoutEndpoint(
     membership,
     direct.map((reply) => ({ ...reply.endpoint, id: idOf(reply) })),
   ).filter((member) => !isArchive(member) || start.includesArchives || aliases.some((each) => idOf(each) === member.id))
@@ -135,7 +135,8 @@ async function withoutOtherServer(
   { membership }: DiscoverySeeds,
 ): Promise<MemberProbeResult> {
   const { diagnosis, instance } = reply
-  if (!endpoint.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(endpoint, diagnosis)) return reply
+  if (!endpoint.isAdminConfigured || diagnosis === null || instance !== undefined || reportsSameClientPort(endpoint, diagnosis))
+    return reply
   const list = listOf(reply)
   if (list !== null && membership !== null && (await isSameEnsemble(list, membership, endpoint.id))) return reply
   const client = endpoint.client === null ? { kind: 'unasked' as const } : reply.client
@@ -160,7 +161,7 @@ function listOf({ diagnosis }: MemberProbeResult): Membership | null {
 }
 
 /** The newest member list of the ensemble to which most named servers belong. */
-async function prevailing(lists: readonly Membership[]): Promise<Membership | null> {
+async function majorityMembership(lists: readonly Membership[]): Promise<Membership | null> {
   const rated = lists.map(async (list) => {
     const matches = await Promise.all(lists.map((other) => isSameEnsemble(list, other, null)))
     return { list, count: matches.filter(Boolean).length }
@@ -201,7 +202,7 @@ async function isSameEnsemble(one: Membership, other: Membership, id: number | n
   const telling = pairs.filter(({ hosts }) => !hosts.some(isAnyAddress))
   const candidates = (telling.length > 0 ? telling : pairs).filter(({ hasSamePorts }) => hasSamePorts)
   if (candidates.some(({ hosts }) => hosts[0] === hosts[1] || hosts.some(isAnyAddress))) return true
-  const resolved = await Promise.all(candidates.map(({ hosts }) => Promise.all(hosts.map(addressesOf))))
+  const resolved = await Promise.all(candidates.map(({ hosts }) => Promise.all(hosts.map(resolveHostAddresses))))
   return resolved.some(([left, right]) => left?.some((address) => right?.includes(address)))
 }
 
@@ -224,7 +225,7 @@ async function areAddressesValid(
     const client = endpoint?.client ?? (connector.hasTls ? endpoint?.secure : null) ?? null
     if (client === null || reply.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
     if (reply.endpoint.client !== null && addressText(client) === addressText(reply.endpoint.client)) return true
-    return instance !== undefined && (await queryAdminAnnouncement(client, connector))?.instance === instance
+    return instance !== undefined && (await queryAdminPortInfo(client, connector))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }
@@ -256,7 +257,7 @@ async function withPorts(info: MemberInfo, { members }: Membership): Promise<Mem
   const member = info.id === null ? undefined : members.get(info.id)
   if (member === undefined || isArchive(member) || isServing(info) || info.client.kind === 'silent') return info
   const closed = await Promise.all(
-    member.addresses.map(async ({ host, electionPort }): Promise<ClosedPort[]> => {
+    member.addresses.map(async ({ host, electionPort }): Promise<UnreachableElectionPort[]> => {
       const problem = await tcpConnectProblem(host, electionPort)
       return problem === null ? [] : [{ address: addressText({ host, port: electionPort }), problem }]
     }),

@@ -7,14 +7,14 @@ import { hostPortOf, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
 import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import { type Endpoint, type HostPort } from '../connect/member-endpoints.ts'
-import { type ClientPortStatus, type Diagnosis, type MemberInfo, TLS_ADVICE } from './ensemble-info.ts'
+import { type ClientPortStatus, type MemberInfo, type ServerDiagnosis, TLS_ADVICE } from './ensemble-info.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
 /** The releases that lack the word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
-const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
-const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
+const NO_REPLY_PROBLEM = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
+const DROPPED_CONNECTION_PROBLEM = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
 export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdminVerified'> &
   Examination & {
@@ -60,7 +60,7 @@ async function queryByAdminPort(endpoint: Endpoint, connector: Connector): Promi
   // Drop the reported client port if another server instance answers there, as can happen with a forwarded admin port.
   const instance = examined.diagnosis?.instance
   const isCheckable = client !== null && instance !== undefined && reply.kind !== 'silent'
-  if (isCheckable && (await queryAdminAnnouncement(client, connector))?.instance !== instance)
+  if (isCheckable && (await queryAdminPortInfo(client, connector))?.instance !== instance)
     return { ...examined, endpoint: { ...endpoint, client: null }, client: { kind: 'unasked' }, isAdminVerified }
   return { ...examined, endpoint: { ...endpoint, client }, client: reply, isAdminVerified }
 }
@@ -76,13 +76,13 @@ async function queryByClientPort(
   isTlsRequired: boolean,
 ): Promise<MemberProbeResult> {
   const { id, admin: guess } = endpoint
-  const seen: Diagnosis[] = []
-  const query = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
+  const seen: ServerDiagnosis[] = []
+  const query = (admin: URL | null, isWanted: (diagnosis: ServerDiagnosis) => boolean): Promise<Examination> =>
     queryDiagnosis(admin, connector, (diagnosis) => {
       seen.push(diagnosis)
       return isWanted(diagnosis)
     })
-  const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: Diagnosis): boolean =>
+  const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: ServerDiagnosis): boolean =>
     id === null ? client.port === plain || client.port === secure : id === serverId
   // A `server.N` line may name the TLS port, which answers four-letter words only over TLS.
   const byGuess = (examined: Examination, reply: ClientPortStatus): MemberProbeResult => {
@@ -102,13 +102,13 @@ async function queryByClientPort(
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
   const reply = await queryClientPort(isSecure ? { ...client, isSecure } : client, connector)
   const mayAnnounce = reply.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(reply.report.software) : reply.kind === 'not serving'
-  const announced = mayAnnounce ? await queryAdminAnnouncement(client, connector) : null
+  const announced = mayAnnounce ? await queryAdminPortInfo(client, connector) : null
   if (announced === null) return byGuess(usual ?? (await query(guess, isPlausible)), reply)
   const { instance } = announced
   if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), reply), instance }
 
   // Identify the server by its instance id, because ports may be forwarded, as with containers.
-  const isSame = ({ instance: other, server_id: serverId }: Diagnosis): boolean =>
+  const isSame = ({ instance: other, server_id: serverId }: ServerDiagnosis): boolean =>
     other === instance && (id ?? serverId) === serverId
   const urls = adminUrls(client.host, announced.admin, isTlsRequired)
   let problem: string | null = null
@@ -139,7 +139,7 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
 }
 
 /** Null if the server does not know the four-letter word `admn`. */
-export async function queryAdminAnnouncement(client: HostPort, connector: Connector): Promise<Announcement | null> {
+export async function queryAdminPortInfo(client: HostPort, connector: Connector): Promise<Announcement | null> {
   const { text } = await connector.sendWord(client, 'admn')
   try {
     const { instance, admin } = JSON.parse(text) as Announcement
@@ -156,14 +156,17 @@ export async function queryClientPort(client: HostPort, connector: Connector): P
   if (problem !== null) return { kind: 'silent', problem }
   const { text, isDropped, tlsError } = await connector.sendWord(client, 'srvr')
   if (text !== '') return parseSrvrAnswer(text)
-  return { kind: 'silent', problem: tlsError?.kind === 'refused' ? tlsError.message : isDropped ? DROPS : SAYS_NOTHING }
+  return {
+    kind: 'silent',
+    problem: tlsError?.kind === 'refused' ? tlsError.message : isDropped ? DROPPED_CONNECTION_PROBLEM : NO_REPLY_PROBLEM,
+  }
 }
 
 /** Runs the admin command `diagnosis`. `isWanted` checks that the reply comes from the intended server. */
 export async function queryDiagnosis(
   admin: URL | null,
   { anonymous }: Connector,
-  isWanted: (diagnosis: Diagnosis) => boolean,
+  isWanted: (diagnosis: ServerDiagnosis) => boolean,
 ): Promise<Examination> {
   if (admin === null) return unexamined(null)
   const sentMs = Date.now()
@@ -174,7 +177,7 @@ export async function queryDiagnosis(
       return unexamined(
         `${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software or an older release'})`,
       )
-    const diagnosis = fields as unknown as Diagnosis
+    const diagnosis = fields as unknown as ServerDiagnosis
     if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
     return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, sentMs, repliedMs) }
   } catch (cause) {

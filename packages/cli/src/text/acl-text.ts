@@ -12,7 +12,7 @@ export interface ParsedAcl {
 }
 
 /** Reads `scheme:id:perms,...`. */
-export function readAcl(text: string): ParsedAcl {
+export function parseAclArgument(text: string): ParsedAcl {
   const acl: Acl[] = []
   const complaints: string[] = []
   for (const item of text.split(',')) {
@@ -29,7 +29,7 @@ export function readAcl(text: string): ParsedAcl {
 }
 
 /** Whether the server has masked the password hash, as it does for users without the admin permission. */
-export function isMasked({ scheme, id }: Acl): boolean {
+export function hasMaskedPasswordHash({ scheme, id }: Acl): boolean {
   return scheme === 'digest' && id.endsWith(':x')
 }
 

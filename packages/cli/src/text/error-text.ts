@@ -32,12 +32,12 @@ const plainTexts: Readonly<Record<string, string>> = {
 export const LOST_REPLY_TEXT = 'The answer to a request was lost: its change may have been made'
 
 /** Converts an error to a `ShellError`. `path` is used if the error has none. */
-export function describeFailure(error: unknown, path: string | null): ShellError {
-  return describeFailureAt(error, isZooKeeperError(error) ? (error.path ?? path) : path)
+export function toShellError(error: unknown, path: string | null): ShellError {
+  return toShellErrorAtPath(error, isZooKeeperError(error) ? (error.path ?? path) : path)
 }
 
-/** Like `describeFailure`, but always uses `path`. */
-export function describeFailureAt(error: unknown, path: string | null): ShellError {
+/** Like `toShellError`, but always uses `path`. */
+export function toShellErrorAtPath(error: unknown, path: string | null): ShellError {
   if (error instanceof ShellError) return error
   if (error instanceof TextError) return new ShellError(error.message, { code: error.code, cause: error })
   if (!isZooKeeperError(error)) throw error

@@ -31,16 +31,16 @@ export function aclJson(acl: readonly Acl[]): JsonValue {
 }
 
 /** A node's data in JSON: text if it is valid UTF-8, otherwise base64, and null if the node has no data. */
-export interface JsonData {
+export interface NodeDataJson {
   readonly [key: string]: JsonValue
   readonly data: string | null
   readonly encoding: 'utf8' | 'base64' | null
 }
 
-export function dataJson(value: Pick<NodeValue, 'data' | 'isNull'>): JsonData {
+export function dataJson(value: Pick<NodeValue, 'data' | 'isNull'>): NodeDataJson {
   if (value.isNull) return { data: null, encoding: null }
   const text = textOf(value.data)
-  return text === null ? { data: base64(value.data), encoding: 'base64' } : { data: text, encoding: 'utf8' }
+  return text === null ? { data: encodeBase64(value.data), encoding: 'base64' } : { data: text, encoding: 'utf8' }
 }
 
 /** The inverse of `dataJson`. Returns null for a node without data. */
@@ -55,6 +55,6 @@ export function isBase64(text: string): boolean {
 }
 
 /** Encodes as standard base64, with padding. */
-export function base64(bytes: Uint8Array): string {
+export function encodeBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64')
 }

@@ -15,10 +15,10 @@ export interface QuotaUsage {
   readonly bytes: number
 }
 
-export const NO_LIMITS: QuotaLimits = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1 }
+export const NO_QUOTA_LIMITS: QuotaLimits = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1 }
 
 /** Parses the limits. Missing values are -1. */
-export function parseLimits(text: string): QuotaLimits {
+export function parseQuotaLimits(text: string): QuotaLimits {
   const number = readNumbers(text)
   return {
     count: number.get('count') ?? -1,
@@ -29,19 +29,19 @@ export function parseLimits(text: string): QuotaLimits {
 }
 
 /** Formats the limits so that every release can parse them. */
-export function formatLimits(limits: QuotaLimits): string {
+export function formatQuotaLimits(limits: QuotaLimits): string {
   const { count, bytes, countHardLimit, byteHardLimit } = limits
   return `count=${count},bytes=${bytes}=;byteHardLimit=${byteHardLimit};countHardLimit=${countHardLimit}`
 }
 
 /** Parses the usage. Missing values are 0. */
-export function parseUsage(text: string): QuotaUsage {
+export function parseQuotaUsage(text: string): QuotaUsage {
   const number = readNumbers(text)
   return { count: number.get('count') ?? 0, bytes: number.get('bytes') ?? 0 }
 }
 
 /** `count=2,bytes=0`. */
-export function formatUsage(usage: QuotaUsage): string {
+export function formatQuotaUsage(usage: QuotaUsage): string {
   return `count=${usage.count},bytes=${usage.bytes}`
 }
 

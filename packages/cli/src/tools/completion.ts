@@ -13,7 +13,7 @@ const SYNTAX = {
   options: {},
 } as const
 
-export interface Completions {
+export interface CommandCompletionInfo {
   readonly name: string
   /** Text that names the command's options. */
   readonly help: string
@@ -23,7 +23,7 @@ export interface Completions {
 export async function runCompletion(
   args: readonly string[],
   environment: Environment,
-  listCommands: () => Promise<readonly Completions[]>,
+  listCommands: () => Promise<readonly CommandCompletionInfo[]>,
 ): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0

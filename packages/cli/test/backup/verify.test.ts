@@ -17,7 +17,7 @@ import { TreeChanges } from '../../../core/src/database/tree-changes.ts'
 import { beginBackup, beginSnapshot, SeededRandom } from '../../../core/src/index.ts'
 import { logBytes } from '../../../history/test/sample-directory.ts'
 import { writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
-import { backupText } from '../../src/backup/restore-text.ts'
+import { backupSummaryText } from '../../src/backup/restore-summary.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { timeText } from '../../src/text/time-arguments.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
@@ -238,7 +238,7 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     for (let round = 0; round < 8; round++) {
       history.write(9)
       const { time = 0, type } = history.grow(0).logs.flat().at(-1)?.header ?? {}
-      const textOf = async (path: string) => backupText(await openBackup(path, null, history.root), time)
+      const textOf = async (path: string) => backupSummaryText(await openBackup(path, null, history.root), time)
       expect(await textOf(history.directory)).toContain(timeText(time))
       expect(await textOf(history.backup())).toContain(
         type === Op.delete ? 'later deletions' : `last change was just now (${timeText(time)})`,

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import {
   type LaunchOptions,
   nodeFlags,
-  outputFile,
   printLauncherBanner,
   readLaunchSettings,
   serverCommandLine,
+  serverOutputPath,
 } from '../../src/command/launch-settings.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -72,7 +72,7 @@ test.each([
 
 test('the output file of a background server is named after the user and host', () => {
   const environment = new FakeEnvironment({ USER: 'zk', HOSTNAME: 'node1' })
-  expect(outputFile({ configPath: '', logDirectory: '/var/log/zk' }, environment)).toBe(
+  expect(serverOutputPath({ configPath: '', logDirectory: '/var/log/zk' }, environment)).toBe(
     '/var/log/zk/zookeeper-zk-server-node1.out',
   )
 })

@@ -2,11 +2,11 @@ import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import {
   type Endpoint,
-  endpointsOf,
+  guessEndpoints,
   guessMemberEndpoint,
   isOnLoopback,
   type KnownEndpoint,
-  unmatchedMembers,
+  membersWithoutEndpoint,
 } from '../../src/connect/member-endpoints.ts'
 
 function shown({ client, admin }: Endpoint): string {
@@ -15,7 +15,7 @@ function shown({ client, admin }: Endpoint): string {
 
 test('the admin port is the default on separate hosts, and at the default offset on a shared host', () => {
   const endpoints = (...addresses: string[]) =>
-    endpointsOf(addresses.map((text) => ({ host: text.split(':')[0] ?? '', port: Number(text.split(':')[1]) }))).map(shown)
+    guessEndpoints(addresses.map((text) => ({ host: text.split(':')[0] ?? '', port: Number(text.split(':')[1]) }))).map(shown)
   expect(endpoints('zk1:2181', 'zk2:2181')).toEqual(['zk1:2181 zk1:8080', 'zk2:2181 zk2:8080'])
   expect(endpoints('zk1:12181')).toEqual(['zk1:12181 zk1:8080'])
   expect(endpoints('zk1:2181', 'zk1:2182')).toEqual(['zk1:2181 zk1:8080', 'zk1:2182 zk1:8081'])
@@ -52,7 +52,7 @@ test('a queried server is matched to a member by its id, or by its address if th
     { id: 1, client: { host: 'localhost', port: 2181 } },
     { id: null, client: { host: 'zk3', port: 2181 } },
   ]
-  expect(unmatchedMembers(membership, asked).map(({ id }) => id)).toEqual([2])
+  expect(membersWithoutEndpoint(membership, asked).map(({ id }) => id)).toEqual([2])
 })
 
 test('only an address that cannot leave the machine counts as loopback', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { chooseContainerLayout, planSetup } from '../../src/container/container-plan.ts'
-import { ContainerVariables } from '../../src/container/variables.ts'
+import { chooseContainerLayout, planContainerSetup } from '../../src/container/container-plan.ts'
+import { ContainerVariables } from '../../src/container/env-variables.ts'
 
 type Texts = Readonly<Record<string, string>>
 
@@ -25,7 +25,7 @@ function plan(given: Texts, { mounts = [], data = [], used = [], files = {} }: M
     hasData: (path) => data.includes(path),
     wasUsed: (path) => [...data, ...used].includes(path),
   })
-  const setup = planSetup(placement, variables)
+  const setup = planContainerSetup(placement, variables)
   return {
     ...setup,
     place: [placement.style.name, placement.dataDir, placement.dataLogDir],

@@ -8,20 +8,20 @@ import { checkClocks } from '../../src/doctor/checks/clocks.ts'
 import { checkConfigFile } from '../../src/doctor/checks/config-file.ts'
 import { checkDiskSpace } from '../../src/doctor/checks/disk-space.ts'
 import { checkDiskSpeed } from '../../src/doctor/checks/disk-speed.ts'
+import { checkElectionPorts } from '../../src/doctor/checks/election-ports.ts'
 import { checkLargeChildLists } from '../../src/doctor/checks/large-child-lists.ts'
 import { checkLeaders } from '../../src/doctor/checks/leaders.ts'
-import { checkListedPorts, checkMembership } from '../../src/doctor/checks/membership.ts'
-import { checkPorts } from '../../src/doctor/checks/ports.ts'
-import { checkQuarantine, checkRepairs } from '../../src/doctor/checks/quarantine.ts'
+import { checkMemberPortClashes, checkMembership } from '../../src/doctor/checks/membership.ts'
+import { checkCorruptionRepairs, checkQuarantine } from '../../src/doctor/checks/quarantine.ts'
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
-import { checkResources } from '../../src/doctor/checks/resources.ts'
-import { checkSequences } from '../../src/doctor/checks/sequences.ts'
+import { checkMemoryAndOpenFiles } from '../../src/doctor/checks/resources.ts'
+import { checkSequenceCounters } from '../../src/doctor/checks/sequence-counters.ts'
 import { checkSettingMismatches } from '../../src/doctor/checks/setting-mismatches.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
-import { checkVoters } from '../../src/doctor/checks/voters.ts'
-import { CHECKS } from '../../src/doctor/checks.ts'
+import { checkVoterCount } from '../../src/doctor/checks/voters.ts'
+import { DOCTOR_CHECKS } from '../../src/doctor/checks.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
-import type { Diagnosis, EnsembleInfo } from '../../src/survey/ensemble-info.ts'
+import type { EnsembleInfo, ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
 import { exampleEnsembleInfo, exampleMember, MEMBER_LINES, unreachableMember } from './example-info.ts'
 
 const MIB = 1024 ** 2
@@ -32,7 +32,7 @@ function told(findings: readonly Finding[]): readonly string[] {
 }
 
 test('a healthy ensemble has no findings', () => {
-  expect(CHECKS.flatMap(({ run }) => run(exampleEnsembleInfo()))).toEqual([])
+  expect(DOCTOR_CHECKS.flatMap(({ run }) => run(exampleEnsembleInfo()))).toEqual([])
 })
 
 test('without a quorum each missing voter is named with its reason', () => {
@@ -127,7 +127,7 @@ test('an expiring certificate is a warning in its last month and an error in its
 
 test('an unreachable election port is reported with the reason', () => {
   const closedPorts = [{ address: 'zk2:3888', problem: 'connection refused' }]
-  expect(told(checkPorts(exampleEnsembleInfo([exampleMember(2, { closedPorts })])))).toEqual([
+  expect(told(checkElectionPorts(exampleEnsembleInfo([exampleMember(2, { closedPorts })])))).toEqual([
     'warning: The election port of server 2, zk2:3888, cannot be reached from here: connection refused.',
   ])
 })
@@ -148,7 +148,7 @@ test('a failed background task is a warning with its cause', () => {
 
 test('each repair of a disk is a warning', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { disk_repairs: ['log.1 has been deleted'] })]
-  expect(told(checkRepairs(exampleEnsembleInfo(members)))).toEqual([
+  expect(told(checkCorruptionRepairs(exampleEnsembleInfo(members)))).toEqual([
     'warning: Server 2 has found corruption on its disk: log.1 has been deleted',
   ])
 })
@@ -176,7 +176,7 @@ test('a sequence counter is a warning when half used and an error when exhausted
     ],
   })
   const members = [exampleMember(1, {}, countersAt(2 ** 30 + 5)), exampleMember(2, {}, countersAt(2 ** 30)), exampleMember(3)]
-  expect(told(checkSequences(exampleEnsembleInfo(members)))).toEqual([
+  expect(told(checkSequenceCounters(exampleEnsembleInfo(members)))).toEqual([
     'error: The sequence counter of /end is used up (2147483647 of 2147483647).',
     'warning: The sequence counter of /half has used 50 % of its range (1073741829 of 2147483647).',
   ])
@@ -184,15 +184,18 @@ test('a sequence counter is a warning when half used and an error when exhausted
 
 test('nearly exhausted memory or file descriptors cause a warning', () => {
   const full = { memory_used_bytes: 90, memory_max_bytes: 100, open_files: 950, open_files_max: 1000 }
-  expect(told(checkResources(exampleEnsembleInfo([exampleMember(2, {}, full)])))).toEqual([
+  expect(told(checkMemoryAndOpenFiles(exampleEnsembleInfo([exampleMember(2, {}, full)])))).toEqual([
     'warning: Server 2 uses 90 % of the memory of its machine or container.',
     'warning: Server 2 has 950 of 1000 files and sockets open.',
   ])
-  expect(checkResources(exampleEnsembleInfo([exampleMember(2, {}, { open_files: null, open_files_max: null })]))).toEqual([])
+  expect(
+    checkMemoryAndOpenFiles(exampleEnsembleInfo([exampleMember(2, {}, { open_files: null, open_files_max: null })])),
+  ).toEqual([])
 })
 
 test('two voters cause a warning and four voters a note, and observers do not count as voters', () => {
-  const voters = (lines: string) => told(checkVoters({ ...exampleEnsembleInfo(), membership: parseMembershipText(lines, true) }))
+  const voters = (lines: string) =>
+    told(checkVoterCount({ ...exampleEnsembleInfo(), membership: parseMembershipText(lines, true) }))
   const two = 'server.1=a:1:2\nserver.2=b:1:2'
   expect(voters(two)).toEqual(['warning: The ensemble has 2 voters.'])
   expect(voters(`${two}\nserver.3=c:1:2\nserver.4=d:1:2`)).toEqual(['note: The ensemble has 4 voters.'])
@@ -252,7 +255,7 @@ test.each([
   [85, 0, []],
 ])('%i of 100 clients, with %i refused for lack of descriptors, are judged as %j', (count, refused, severities) => {
   const member = exampleMember(1, {}, { clients: { count, max: 100, refused } })
-  expect(checkResources(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
+  expect(checkMemoryAndOpenFiles(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
 })
 
 test('a member with TLS that finds no leader gets a hint about the names in certificates', () => {
@@ -269,13 +272,13 @@ test('a member with TLS that finds no leader gets a hint about the names in cert
 test('a committed list that uses a port twice is a warning', () => {
   const info = exampleEnsembleInfo([exampleMember(1)])
   const membership = parseMembershipText('server.1=a:2888:3888\nserver.2=a:2888:3888', true)
-  expect(checkListedPorts(info)).toEqual([])
-  expect(checkListedPorts({ ...info, membership })[0]?.problem).toContain('port 2888 of a is used twice')
+  expect(checkMemberPortClashes(info)).toEqual([])
+  expect(checkMemberPortClashes({ ...info, membership })[0]?.problem).toContain('port 2888 of a is used twice')
   const clients = parseMembershipText('server.1=a:2888:3888;a:2181\nserver.2=a:2889:3889;a:2181', true)
-  expect(checkListedPorts({ ...info, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
+  expect(checkMemberPortClashes({ ...info, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
 })
 
-test.each<[Partial<Diagnosis>, string[]]>([
+test.each<[Partial<ServerDiagnosis>, string[]]>([
   [{ history: { oldest_time: 5, lost_from_time: null, gaps: [] }, set_aside: ['/data/set-aside/x-restore'] }, []],
   [{ history: { oldest_time: 5, lost_from_time: 1, gaps: [] } }, ['archives']],
   [{ history: { gaps: [{ after_zxid: 1, last_zxid: 9 }] } }, ['archives']],
@@ -288,5 +291,5 @@ test.each<[Partial<Diagnosis>, string[]]>([
 ])('an archive with %j fails the checks %j', (own, names) => {
   const archive = exampleMember(4, {}, { is_archive: true, serving_state: 'not serving', phase: 'broadcast', ...own })
   const info = { ...exampleEnsembleInfo(), archives: [archive] }
-  expect(CHECKS.filter(({ run }) => run(info).length > 0).map(({ name }) => name)).toEqual(names)
+  expect(DOCTOR_CHECKS.filter(({ run }) => run(info).length > 0).map(({ name }) => name)).toEqual(names)
 })

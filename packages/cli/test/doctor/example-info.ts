@@ -1,14 +1,14 @@
 // A healthy ensemble of three. Each test overrides the facts that it is about.
 
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
-import type { Diagnosis, EnsembleInfo, MemberInfo } from '../../src/survey/ensemble-info.ts'
+import type { EnsembleInfo, MemberInfo, ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
 
 export const MEMBER_LINES =
   'server.1=zk1:2888:3888:participant;0.0.0.0:2181\nserver.2=zk2:2888:3888:participant;0.0.0.0:2181\nserver.3=zk3:2888:3888:participant;0.0.0.0:2181\nversion=0'
 
 const GIB = 1024 ** 3
 
-export function exampleDiagnosis(id: number, changed: Partial<Diagnosis> = {}): Diagnosis {
+export function exampleDiagnosis(id: number, changed: Partial<ServerDiagnosis> = {}): ServerDiagnosis {
   return {
     server_id: id,
     version: '3.9.5-tskeeper.0.1.0, built on 2026-11-20 00:00 UTC',
@@ -34,7 +34,11 @@ export function exampleDiagnosis(id: number, changed: Partial<Diagnosis> = {}): 
   }
 }
 
-export function exampleMember(id: number, changed: Partial<MemberInfo> = {}, diagnosis: Partial<Diagnosis> = {}): MemberInfo {
+export function exampleMember(
+  id: number,
+  changed: Partial<MemberInfo> = {},
+  diagnosis: Partial<ServerDiagnosis> = {},
+): MemberInfo {
   return {
     name: `server ${id}`,
     id,

@@ -1,7 +1,13 @@
 import { ByteReader, ByteWriter, writeStatPersisted } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { javaHashOrder, javaLongHash, javaTextHash } from '../../src/files/java-hash-order.ts'
-import { NO_NODE, type NodeDetailLevel, ROOT, SnapshotTree, walkSnapshot } from '../../src/files/snapshot-tree.ts'
+import {
+  NO_NODE_INDEX,
+  type NodeDetailLevel,
+  ROOT_NODE_INDEX,
+  SnapshotTree,
+  walkSnapshot,
+} from '../../src/files/snapshot-tree.ts'
 
 const STAT = { czxid: 1, mzxid: 2, ctime: 3, mtime: 4, version: 5, cversion: 6, aversion: 7, ephemeralOwner: 0n, pzxid: 8 }
 
@@ -25,7 +31,7 @@ function treeOf(paths: readonly string[], detail: NodeDetailLevel = 'sizes', dat
 test('a deep tree is walked to its end', () => {
   const tree = treeOf(Array.from({ length: 2001 }, (_, depth) => '/a'.repeat(depth)))
   let deepest = 0
-  walkSnapshot(tree, ROOT, '/', {
+  walkSnapshot(tree, ROOT_NODE_INDEX, '/', {
     enter(_, __, level) {
       deepest = level
       return true
@@ -38,7 +44,7 @@ test('a parent may appear anywhere before its children in the file', () => {
   const tree = treeOf(['', '/a', '/b', '/a/x', '/b/y', '/a/x/z', '/c'])
   expect(tree.path(tree.find('/a/x/z'))).toBe('/a/x/z')
   expect(tree.totals().descendants[tree.find('/a')]).toBe(2)
-  expect(tree.find('/a/y')).toBe(NO_NODE)
+  expect(tree.find('/a/y')).toBe(NO_NODE_INDEX)
   expect(() => treeOf(['', '/a/b'])).toThrow('the parent of /a/b is missing in the snapshot')
 })
 

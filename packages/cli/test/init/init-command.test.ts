@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { readMembers } from '../../src/init/init-members.ts'
+import { parseMembersOption } from '../../src/init/init-members.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -80,7 +80,7 @@ test.each([
   ['zk1:2181,zk1:2191', ['2181 2888 3888 8080', '2191 2898 3898 8090']],
   ['127.0.0.1:1:2:3:4', ['1 2 3 4']],
 ])('the ports of %s', (list, ports) => {
-  const members = readMembers(list.split(','))
+  const members = parseMembersOption(list.split(','))
   expect(members.map((one) => `${one.clientPort} ${one.quorumPort} ${one.electionPort} ${one.adminPort}`)).toEqual(ports)
 })
 

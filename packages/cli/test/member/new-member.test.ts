@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
-import { accessDifferences, filesToCopy } from '../../src/init/inherited-settings.ts'
-import { planArchive } from '../../src/member/new-archive.ts'
+import { differingAccessControlKeys, referencedCredentialFiles } from '../../src/init/inherited-settings.ts'
 import { planMember, serverLineOf } from '../../src/member/new-member.ts'
+import { planArchive } from '../../src/member/plan-archive-member.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -76,9 +76,12 @@ test('settings differ if they lack, change or reopen a protection of all members
     map({ 'ssl.keyStore.location': path, sslQuorum: 'true', 'console.password': '(hidden)', maxCnxns: '9' }),
   )
   const current = { 'ssl.keyStore.location': '/c', sslQuorum: 'true', 'console.password': 'secret' }
-  expect(accessDifferences(map(current), running)).toEqual([])
-  expect(accessDifferences(map({ ...current, sslQuorum: 'false', skipACL: 'yes' }), running)).toEqual(['sslQuorum', 'skipACL'])
-  expect(accessDifferences(map({ sslQuorum: 'true' }), running)).toEqual(['ssl.keyStore.location', 'console.password'])
+  expect(differingAccessControlKeys(map(current), running)).toEqual([])
+  expect(differingAccessControlKeys(map({ ...current, sslQuorum: 'false', skipACL: 'yes' }), running)).toEqual([
+    'sslQuorum',
+    'skipACL',
+  ])
+  expect(differingAccessControlKeys(map({ sslQuorum: 'true' }), running)).toEqual(['ssl.keyStore.location', 'console.password'])
 })
 
 test('the files to copy include the keytabs of the login file', () => {
@@ -93,7 +96,7 @@ test('the files to copy include the keytabs of the login file', () => {
     'java.security.auth.login.config': 'jaas.conf',
     'ssl.quorum.trustStore.location': '/ca.pem',
   })
-  expect(filesToCopy(settings, directory).map(({ path }) => path)).toEqual(['jaas.conf', '/zk.keytab', '/ca.pem'])
+  expect(referencedCredentialFiles(settings, directory).map(({ path }) => path)).toEqual(['jaas.conf', '/zk.keytab', '/ca.pem'])
 })
 
 test.each([

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import { readReplicaCount } from '../../src/pod/kubernetes-api.ts'
 import { type PodReport, type ReplicaCount, reasonToDelayShutdown, stuckPods } from '../../src/pod/membership-decisions.ts'
-import { knownMembersFile, readPassword, writeConfiguration, writeInitialMembership } from '../../src/pod/pod-files.ts'
-import { parseReport } from '../../src/pod/pod-reports.ts'
-import { memberLine, type PodSettings, readPodSettings } from '../../src/pod/pod-settings.ts'
+import { findDynamicConfigFile, readOrCreatePassword, writeInitialMembership, writePodConfig } from '../../src/pod/pod-files.ts'
+import { parsePodReport } from '../../src/pod/pod-reports.ts'
+import { type PodSettings, podServerLine, readPodSettings } from '../../src/pod/pod-settings.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -47,9 +47,9 @@ test.each([
 
 test('a report is accepted only from the expected server of this set, and lists the voters that are pods', () => {
   const pod = podWith()
-  const lines = [memberLine(pod, 1), memberLine(pod, 2), 'server.9=elsewhere:2888:3888:participant;0.0.0.0:2181']
+  const lines = [podServerLine(pod, 1), podServerLine(pod, 2), 'server.9=elsewhere:2888:3888:participant;0.0.0.0:2181']
   const fields = { server_id: 2, membership: [...lines, 'version=100000005'].join('\n'), reason: null }
-  expect(parseReport(pod, 2, fields)).toEqual({
+  expect(parsePodReport(pod, 2, fields)).toEqual({
     id: 2,
     isServing: true,
     intent: 'stay',
@@ -58,16 +58,19 @@ test('a report is accepted only from the expected server of this set, and lists 
     podVoters: [1, 2],
     lines,
   })
-  expect(parseReport(pod, 2, { ...fields, reason: 'no leader', intent: 'go' })).toMatchObject({ isServing: false, intent: 'go' })
-  expect(parseReport(pod, 1, fields)).toBeNull()
-  expect(parseReport(podWith({ TSKEEPER_POD_DOMAIN: 'other' }), 2, fields)).toBeNull()
+  expect(parsePodReport(pod, 2, { ...fields, reason: 'no leader', intent: 'go' })).toMatchObject({
+    isServing: false,
+    intent: 'go',
+  })
+  expect(parsePodReport(pod, 1, fields)).toBeNull()
+  expect(parsePodReport(podWith({ TSKEEPER_POD_DOMAIN: 'other' }), 2, fields)).toBeNull()
 })
 
 test('a report of an empty disk is accepted only from the expected pod of this set', () => {
   const fields = { empty_disk_of: 'my-zk-1.pods' }
-  expect(parseReport(podWith(), 2, fields)).toMatchObject({ id: 2, isServing: false, version: 0, voters: [] })
-  expect(parseReport(podWith(), 1, fields)).toBeNull()
-  expect(parseReport(podWith({ TSKEEPER_POD_DOMAIN: 'other' }), 2, fields)).toBeNull()
+  expect(parsePodReport(podWith(), 2, fields)).toMatchObject({ id: 2, isServing: false, version: 0, voters: [] })
+  expect(parsePodReport(podWith(), 1, fields)).toBeNull()
+  expect(parsePodReport(podWith({ TSKEEPER_POD_DOMAIN: 'other' }), 2, fields)).toBeNull()
 })
 
 function report(id: number, changed: Partial<PodReport> = {}): PodReport {
@@ -123,10 +126,10 @@ test('a volume keeps its membership, and all other settings come from the chart'
   const pod = podWith()
   writeFileSync(pod.settingsPath, 'tickTime=2000\n')
   writeFileSync(pod.passwordPath, 'test\n')
-  expect(knownMembersFile(pod)).toBeNull()
+  expect(findDynamicConfigFile(pod)).toBeNull()
   const members = writeInitialMembership(pod, { lines: ['server.3=a:1:2'], hasData: false })
-  writeConfiguration(pod, members, readPassword(pod))
-  expect(knownMembersFile(pod)).toBe(members)
+  writePodConfig(pod, members, readOrCreatePassword(pod))
+  expect(findDynamicConfigFile(pod)).toBe(members)
   expect(readFileSync(join(pod.dataDir, 'conf', 'zoo.cfg'), 'utf8')).toBe(
     [
       'tickTime=2000',
@@ -184,10 +187,10 @@ test("each pod generates and keeps a password if no Secret provides one, and a S
       TSKEEPER_PASSWORD_FILE: join(FOLDER, name),
       TSKEEPER_SECRET_SETTINGS: join(FOLDER, 'secret-settings'),
     })
-    const password = readPassword(pod)
-    writeConfiguration(pod, 'members', password)
+    const password = readOrCreatePassword(pod)
+    writePodConfig(pod, 'members', password)
     expect(readFileSync(join(pod.dataDir, 'conf', 'zoo.cfg'), 'utf8')).toMatch(/^tickTime=2000\nconsole.password=abc\n/)
-    expect([readPassword(pod), password.length]).toEqual([password, 32])
+    expect([readOrCreatePassword(pod), password.length]).toEqual([password, 32])
     return password
   })
   expect(passwords[0]).not.toBe(passwords[1])

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { History } from '../../src/shell/history.ts'
+import { CommandHistory } from '../../src/shell/history.ts'
 
-function historyOf(...lines: string[]): History {
-  const history = new History()
+function historyOf(...lines: string[]): CommandHistory {
+  const history = new CommandHistory()
   for (const line of lines) history.add(line)
   return history
 }

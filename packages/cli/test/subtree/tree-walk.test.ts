@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { forEachConcurrently, walkTreeWith } from '../../src/subtree/tree-walk.ts'
+import { forEachConcurrently, walkTreeWithFetcher } from '../../src/subtree/tree-walk.ts'
 
 interface Node {
   readonly path: string
@@ -41,14 +41,14 @@ test('a concurrent walk yields the same nodes in the same order as a sequential 
       const { nodes, order } = treeOf(some)
       const seen: string[] = []
       const fetch = async (path: string): Promise<Node> => nodes.get(path) ?? { path, children: [] }
-      for await (const node of walkTreeWith('/', fetch)) seen.push(node.path)
+      for await (const node of walkTreeWithFetcher('/', fetch)) seen.push(node.path)
       expect(seen).toEqual(order)
     }),
   )
 })
 
 test('an error at the root is thrown', async () => {
-  const walking = walkTreeWith('/', async (): Promise<Node> => {
+  const walking = walkTreeWithFetcher('/', async (): Promise<Node> => {
     throw new Error('refused')
   })
   await expect(walking.next()).rejects.toThrow('refused')

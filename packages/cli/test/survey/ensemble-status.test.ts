@@ -1,9 +1,9 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from '../../src/doctor/checks/replication.ts'
-import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archives.ts'
-import { areDigestsComparable } from '../../src/survey/digests.ts'
-import type { Diagnosis } from '../../src/survey/ensemble-info.ts'
+import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archive-status.ts'
+import { areDigestsComparable } from '../../src/survey/digest-comparison.ts'
+import type { ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
 import { countsTowardQuorum, ensembleStatusOf } from '../../src/survey/ensemble-status.ts'
 import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
 
@@ -11,7 +11,7 @@ const OLD = 0x100000005
 const START = 0x200000000
 
 /** Server 1 leads epoch 2, which has no write yet. */
-function idle(...changed: Partial<Diagnosis>[]) {
+function idle(...changed: Partial<ServerDiagnosis>[]) {
   const follower = { last_zxid: OLD, epoch: 2, learner_ids: [] }
   const usual = [{ last_zxid: START, epoch: 2, learner_ids: [2, 3] }, follower, follower]
   return exampleEnsembleInfo(usual.map((each, index) => exampleMember(index + 1, {}, { ...each, ...changed[index] })))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { aclLines, readAcl } from '../../src/text/acl-text.ts'
+import { aclLines, parseAclArgument } from '../../src/text/acl-text.ts'
 
 test('an entry is printed on two lines, with the permissions in their order', () => {
   expect(aclLines([{ scheme: 'world', id: 'anyone', perms: 31 }])).toEqual(["'world,'anyone", ': cdrwa'])
@@ -7,7 +7,7 @@ test('an entry is printed on two lines, with the permissions in their order', ()
 })
 
 test('entries are separated by commas, and ids may contain colons', () => {
-  expect(readAcl('world:anyone:r,digest:u:abc=:cdrwa')).toEqual({
+  expect(parseAclArgument('world:anyone:r,digest:u:abc=:cdrwa')).toEqual({
     acl: [
       { scheme: 'world', id: 'anyone', perms: 1 },
       { scheme: 'digest', id: 'u:abc=', perms: 31 },
@@ -17,14 +17,14 @@ test('entries are separated by commas, and ids may contain colons', () => {
 })
 
 test('a malformed entry is omitted with a warning', () => {
-  expect(readAcl('foo,world:anyone:r')).toEqual({
+  expect(parseAclArgument('foo,world:anyone:r')).toEqual({
     acl: [{ scheme: 'world', id: 'anyone', perms: 1 }],
     complaints: ['foo does not have the form scheme:id:perm'],
   })
 })
 
 test('an unknown permission letter is ignored with a warning', () => {
-  expect(readAcl('world:anyone:x')).toEqual({
+  expect(parseAclArgument('world:anyone:x')).toEqual({
     acl: [{ scheme: 'world', id: 'anyone', perms: 0 }],
     complaints: ['Unknown perm type: x'],
   })

@@ -1,6 +1,6 @@
 import { type ErrorCode, ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { describeFailure, describeFailureAt } from '../../src/text/error-text.ts'
+import { toShellError, toShellErrorAtPath } from '../../src/text/error-text.ts'
 
 const expected: readonly (readonly [ErrorCode, string])[] = [
   ['NO_NODE', 'Node does not exist: /x'],
@@ -21,28 +21,28 @@ const expected: readonly (readonly [ErrorCode, string])[] = [
 ]
 
 test.each(expected)('the message for %s is: %s', (code, text) => {
-  const failure = describeFailure(new ZooKeeperError(code, 'a message', { path: '/x' }), null)
+  const failure = toShellError(new ZooKeeperError(code, 'a message', { path: '/x' }), null)
   expect(failure.message).toBe(text)
   expect(failure).toMatchObject({ code, path: '/x', exitCode: 1 })
 })
 
 test('an error without a path is reported with the path of the command', () => {
-  expect(describeFailure(new ZooKeeperError('NO_NODE', ''), '/y').message).toBe('Node does not exist: /y')
+  expect(toShellError(new ZooKeeperError('NO_NODE', ''), '/y').message).toBe('Node does not exist: /y')
 })
 
 test('the messages for a failed reconfiguration have no path', () => {
   const error = new ZooKeeperError('BAD_VERSION', '', { path: '/zookeeper/config' })
-  expect(describeFailureAt(error, '').message).toBe('version No is not valid : ')
+  expect(toShellErrorAtPath(error, '').message).toBe('version No is not valid : ')
 })
 
 test('an error that does not come from the client is rethrown', () => {
   const mistake = new TypeError('a mistake of the program')
-  expect(() => describeFailure(mistake, null)).toThrow(mistake)
+  expect(() => toShellError(mistake, null)).toThrow(mistake)
 })
 
 test('a write with an unknown outcome keeps its message and gets a hint', () => {
   const lost = (mayHaveBeenApplied: boolean) =>
-    describeFailure(new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied }), '/x')
+    toShellError(new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied }), '/x')
   const message = 'KeeperErrorCode = ConnectionLoss for /x'
   expect([lost(true), lost(false)]).toMatchObject([
     { message, hint: 'The answer to a request was lost: its change may have been made' },

@@ -1,13 +1,13 @@
 import { javaDateText } from '@tskeeper/history/java-date'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { durationText, parseMoment, timeoutSeconds, timeText } from '../../src/text/time-arguments.ts'
+import { durationText, parsePointInTime, parseTimeoutSeconds, timeText } from '../../src/text/time-arguments.ts'
 
 const NOW = Date.UTC(2026, 11, 22, 14, 30)
 
 beforeEach(() => vi.stubEnv('TZ', 'UTC'))
 
 function timeOf(text: string, nowMs = NOW): string {
-  const moment = parseMoment('--at', text, nowMs)
+  const moment = parsePointInTime('--at', text, nowMs)
   return 'timeMs' in moment ? new Date(moment.timeMs).toISOString() : `0x${moment.zxid.toString(16)}`
 }
 
@@ -68,14 +68,14 @@ test.each([
   '14:03+25:00',
   '13:00 PM',
 ])('the moment %j is refused with the accepted forms', (text) => {
-  expect(() => parseMoment('--since', text, NOW)).toThrow(`not ${text}`)
-  expect(() => parseMoment('--since', text, NOW)).toThrow('--since must be a time (14:03,')
+  expect(() => parsePointInTime('--since', text, NOW)).toThrow(`not ${text}`)
+  expect(() => parsePointInTime('--since', text, NOW)).toThrow('--since must be a time (14:03,')
 })
 
 test('the future is refused, except as an upper limit', () => {
   expect(() => timeOf('2026-12-22 14:31')).toThrow('--at 2026-12-22 14:31 is in the future')
   expect(() => timeOf('today 15:00')).toThrow('and now it is 2026-12-22 14:30:00.000Z')
-  expect(parseMoment('--until', '2099-01-01', NOW)).toEqual({ timeMs: Date.UTC(2099, 0, 1) })
+  expect(parsePointInTime('--until', '2099-01-01', NOW)).toEqual({ timeMs: Date.UTC(2099, 0, 1) })
 })
 
 test('a time range with a hyphen is not mistaken for a UTC offset', () => {
@@ -124,11 +124,11 @@ test('formats times and durations', () => {
 
 test('a command that changes nothing only warns of a time in the future', () => {
   const lines: string[] = []
-  expect(parseMoment('--at', '2099-01-01T00:00Z', 0, (line) => lines.push(line))).toEqual({ timeMs: Date.UTC(2099, 0, 1) })
+  expect(parsePointInTime('--at', '2099-01-01T00:00Z', 0, (line) => lines.push(line))).toEqual({ timeMs: Date.UTC(2099, 0, 1) })
   expect(lines).toEqual([expect.stringContaining('--at 2099-01-01T00:00Z is in the future')])
 })
 
 test('a timeout is in seconds, unless it has units', () => {
-  expect([undefined, '0', '90', '500ms', '1h30m'].map((text) => timeoutSeconds(text, 7))).toEqual([7, 0, 90, 0.5, 5400])
-  for (const text of ['', '-1', '1h30', '1M', 'h']) expect(() => timeoutSeconds(text, 7)).toThrow(`or 1h30m, not ${text}`)
+  expect([undefined, '0', '90', '500ms', '1h30m'].map((text) => parseTimeoutSeconds(text, 7))).toEqual([7, 0, 90, 0.5, 5400])
+  for (const text of ['', '-1', '1h30', '1M', 'h']) expect(() => parseTimeoutSeconds(text, 7)).toThrow(`or 1h30m, not ${text}`)
 })

@@ -1,12 +1,12 @@
 import { isArchive } from '@tskeeper/server/internal/tools'
-import { archiveGapTexts, archivesOf } from '../../survey/archives.ts'
+import { archiveGapTexts, archiveStatusesOf } from '../../survey/archive-status.ts'
 import type { EnsembleInfo, MemberInfo } from '../../survey/ensemble-info.ts'
 import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
-import type { Check, Finding } from '../finding.ts'
+import type { DoctorCheck, Finding } from '../finding.ts'
 
 /** Reports archives that are behind, or cannot restore some period within their retention. */
 export function checkArchives(info: EnsembleInfo): readonly Finding[] {
-  return archivesOf(info, ensembleStatusOf(info).leader?.info).flatMap((archive): Finding[] => [
+  return archiveStatusesOf(info, ensembleStatusOf(info).leader?.info).flatMap((archive): Finding[] => [
     ...[archive.problem ?? []].flat().map(
       (text): Finding => ({
         severity: 'warning',
@@ -28,7 +28,10 @@ export function checkArchives(info: EnsembleInfo): readonly Finding[] {
 }
 
 /** Extends a check of the members to the archives. An archive that this machine cannot reach is not reported. */
-export function withArchives(run: Check['run'], isIncluded: (archive: MemberInfo) => boolean = isReached): Check['run'] {
+export function extendCheckToArchives(
+  run: DoctorCheck['run'],
+  isIncluded: (archive: MemberInfo) => boolean = isReached,
+): DoctorCheck['run'] {
   return (info) => run({ ...info, members: [...info.members, ...(info.archives ?? []).filter(isIncluded)] })
 }
 

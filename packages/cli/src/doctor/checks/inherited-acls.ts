@@ -11,7 +11,7 @@ import {
   membersWithDiagnosis,
   softwareVersionOf,
 } from '../../survey/ensemble-info.ts'
-import type { Check, Finding } from '../finding.ts'
+import type { DoctorCheck, Finding } from '../finding.ts'
 
 const GUIDE = 'docs/operating/security.md'
 const SEARCH_TIMEOUT_MS = 60_000
@@ -59,7 +59,7 @@ interface OpenNodes {
 }
 
 /** Asks one member to search for nodes with open ACLs below protected nodes. Returns no check if no member can search. */
-export async function openAclChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly Check[]> {
+export async function openAclChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly DoctorCheck[]> {
   const able = membersWithDiagnosis(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []

@@ -1,6 +1,6 @@
 import { serverNames } from '@tskeeper/server/internal/tools'
 import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
-import { multipleStandalonesText } from '../../survey/ensemble-status.ts'
+import { multipleStandaloneServersWarning } from '../../survey/ensemble-status.ts'
 import type { Finding } from '../finding.ts'
 
 const SEPARATE = {
@@ -12,7 +12,7 @@ const SEPARATE = {
 
 /** Reports members that follow different leaders, and servers that have formed no ensemble. */
 export function checkLeaders(info: EnsembleInfo): readonly Finding[] {
-  const problem = multipleStandalonesText(info.members)
+  const problem = multipleStandaloneServersWarning(info.members)
   const separate: Finding[] = problem === null ? [] : [{ ...SEPARATE, problem }]
   const followersOf = new Map<number, number[]>()
   for (const { diagnosis } of membersWithDiagnosis(info)) {

@@ -4,7 +4,7 @@ import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
 /** Reports a member list that uses a port twice, which `reconfig` can commit. */
-export function checkListedPorts({ membership }: EnsembleInfo): readonly Finding[] {
+export function checkMemberPortClashes({ membership }: EnsembleInfo): readonly Finding[] {
   const clash = membership === null ? null : portClashOf(membership)
   if (clash === null) return []
   return [

@@ -20,7 +20,7 @@ export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
 }
 
 /** Reports the corrupt files that a server has found in the last day. */
-export function checkRepairs(info: EnsembleInfo): readonly Finding[] {
+export function checkCorruptionRepairs(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     (diagnosis.disk_repairs ?? []).map(
       (repair): Finding => ({

@@ -1,4 +1,9 @@
-import { DIGEST_MISMATCH_ADVICE, digestMismatchText, digestWarningsOf, findDigestMismatch } from '../../survey/digests.ts'
+import {
+  DIGEST_MISMATCH_ADVICE,
+  digestMismatchText,
+  digestWarningsOf,
+  findDigestMismatch,
+} from '../../survey/digest-comparison.ts'
 import { capitalize, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
 import type { Finding } from '../finding.ts'

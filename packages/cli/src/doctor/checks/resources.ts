@@ -6,7 +6,7 @@ const FULL = 0.85
 const RAISE_LIMIT = 'Raise the limit (LimitNOFILE= in a systemd unit, ulimit -n in a shell) and restart the server.'
 
 /** Reports members that are running out of memory or file descriptors. */
-export function checkResources(info: EnsembleInfo): readonly Finding[] {
+export function checkMemoryAndOpenFiles(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) => {
     const findings: Finding[] = []
     const { memory_used_bytes: used, memory_max_bytes: max, open_files: open, open_files_max: openMax, clients } = diagnosis

@@ -2,7 +2,7 @@
 
 import type { SecurityItem } from '@tskeeper/server/internal/tools'
 import { capitalize, type EnsembleInfo } from '../../survey/ensemble-info.ts'
-import type { Check, Finding } from '../finding.ts'
+import type { DoctorCheck, Finding } from '../finding.ts'
 
 /**
  * The finding for each checklist item. Items that matter in every installation are warnings. Items that matter only in some
@@ -121,14 +121,14 @@ const ITEMS: Readonly<Record<SecurityItem, Finding>> = {
 }
 
 /** Leaves out the item checks if no member reported its checklist, so that they are not listed as passed. */
-export function securityChecks(info: EnsembleInfo): readonly Check[] {
-  const coverage: Check = { name: 'security: members checked', needsDiagnosis: false, run: checkCoverage }
+export function securityChecks(info: EnsembleInfo): readonly DoctorCheck[] {
+  const coverage: DoctorCheck = { name: 'security: members checked', needsDiagnosis: false, run: checkCoverage }
   if (info.members.every(({ diagnosis }) => diagnosis?.security === undefined)) return [coverage]
   const items = Object.keys(ITEMS) as SecurityItem[]
   return [
     coverage,
     ...items.map(
-      (item): Check => ({
+      (item): DoctorCheck => ({
         name: `security: ${item}`,
         needsDiagnosis: true,
         covers: ({ diagnosis }) => diagnosis?.security?.[item] !== undefined,

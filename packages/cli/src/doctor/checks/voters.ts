@@ -2,7 +2,7 @@ import type { EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports an even number of voters. */
-export function checkVoters({ membership }: EnsembleInfo): readonly Finding[] {
+export function checkVoterCount({ membership }: EnsembleInfo): readonly Finding[] {
   const voters = [...(membership?.members.values() ?? [])].filter(({ role }) => role === 'participant').length
   if (membership?.hierarchy != null || voters === 0 || voters % 2 === 1) return []
   return [

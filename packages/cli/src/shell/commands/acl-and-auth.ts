@@ -3,11 +3,18 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import { untrustedTextFormatter } from '../../command/environment.ts'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
-import { aclLines, readAcl } from '../../text/acl-text.ts'
+import { aclLines, parseAclArgument } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import { maxArgumentsWithAcl, SuperfluousWordsError } from '../argument-count.ts'
-import type { CommandCall, CommandContext, CommandResult, ReadCommand, ReadContext, ShellCommand } from '../command.ts'
+import { maxArgumentsWithAclCheck, SuperfluousWordsError } from '../argument-count.ts'
+import type {
+  CommandContext,
+  CommandInvocation,
+  CommandResult,
+  ReadCommand,
+  ReadCommandContext,
+  ShellCommand,
+} from '../command.ts'
 import { changeEachNode } from '../subtree/recursive-change.ts'
 
 export const getAclCommand: ReadCommand = {
@@ -29,7 +36,7 @@ export const setAclCommand: ShellCommand = {
     { name: 'R', help: 'sets the ACL of all descendants, too' },
   ],
   wordsMin: 2,
-  check: maxArgumentsWithAcl(2),
+  check: maxArgumentsWithAclCheck(2),
   run: setAcl,
 }
 
@@ -52,7 +59,7 @@ export const whoAmICommand: ShellCommand = {
   run: whoAmI,
 }
 
-async function getAcl(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function getAcl(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const { acl, stat } = await context.client.getAcl(call.path, context.operation)
   return {
     out: [...aclLines(acl).map(untrustedTextFormatter(context.environment)), ...(call.has('s') ? statLines(stat) : [])],
@@ -60,9 +67,9 @@ async function getAcl(call: CommandCall, context: ReadContext): Promise<CommandR
   }
 }
 
-async function setAcl(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function setAcl(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
-  const { acl, complaints } = readAcl(call.words[1] ?? '')
+  const { acl, complaints } = parseAclArgument(call.words[1] ?? '')
   for (const complaint of complaints) context.warn(complaint)
   if (acl.length === 0) throw new ShellError('Acl is not valid : null', { code: 'INVALID_ACL' })
   const version = call.int('v') ?? -1
@@ -78,13 +85,13 @@ async function setAcl(call: CommandCall, context: CommandContext): Promise<Comma
 }
 
 /** The error messages omit the arguments, which may be parts of a password. */
-function checkAddAuth({ words }: CommandCall): void {
+function checkAddAuth({ words }: CommandInvocation): void {
   if (words.length > 2)
     throw new SuperfluousWordsError(`addauth takes 2 words, not ${words.length}: a password with spaces needs quotes`)
   refuseInvalidUtf8(words[1] ?? '', 'The login')
 }
 
-async function addAuth(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function addAuth(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const [scheme = '', auth = ''] = call.words
   try {
     await context.addAuth({ scheme, auth })
@@ -96,7 +103,7 @@ async function addAuth(call: CommandCall, context: CommandContext): Promise<Comm
   }
 }
 
-async function whoAmI(_call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function whoAmI(_call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const identities = await context.client.whoAmI(context.operation)
   return {
     out: ['Auth scheme: User', ...identities.map(({ scheme, id }) => `${scheme}: ${id}`)],

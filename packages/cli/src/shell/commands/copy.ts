@@ -1,11 +1,11 @@
-import { planWrite } from '../../subtree/copy-plan.ts'
-import { interruptible } from '../../subtree/interruption.ts'
+import { planSubtreeCopy } from '../../subtree/copy-plan.ts'
 import { absolutePathUnder, type NodeRecord, readSubtree } from '../../subtree/node-record.ts'
-import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { withPartialChangeReport } from '../partial-changes.ts'
-import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
-import { checkCopy, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
+import { COUNTERS_OPTION_HELP } from '../../subtree/sequence-counters.ts'
+import { runInterruptibly } from '../../subtree/signal-interruption.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
+import { withPartialChangeReport } from '../partial-change-report.ts'
+import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
+import { copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
 
 export const copyCommand: ShellCommand = {
   name: 'cp',
@@ -16,7 +16,7 @@ export const copyCommand: ShellCommand = {
     { name: 'f', help: 'overwrites the data of existing nodes' },
     { name: 'a', help: 'includes the ACLs' },
     { name: 'c', help: 'compares source and target afterwards; exit code 1 if they differ' },
-    { name: 'counters', value: 'all|none', help: COUNTERS_HELP },
+    { name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP },
   ],
   wordsMin: 2,
   wordsMax: 2,
@@ -24,12 +24,12 @@ export const copyCommand: ShellCommand = {
   run: copy,
 }
 
-async function copy(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
+async function copy(call: CommandInvocation, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
-  const source = await openNodeRef(from, outer)
-  const target = await openNodeRef(to, outer)
+  const source = await connectToNodeRef(from, outer)
+  const target = await connectToNodeRef(to, outer)
   refuseTargetInSource(source, target, 'copied')
-  return interruptible(outer, async (context) => {
+  return runInterruptibly(outer, async (context) => {
     const subtree = copyTargetOf(target, call, context)
     const reading = { ...subtree, hasAcl: call.has('a'), hasCounters: subtree.counters !== 'none' }
     const records: NodeRecord[] = []
@@ -39,14 +39,14 @@ async function copy(call: CommandCall, outer: CommandContext): Promise<CommandRe
         context.warn(`skipped ${absolutePathUnder(source.path, record.path)}: it is ephemeral`)
       if (!call.has('r')) break
     }
-    const plan = await planWrite(subtree, records, source)
+    const plan = await planSubtreeCopy(subtree, records, source)
     const closed = await writeCopy(subtree, plan, context)
     const skipped = records.filter(({ kind }) => kind === 'ephemeral').length
     const copied = records.length - skipped - Number(plan.isTopKept)
     if (call.has('c')) {
       await withPartialChangeReport(target.path, (recordChanges) => {
         recordChanges(`copied ${copied} nodes\nTo finish, run it again with -f`)
-        return checkCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r'), closed })
+        return verifyCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r'), closed })
       })
     }
     const checked = call.has('c') ? `; source and target are equal${closed.size === 0 ? '' : ', except for inherited ACLs'}` : ''

@@ -2,18 +2,24 @@ import { type CreateOptions, isZooKeeperError } from '@tskeeper/client'
 import { parentPath } from '@tskeeper/protocol'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
-import { TemporaryAccess } from '../../subtree/temporary-access.ts'
-import { readAcl } from '../../text/acl-text.ts'
-import { describeFailure, keeperErrorText } from '../../text/error-text.ts'
-import { maxArgumentsWithAcl } from '../argument-count.ts'
-import { type CommandCall, type CommandResult, type NodeCommand, type NodeContext, validPath } from '../command.ts'
-import { DATA_FILE_OPTION, dataOf } from '../input.ts'
-import { type RecordChangesFn, withPartialChangeReport } from '../partial-changes.ts'
+import { TemporaryAclGrants } from '../../subtree/temporary-acl-grants.ts'
+import { parseAclArgument } from '../../text/acl-text.ts'
+import { keeperErrorText, toShellError } from '../../text/error-text.ts'
+import { maxArgumentsWithAclCheck } from '../argument-count.ts'
+import {
+  type CommandInvocation,
+  type CommandResult,
+  requireValidPath,
+  type SessionCommand,
+  type SessionCommandContext,
+} from '../command.ts'
+import { DATA_FILE_OPTION, readDataArgument } from '../input.ts'
+import { type RecordChangesFn, withPartialChangeReport } from '../partial-change-report.ts'
 
 /** The largest TTL that fits into the 40 bits reserved for it in an ephemeralOwner. */
 const TTL_MS_MAX = 1_099_511_627_775
 
-export const createCommand: NodeCommand = {
+export const createCommand: SessionCommand = {
   name: 'create',
   synopsis: '[-s] [-e] [-c] [-t ttl] path [data] [acl]',
   purpose: 'Creates a node. The ACL is a comma-separated list of scheme:id:perms.',
@@ -35,25 +41,25 @@ export const createCommand: NodeCommand = {
   run: create,
 }
 
-function checkCreate(call: CommandCall): void {
-  maxArgumentsWithAcl(call.has(DATA_FILE_OPTION.name) ? 2 : 3)(call)
+function checkCreate(call: CommandInvocation): void {
+  maxArgumentsWithAclCheck(call.has(DATA_FILE_OPTION.name) ? 2 : 3)(call)
   refuseInvalidUtf8(call.rawPath, 'The path')
   refuseInvalidUtf8(call.words[1] ?? '', 'The data')
 }
 
-async function create(call: CommandCall, context: NodeContext): Promise<CommandResult> {
+async function create(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const kind = createKind(call)
   const path = call.rawPath
   // A sequential path such as `/queue/` becomes valid when the number is appended.
-  validPath(call.has('s') ? `${path}1` : path)
+  requireValidPath(call.has('s') ? `${path}1` : path)
   const [, first, second] = call.words
   const hasFile = call.has(DATA_FILE_OPTION.name)
   const aclText = hasFile ? first : second
-  const acl = aclText === undefined ? null : readAcl(aclText)
+  const acl = aclText === undefined ? null : parseAclArgument(aclText)
   for (const complaint of acl?.complaints ?? []) context.warn(complaint)
   if (acl !== null && acl.acl.length === 0) throw invalidAcl(keeperErrorText('INVALID_ACL', null), null)
   const options: CreateOptions = { ...kind, ...context.operation, ...(acl === null ? {} : { acl: acl.acl }) }
-  const data = await dataOf(call, first, context)
+  const data = await readDataArgument(call, first, context)
   const createNode = (): Promise<string> => context.client.create(path, data, options)
   const explain = (error: unknown): never => {
     throw explainCreate(error, path, call.has('t'))
@@ -72,7 +78,7 @@ async function create(call: CommandCall, context: NodeContext): Promise<CommandR
 async function withParents(
   path: string,
   { acl }: CreateOptions,
-  { client, operation }: NodeContext,
+  { client, operation }: SessionCommandContext,
   createNode: () => Promise<string>,
   recordChanges: RecordChangesFn,
 ): Promise<string> {
@@ -82,7 +88,7 @@ async function withParents(
     missing.unshift(parent)
   }
   const made = new Set<string>()
-  const access = acl === undefined ? null : await TemporaryAccess.prepare(client, operation)
+  const access = acl === undefined ? null : await TemporaryAclGrants.prepare(client, operation)
   try {
     for (const parent of missing) {
       const list = acl === undefined || access === null ? {} : { acl: access.listForNew(parent, acl) }
@@ -107,7 +113,7 @@ async function withParents(
   }
 }
 
-function createKind(call: CommandCall): CreateOptions {
+function createKind(call: CommandInvocation): CreateOptions {
   const isSequential = call.has('s')
   if (call.has('c') && (isSequential || call.has('e')))
     throw new ShellError('-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.')
@@ -127,7 +133,7 @@ function createKind(call: CommandCall): CreateOptions {
 
 function explainCreate(error: unknown, path: string, hasTtl: boolean): ShellError {
   if (isZooKeeperError(error, 'INVALID_ACL')) return invalidAcl(keeperErrorText('INVALID_ACL', path), path)
-  const failure = describeFailure(error, path)
+  const failure = toShellError(error, path)
   if (hasTtl && failure.code === 'UNIMPLEMENTED')
     return new ShellError(failure.message, {
       code: failure.code,

@@ -1,20 +1,20 @@
 import { ShellError } from '../../command/shell-error.ts'
 import { BATCH_SIZE } from '../../subtree/change-plan.ts'
-import { maxArguments } from '../argument-count.ts'
-import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
+import { maxArgumentsCheck } from '../argument-count.ts'
+import type { CommandInvocation, CommandResult, SessionCommand, SessionCommandContext } from '../command.ts'
 import { changeEachNode } from '../subtree/recursive-change.ts'
 
-export const deleteAllCommand: NodeCommand = {
+export const deleteAllCommand: SessionCommand = {
   name: 'deleteall',
   synopsis: 'path [-b batch size]',
   purpose: 'Deletes a node and everything below it, children first, with one transaction per batch.',
   options: [{ name: 'b', value: 'batch size', help: 'the number of nodes in each transaction' }],
   wordsMin: 1,
-  check: maxArguments(1),
+  check: maxArgumentsCheck(1),
   run: removeAll,
 }
 
-async function removeAll(call: CommandCall, context: NodeContext): Promise<CommandResult> {
+async function removeAll(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const batchSize = batchSizeOf(call)
   const { path } = call
   const refusal = new ShellError('Failed to delete some node(s) in the subtree!', { code: 'NOT_EMPTY', path })
@@ -27,7 +27,7 @@ async function removeAll(call: CommandCall, context: NodeContext): Promise<Comma
   return { json: { path, deleted } }
 }
 
-function batchSizeOf(call: CommandCall): number {
+function batchSizeOf(call: CommandInvocation): number {
   const text = call.value('b')
   if (text === null) return BATCH_SIZE
   if (!/^[+-]?\d+$/.test(text)) throw new ShellError('-b argument must be an int value')

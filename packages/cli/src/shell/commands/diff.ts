@@ -1,7 +1,7 @@
-import { compareNodes, differenceText, type SubtreeDifference } from '../../subtree/comparison.ts'
-import { collectSubtree, type NodeRecord, type ReadingOptions } from '../../subtree/node-record.ts'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { openNodeRef } from '../subtree/node-ref.ts'
+import { collectSubtree, type NodeRecord, type ReadSubtreeOptions } from '../../subtree/node-record.ts'
+import { differenceText, diffSubtrees, type SubtreeDifference } from '../../subtree/subtree-diff.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
+import { connectToNodeRef } from '../subtree/node-ref.ts'
 
 export const diffCommand: ShellCommand = {
   name: 'diff',
@@ -17,18 +17,18 @@ export const diffCommand: ShellCommand = {
   run: diff,
 }
 
-async function diff(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function diff(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const [leftText = '', rightText = ''] = call.words
-  const left = await openNodeRef(leftText, context)
-  const right = await openNodeRef(rightText, context)
+  const left = await connectToNodeRef(leftText, context)
+  const right = await connectToNodeRef(rightText, context)
   let hidden = 0
-  const options: ReadingOptions = { operation: context.operation, hasAcl: call.has('a'), onHidden: () => hidden++ }
+  const options: ReadSubtreeOptions = { operation: context.operation, hasAcl: call.has('a'), onHidden: () => hidden++ }
   const [leftNodes, rightNodes] = await Promise.all([
     collectSubtree(left.client, left.path, options),
     collectSubtree(right.client, right.path, options),
   ])
   if (hidden > 0) context.warn('Some password hashes were not compared, because reading them requires the admin permission')
-  const differences = compareNodes(leftNodes, rightNodes)
+  const differences = diffSubtrees(leftNodes, rightNodes)
   const details = call.has('v') ? await detailsOf(leftNodes, rightNodes) : () => ''
   return {
     out: differences.map((found) => differenceText(found) + details(found)),

@@ -2,18 +2,18 @@
 
 import { resolve } from 'node:path'
 import { CLICKHOUSE_KEEPER_CHILDREN, CLICKHOUSE_KEEPER_PATH } from '../../subtree/clickhouse-keeper.ts'
-import { planWrite, type SubtreeTarget, type WritePlan, withCounterRaises } from '../../subtree/copy-plan.ts'
-import { interruptible } from '../../subtree/interruption.ts'
+import { addSequenceCounterRaises, type CopyDestination, planSubtreeCopy, type SubtreeCopyPlan } from '../../subtree/copy-plan.ts'
 import { type NodeRecord, readSubtree, recordToJson } from '../../subtree/node-record.ts'
-import { COUNTERS_HELP, counterPolicy } from '../../subtree/sequence-counters.ts'
+import { COUNTERS_OPTION_HELP, parseCounterPolicy } from '../../subtree/sequence-counters.ts'
+import { runInterruptibly } from '../../subtree/signal-interruption.ts'
 import {
-  type CommandCall,
   type CommandContext,
+  type CommandInvocation,
   type CommandResult,
   type ReadCommand,
-  type ReadContext,
+  type ReadCommandContext,
+  requireValidPath,
   type ShellCommand,
-  validPath,
 } from '../command.ts'
 import { readExport, writeExport } from '../subtree/export-file.ts'
 import { copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
@@ -40,7 +40,7 @@ export const importCommand: ShellCommand = {
   options: [
     { name: 'f', help: 'overwrites the data of existing nodes' },
     { name: 'n', help: 'dry run: lists the nodes that already exist, and changes nothing' },
-    { name: 'counters', value: 'all|none', help: COUNTERS_HELP },
+    { name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP },
   ],
   wordsMin: 2,
   wordsMax: 2,
@@ -51,10 +51,10 @@ export const importCommand: ShellCommand = {
 /** The file name that means standard output. */
 const STANDARD_OUTPUT = '-'
 
-async function exportSubtree(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function exportSubtree(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const { path } = call
   const [, file] = call.words
-  const hasCounters = counterPolicy('-counters', call.value('counters')) !== 'none'
+  const hasCounters = parseCounterPolicy('-counters', call.value('counters')) !== 'none'
   const warn = (line: string): void => context.warn(line)
   const records = readSubtree(context.client, path, { operation: context.operation, warn, hasAcl: call.has('a'), hasCounters })
   if (file === undefined || file === STANDARD_OUTPUT) {
@@ -75,15 +75,15 @@ async function exportSubtree(call: CommandCall, context: ReadContext): Promise<C
   return { out: [`Exported ${nodes} nodes`], json: { path, nodes } }
 }
 
-async function importSubtree(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function importSubtree(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const [file = '', path = ''] = call.words
-  const target = copyTargetOf({ client: context.client, path: validPath(path) }, call, context)
+  const target = copyTargetOf({ client: context.client, path: requireValidPath(path) }, call, context)
   const records = withoutKeeperNodes(await readExport(file, context))
   const lasting = records.filter((record) => record.kind === 'persistent')
   const skipped = records.length - lasting.length
-  const plan = await planWrite(target, records, null)
+  const plan = await planSubtreeCopy(target, records, null)
   if (call.has('n')) return forecast(target, plan, lasting.length)
-  await interruptible(context, (inner) => writeCopy({ ...target, operation: inner.operation }, plan, inner))
+  await runInterruptibly(context, (inner) => writeCopy({ ...target, operation: inner.operation }, plan, inner))
   const nodes = lasting.length - Number(plan.isTopKept)
   const out = [`Imported ${nodes} nodes${skipped === 0 ? '' : `, left ${skipped} ephemeral ones`}`]
   return { out, json: { path: target.root, nodes, skipped } }
@@ -96,10 +96,10 @@ function withoutKeeperNodes(records: readonly NodeRecord[]): readonly NodeRecord
 }
 
 /** The dry run of `import -n`. The exit code is 1 if the import would fail. */
-async function forecast(target: SubtreeTarget, plan: WritePlan, nodes: number): Promise<CommandResult> {
+async function forecast(target: CopyDestination, plan: SubtreeCopyPlan, nodes: number): Promise<CommandResult> {
   const { existing } = plan
   const isRefused = existing.length > 0 && !target.mayOverwrite
-  if (!isRefused) await withCounterRaises(target, plan, '')
+  if (!isRefused) await addSequenceCounterRaises(target, plan, '')
   return {
     out: [...existing.map((path) => `exists: ${path}`), `${nodes} nodes in the file, ${existing.length} of them exist`],
     json: { path: target.root, nodes, existing },

@@ -5,10 +5,10 @@ import { resolve } from 'node:path'
 import { decodeText, type ReconfigOptions } from '@tskeeper/client'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
-import { describeFailureAt } from '../../text/error-text.ts'
+import { toShellErrorAtPath } from '../../text/error-text.ts'
 import { statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
 
 const NEEDED_LOGIN =
   'reconfig needs the login of the super user (DigestAuthenticationProvider.superDigest in zoo.cfg), or of a user who may write ' +
@@ -45,11 +45,11 @@ export const reconfigCommand: ShellCommand = {
   run: reconfig,
 }
 
-async function config(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function config(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const options = call.has('w') ? { ...context.operation, watch: context.watcher } : context.operation
   const value = await context.client.getConfig(options)
   const text = decodeText(value.data)
-  const lines = call.has('c') ? [clientConfig(text)] : text.split('\n')
+  const lines = call.has('c') ? [versionAndClientAddressesText(text)] : text.split('\n')
   return {
     out: [...lines, ...(call.has('s') ? statLines(value.stat) : [])],
     json: { config: text, stat: statJson(value.stat) },
@@ -57,7 +57,7 @@ async function config(call: CommandCall, context: CommandContext): Promise<Comma
 }
 
 /** Formats the version and the members' client addresses: `100000000 ,127.0.0.1:2181`. A missing address is left empty. */
-export function clientConfig(text: string): string {
+export function versionAndClientAddressesText(text: string): string {
   let version = ''
   const addresses: string[] = []
   for (const line of text.split('\n')) {
@@ -69,7 +69,7 @@ export function clientConfig(text: string): string {
   return `${version} ${addresses.join(',')}`
 }
 
-async function reconfig(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function reconfig(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const change = readChange(call, context)
   const fromVersion = configVersion(call)
   try {
@@ -81,13 +81,13 @@ async function reconfig(call: CommandCall, context: CommandContext): Promise<Com
     }
   } catch (error) {
     // Apache's messages for reconfig have no path, and scripts match them.
-    const failure = describeFailureAt(error, '')
+    const failure = toShellErrorAtPath(error, '')
     if (failure.code !== 'NO_AUTH') throw failure
     throw new ShellError(failure.message, { code: failure.code, path: failure.path, remedy: NEEDED_LOGIN, cause: error })
   }
 }
 
-function configVersion(call: CommandCall): bigint {
+function configVersion(call: CommandInvocation): bigint {
   const text = call.value('v')
   if (text === null) return -1n
   if (!/^[0-9a-fA-F]{1,16}$/.test(text)) throw new ShellError('-v must be followed by a long (configuration version)')
@@ -96,7 +96,7 @@ function configVersion(call: CommandCall): bigint {
 
 type Change = Pick<ReconfigOptions, 'joining' | 'leaving' | 'members'> & ReconfigOptions
 
-function readChange(call: CommandCall, context: CommandContext): Change {
+function readChange(call: CommandInvocation, context: CommandContext): Change {
   const [file, members, add, remove] = ['file', 'members', 'add', 'remove'].map((name) => call.value(name))
   const isComplete = file !== null || members !== null
   const isIncremental = add !== null || remove !== null

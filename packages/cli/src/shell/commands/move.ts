@@ -2,14 +2,14 @@ import { parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan, PlanStep } from '../../subtree/change-plan.ts'
-import { type NodeRef, planWrite } from '../../subtree/copy-plan.ts'
-import { interruptible } from '../../subtree/interruption.ts'
-import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
-import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { withPartialChangeReport } from '../partial-changes.ts'
-import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
-import { checkCopy, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
+import { type NodeRef, planSubtreeCopy } from '../../subtree/copy-plan.ts'
+import { absolutePathUnder, collectSubtree, type NodeRecordWithStat } from '../../subtree/node-record.ts'
+import { COUNTERS_OPTION_HELP } from '../../subtree/sequence-counters.ts'
+import { runInterruptibly } from '../../subtree/signal-interruption.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
+import { withPartialChangeReport } from '../partial-change-report.ts'
+import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
+import { copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
 
 /** The warning after a failed move: finishing with `cp -f` deletes nothing, so it could revive a consumed queue job. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
@@ -20,17 +20,17 @@ export const moveCommand: ShellCommand = {
   purpose:
     'Moves a subtree with its access control lists, here or to another server (zk://host:port/path): copies it, compares both, and only then ' +
     'deletes the source.',
-  options: [{ name: 'counters', value: 'all|none', help: COUNTERS_HELP }],
+  options: [{ name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP }],
   wordsMin: 2,
   wordsMax: 2,
   isExtra: true,
   run: move,
 }
 
-async function move(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
+async function move(call: CommandInvocation, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
-  const source = await openNodeRef(from, outer)
-  const target = await openNodeRef(to, outer)
+  const source = await connectToNodeRef(from, outer)
+  const target = await connectToNodeRef(to, outer)
   if (source.path === '/')
     throw new ShellError(`${from} cannot be deleted: copy it with cp -r -a -c`, { code: 'BAD_ARGUMENTS', path: '/' })
   refuseTargetInSource(source, target, 'moved')
@@ -38,15 +38,15 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
   const deleting = `deleteall ${word(source.path)}${source.isHere ? '' : " on the source's servers"}`
   const counters = call.has('counters') ? `-counters ${call.value('counters')} ` : ''
   const copyingAgain = `run cp -r -a -f -c ${counters}${word(from)} ${word(to)}, and then ${deleting}`
-  return interruptible(outer, async (context) => {
+  return runInterruptibly(outer, async (context) => {
     const subtree = copyTargetOf(target, call, context)
     const hasCounters = subtree.counters !== 'none'
     const nodes = await collectSubtree(source.client, source.path, { ...subtree, hasAcl: true, hasCounters })
     refuseEphemerals(source, nodes)
-    const closed = await writeCopy(subtree, await planWrite(subtree, nodes.values(), source), context, copyingAgain)
+    const closed = await writeCopy(subtree, await planSubtreeCopy(subtree, nodes.values(), source), context, copyingAgain)
     const copied = await withPartialChangeReport(target.path, async (recordChanges) => {
       recordChanges(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
-      const again = await checkCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
+      const again = await verifyCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
       refuseChangedChildren(source, nodes, again, hasCounters)
       return again
     })
@@ -89,7 +89,7 @@ async function refuseSameNode(source: NodeRef, target: NodeRef, { operation }: C
 }
 
 /** Throws if the subtree has an ephemeral node, because that means that a client is still using the subtree. */
-function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, SourceNode>): void {
+function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, NodeRecordWithStat>): void {
   const paths = [...nodes.values()]
     .filter(({ kind }) => kind === 'ephemeral')
     .map(({ path }) => absolutePathUnder(source.path, path))
@@ -105,8 +105,8 @@ function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, SourceNode
  */
 function refuseChangedChildren(
   source: NodeRef,
-  before: ReadonlyMap<string, SourceNode>,
-  after: ReadonlyMap<string, SourceNode>,
+  before: ReadonlyMap<string, NodeRecordWithStat>,
+  after: ReadonlyMap<string, NodeRecordWithStat>,
   hasCounters: boolean,
 ): void {
   for (const [each, { stat }] of before) {

@@ -5,19 +5,19 @@ import { type Acl, childPath, OPEN_ACL, parentPath } from '@tskeeper/protocol'
 import { type OptionSpec, parserError } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
-import { isMasked } from '../../text/acl-text.ts'
+import { hasMaskedPasswordHash } from '../../text/acl-text.ts'
 import type { JsonValue } from '../../text/json-values.ts'
 import {
-  formatLimits,
-  formatUsage,
-  NO_LIMITS,
-  parseLimits,
-  parseUsage,
+  formatQuotaLimits,
+  formatQuotaUsage,
+  NO_QUOTA_LIMITS,
+  parseQuotaLimits,
+  parseQuotaUsage,
   type QuotaLimits,
   type QuotaUsage,
 } from '../../text/quota-text.ts'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { type RecordChangesFn, withPartialChangeReport } from '../partial-changes.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
+import { type RecordChangesFn, withPartialChangeReport } from '../partial-change-report.ts'
 
 const QUOTA_ROOT = '/zookeeper/quota'
 const LIMITS_NAME = 'zookeeper_limits'
@@ -65,7 +65,7 @@ export const deleteQuotaCommand: ShellCommand = {
   run: deleteQuota,
 }
 
-async function setQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function setQuota(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { option, text } = givenLimit(call)
   if (call.words.length === 0) throw call.usage()
   const value = limitValue(option, text)
@@ -73,17 +73,17 @@ async function setQuota(call: CommandCall, context: CommandContext): Promise<Com
   const { client } = context
   await checkQuotaPath(client, path, context)
   const existing = await readQuota(client, path, context)
-  const limits: QuotaLimits = { ...(existing?.limits ?? NO_LIMITS), [option.field]: value }
+  const limits: QuotaLimits = { ...(existing?.limits ?? NO_QUOTA_LIMITS), [option.field]: value }
   const usage = await withPartialChangeReport(path, async (recordChanges) => {
     if (existing === null) await createQuota(client, path, limits, context, recordChanges)
-    else await client.set(limitsPath(path), formatLimits(limits), context.operation)
+    else await client.set(limitsPath(path), formatQuotaLimits(limits), context.operation)
     recordChanges('set the quota')
     return (await readQuota(client, path, context))?.usage ?? { count: 0, bytes: 0 }
   })
   return { out: warnings(limits, usage), json: quotaJson(path, limits, usage) }
 }
 
-function givenLimit(call: CommandCall): { readonly option: LimitOption; readonly text: string } {
+function givenLimit(call: CommandInvocation): { readonly option: LimitOption; readonly text: string } {
   for (const option of limitOptions) {
     const text = call.value(option.name)
     if (text !== null) return { option, text }
@@ -148,15 +148,15 @@ async function createQuota(
     above = childPath(above, name)
     await create(above, null).catch(ignoring('NODE_EXISTS'))
   }
-  await create(limitsPath(path), formatLimits(limits))
-  await create(statsPath(path), formatUsage({ count: 0, bytes: 0 }))
+  await create(limitsPath(path), formatQuotaLimits(limits))
+  await create(statsPath(path), formatQuotaUsage({ count: 0, bytes: 0 }))
 }
 
 /** Copies the ACL of `/zookeeper/quota`. ACLs are not inherited, so open nodes below it would let anyone change the limits. */
 async function quotaAcl(client: ZooKeeper, { operation }: CommandContext): Promise<readonly Acl[]> {
   try {
     const { acl } = await client.getAcl(QUOTA_ROOT, operation)
-    return acl.length === 0 || acl.some(isMasked) ? OPEN_ACL : acl
+    return acl.length === 0 || acl.some(hasMaskedPasswordHash) ? OPEN_ACL : acl
   } catch (error) {
     // Fall back to the open ACL, because a user who may create quotas may be unable to read this ACL.
     if (isZooKeeperError(error, 'NO_AUTH') || isZooKeeperError(error, 'NO_NODE')) return OPEN_ACL
@@ -174,7 +174,7 @@ function warnings(limits: QuotaLimits, usage: QuotaUsage): string[] {
   return lines
 }
 
-async function listQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function listQuota(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   const where = `absolute path is ${limitsPath(path)}`
   const quota = await readQuota(context.client, path, context)
@@ -182,12 +182,12 @@ async function listQuota(call: CommandCall, context: CommandContext): Promise<Co
   const { limits, usage } = quota
   return {
     err: [where],
-    out: [`Output quota for ${path} ${formatLimits(limits)}`, `Output stat for ${path} ${formatUsage(usage)}`],
+    out: [`Output quota for ${path} ${formatQuotaLimits(limits)}`, `Output stat for ${path} ${formatQuotaUsage(usage)}`],
     json: quotaJson(path, limits, usage),
   }
 }
 
-async function deleteQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function deleteQuota(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   const { client } = context
   const quota = await readQuota(client, path, context)
@@ -195,7 +195,7 @@ async function deleteQuota(call: CommandCall, context: CommandContext): Promise<
   const option = limitOptions.find(({ name }) => call.has(name))
   if (option !== undefined) {
     const limits = { ...quota.limits, [option.field]: -1 }
-    await client.set(limitsPath(path), formatLimits(limits), context.operation)
+    await client.set(limitsPath(path), formatQuotaLimits(limits), context.operation)
     return { json: quotaJson(path, limits, quota.usage) }
   }
   await withPartialChangeReport(path, async (recordChanges) => {
@@ -227,7 +227,7 @@ async function readQuota(
   const read = (node: string): Promise<string | null> =>
     client.get(node, context.operation).then((value) => decodeText(value.data), ignoring('NO_NODE'))
   const [limits, usage] = await Promise.all([read(limitsPath(path)), read(statsPath(path))])
-  return limits === null ? null : { limits: parseLimits(limits), usage: parseUsage(usage ?? '') }
+  return limits === null ? null : { limits: parseQuotaLimits(limits), usage: parseQuotaUsage(usage ?? '') }
 }
 
 function quotaJson(path: string, limits: QuotaLimits, usage: QuotaUsage): JsonValue {

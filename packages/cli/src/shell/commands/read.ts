@@ -4,9 +4,16 @@ import { decodeText } from '@tskeeper/client'
 import type { OptionSpec } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
-import { base64, dataJson, statJson } from '../../text/json-values.ts'
+import { dataJson, encodeBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import { type CommandCall, type CommandResult, listText, optionLines, type ReadCommand, type ReadContext } from '../command.ts'
+import {
+  bracketedListText,
+  type CommandInvocation,
+  type CommandResult,
+  optionHelpLines,
+  type ReadCommand,
+  type ReadCommandContext,
+} from '../command.ts'
 
 const WATCH: OptionSpec = { name: 'w', help: 'Watch for changes on the znode' }
 const PRINT_STAT: OptionSpec = { name: 's', help: 'Print znode stats additionally' }
@@ -49,7 +56,7 @@ export const statCommand: ReadCommand = {
   run: stat,
 }
 
-async function get(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function get(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const value = await context.client.get(call.path, watchOptions(call, context))
   return {
     out: [...dataLines(call, value), ...(call.has('s') ? statLines(value.stat) : [])],
@@ -57,16 +64,16 @@ async function get(call: CommandCall, context: ReadContext): Promise<CommandResu
   }
 }
 
-function dataLines(call: CommandCall, value: { readonly data: Uint8Array; readonly isNull: boolean }): string[] {
+function dataLines(call: CommandInvocation, value: { readonly data: Uint8Array; readonly isNull: boolean }): string[] {
   if (value.isNull) return ['null']
-  if (call.has('b')) return [base64(value.data)]
+  if (call.has('b')) return [encodeBase64(value.data)]
   if (call.has('x')) return hexdumpLines(value.data)
   return [decodeText(value.data)]
 }
 
-async function list(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function list(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   if (call.has('?')) {
-    const help = ['usage: ls [options] path', ...optionLines(call.command.options)]
+    const help = ['usage: ls [options] path', ...optionHelpLines(call.command.options)]
     for (const line of help) context.print(line)
     throw call.usage()
   }
@@ -77,13 +84,13 @@ async function list(call: CommandCall, context: ReadContext): Promise<CommandRes
   const { children, stat } = await context.client.childrenWithStat(path, options)
   const sorted = children.sort()
   return {
-    out: [listText(sorted), ...(call.has('s') ? statLines(stat) : [])],
+    out: [bracketedListText(sorted), ...(call.has('s') ? statLines(stat) : [])],
     json: { path, children: sorted, stat: statJson(stat) },
   }
 }
 
 /** Prints each path as it is found, because the tree may be large. */
-async function listDeep(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function listDeep(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const paths: string[] = []
   const show = (path: string): void => {
     if (context.isJson) paths.push(path)
@@ -98,19 +105,22 @@ async function listDeep(call: CommandCall, context: ReadContext): Promise<Comman
   return { json: { paths } }
 }
 
-async function stat(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function stat(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const { path } = call
   const found = await context.client.exists(path, watchOptions(call, context))
   if (found === null) throw new ShellError(`Node does not exist: ${path}`, { code: 'NO_NODE', path })
   return { out: statLines(found), json: { path, stat: statJson(found) } }
 }
 
-function watchOptions(call: CommandCall, context: ReadContext): ReadContext['operation'] & { watch?: ReadContext['watcher'] } {
+function watchOptions(
+  call: CommandInvocation,
+  context: ReadCommandContext,
+): ReadCommandContext['operation'] & { watch?: ReadCommandContext['watcher'] } {
   return isWatchWanted(call, context) ? { ...context.operation, watch: context.watcher } : context.operation
 }
 
 /** In the deprecated syntax, any second argument requests a watch. */
-function isWatchWanted(call: CommandCall, context: ReadContext): boolean {
+function isWatchWanted(call: CommandInvocation, context: ReadCommandContext): boolean {
   if (call.words.length < 2) return call.has('w')
   const { name } = call.command
   const today = name === 'get' ? 'get [-s] [-w] path' : `${name} [-w] path`

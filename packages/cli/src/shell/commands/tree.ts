@@ -3,9 +3,9 @@
 import { decodeText } from '@tskeeper/client'
 import { baseName, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
-import { kindOf } from '../../subtree/node-record.ts'
+import { nodeKindOfStat } from '../../subtree/node-record.ts'
 import { depthBelow, forEachConcurrently, type WalkedNode, walkTree } from '../../subtree/tree-walk.ts'
-import type { CommandCall, CommandResult, ReadCommand, ReadContext } from '../command.ts'
+import type { CommandInvocation, CommandResult, ReadCommand, ReadCommandContext } from '../command.ts'
 
 export const treeCommand: ReadCommand = {
   name: 'tree',
@@ -48,7 +48,7 @@ export const duCommand: ReadCommand = {
   run: du,
 }
 
-async function tree(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function tree(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const root = rootOf(call)
   const nodes = new Map<string, WalkedNode>()
   const levels = depthOf(call, Number.POSITIVE_INFINITY)
@@ -65,7 +65,7 @@ function childrenOf(node: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>): W
 }
 
 /** Prints line by line, because the drawing of a deep tree can be longer than any string. */
-function draw(top: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>, hasSizes: boolean, context: ReadContext): void {
+function draw(top: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>, hasSizes: boolean, context: ReadCommandContext): void {
   const waiting = [{ node: top, text: top.path, indent: '' }]
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const { node, text, indent } = next
@@ -96,7 +96,7 @@ function treeJson(top: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>): stri
   return text
 }
 
-async function find(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function find(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const matches = matcherOf(call)
   const text = call.value('text')
   const found: string[] = []
@@ -114,7 +114,7 @@ async function* filtered(nodes: AsyncGenerator<WalkedNode>, matches: (node: Walk
   for await (const node of nodes) if (matches(node)) yield node
 }
 
-function matcherOf(call: CommandCall): (node: WalkedNode) => boolean {
+function matcherOf(call: CommandInvocation): (node: WalkedNode) => boolean {
   const tests: ((node: WalkedNode) => boolean)[] = []
   const name = call.value('name')
   if (name !== null) {
@@ -124,7 +124,7 @@ function matcherOf(call: CommandCall): (node: WalkedNode) => boolean {
   const kind = call.value('type')
   if (kind !== null) {
     if (kind !== 'persistent' && kind !== 'ephemeral') throw new ShellError(`-type must be persistent or ephemeral, not ${kind}`)
-    tests.push(({ stat }) => kindOf(stat) === kind)
+    tests.push(({ stat }) => nodeKindOfStat(stat) === kind)
   }
   const size = call.value('size')
   if (size !== null) tests.push(sizeTest(size))
@@ -148,7 +148,7 @@ function globPattern(glob: string): RegExp {
   return new RegExp(`^${escaped}$`, 's')
 }
 
-async function du(call: CommandCall, context: ReadContext): Promise<CommandResult> {
+async function du(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const root = rootOf(call)
   const levels = depthOf(call, 1)
   const usages = new Map<string, { nodes: number; bytes: number }>()
@@ -162,20 +162,20 @@ async function du(call: CommandCall, context: ReadContext): Promise<CommandResul
     }
   }
   const rows = [...usages].map(([path, usage]) => ({ path, ...usage })).sort((left, right) => (left.path < right.path ? -1 : 1))
-  return { out: usageTable(rows), json: { paths: rows } }
+  return { out: subtreeSizeTable(rows), json: { paths: rows } }
 }
 
 /** Walks a subtree, and skips unreadable nodes with a warning instead of failing. */
-function walkReadable(root: string, context: ReadContext, levels = Number.POSITIVE_INFINITY): AsyncGenerator<WalkedNode> {
+function walkReadable(root: string, context: ReadCommandContext, levels = Number.POSITIVE_INFINITY): AsyncGenerator<WalkedNode> {
   const onDenied = (path: string): void => context.warn(`skipped ${path}: Insufficient permission`)
   return walkTree(context.client, root, context.operation, { levels, onDenied })
 }
 
-function rootOf(call: CommandCall): string {
+function rootOf(call: CommandInvocation): string {
   return call.words.length === 0 ? '/' : call.path
 }
 
-function depthOf(call: CommandCall, otherwise: number): number {
+function depthOf(call: CommandInvocation, otherwise: number): number {
   const depth = call.int('d') ?? otherwise
   if (depth < 0) throw call.usage()
   return depth
@@ -189,7 +189,7 @@ interface UsageRow {
 }
 
 /** Formats a header and one line per row, with the numbers right-aligned. */
-export function usageTable(rows: readonly UsageRow[]): string[] {
+export function subtreeSizeTable(rows: readonly UsageRow[]): string[] {
   const nodesWidth = columnWidth(rows, 'nodes')
   const bytesWidth = columnWidth(rows, 'bytes')
   const line = (nodes: string, bytes: string, path: string): string =>

@@ -6,18 +6,18 @@ import { closeSync, constants as fileFlags, openSync, writeSync } from 'node:fs'
 import { constants } from 'node:os'
 import { isZooKeeperError } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
-import { callersVariables } from '../../command/caller-environment.ts'
-import { descendantsOf, readProcessStatus } from '../../command/process-status.ts'
+import { callerEnvVariables } from '../../command/caller-environment.ts'
+import { descendantPids, readProcessStatus } from '../../command/process-status.ts'
 import { dataJson } from '../../text/json-values.ts'
-import type { CommandCall, CommandResult, NodeContext } from '../command.ts'
-import { watchObservations } from './watch-view.ts'
+import type { CommandInvocation, CommandResult, SessionCommandContext } from '../command.ts'
+import { observeNodeOrTree } from './watch-view.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const EXIT_POLL_MS = 20
 /** Linux's flag for a file without a name. Node has no constant for it. */
 const O_TMPFILE = 0o20000000 | fileFlags.O_DIRECTORY
 
-export async function watchAndRun(call: CommandCall, context: NodeContext): Promise<CommandResult> {
+export async function watchAndRun(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const [path = '', program = '', ...args] = call.words
   const { environment } = context
   const runsMax = (call.int('n') ?? Number.POSITIVE_INFINITY) + 1
@@ -29,14 +29,15 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   let descendants: number[] = []
   const stop = (signal: NodeJS.Signals): void => {
     // Forward all signals but SIGINT to the descendants. They get Ctrl-C from the terminal, and background jobs ignore it.
-    if (signal !== 'SIGINT' && child?.pid !== undefined) descendants = [...new Set([...descendants, ...descendantsOf(child.pid)])]
+    if (signal !== 'SIGINT' && child?.pid !== undefined)
+      descendants = [...new Set([...descendants, ...descendantPids(child.pid)])]
     child?.kill(signal)
     if (signal !== 'SIGINT') for (const pid of descendants) signalIfAble(pid, signal)
     stopped.abort(signal)
   }
   for (const signal of SIGNALS) process.on(signal, stop)
   try {
-    for await (const { nodes } of watchObservations(call, context.client, { signal: stopped.signal, resume: false })) {
+    for await (const { nodes } of observeNodeOrTree(call, context.client, { signal: stopped.signal, resume: false })) {
       // `observeTree` omits unreadable nodes, so read a missing root directly to tell NO_AUTH from a deletion.
       if (call.has('R') && !nodes.has(path))
         await context.client.get(path, { signal: stopped.signal }).catch((error: unknown) => {
@@ -45,7 +46,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
       if (stopped.signal.aborted) break
       const isJson = context.isJson || call.has('R')
       const lines = isJson ? [...nodes].map(([each, value]) => `${JSON.stringify({ path: each, ...dataJson(value) })}\n`) : []
-      const env = { ...callersVariables(environment.variables), TSKEEPER_WATCH_EXISTS: `${nodes.has(path)}` }
+      const env = { ...callerEnvVariables(environment.variables), TSKEEPER_WATCH_EXISTS: `${nodes.has(path)}` }
       const input = isJson ? Buffer.from(lines.sort().join('')) : (nodes.get(path)?.data ?? new Uint8Array())
       const file = fileInMemory(input)
       const running = spawn(program, args, {

@@ -1,8 +1,8 @@
 import { decodeText, isZooKeeperError, type NodeValue, type ObserveOptions, type ZooKeeper } from '@tskeeper/client'
 import { dataJson, type JsonValue } from '../../text/json-values.ts'
-import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
+import type { CommandInvocation, CommandResult, SessionCommand, SessionCommandContext } from '../command.ts'
 
-export const watchCommand: NodeCommand = {
+export const watchCommand: SessionCommand = {
   name: 'watch',
   synopsis: '[-R] [-n count] path',
   purpose:
@@ -23,11 +23,11 @@ type Known = Pick<NodeValue, 'data' | 'isNull'> | null
 /** Data is truncated to this many characters. */
 const DATA_WIDTH = 100
 
-async function watch(call: CommandCall, context: NodeContext): Promise<CommandResult> {
+async function watch(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const changesMax = call.int('n') ?? Number.POSITIVE_INFINITY
   const view = new WatchView(context, changesMax)
   try {
-    for await (const { nodes, changed, gap } of watchObservations(call, context.client, { signal: context.signal })) {
+    for await (const { nodes, changed, gap } of observeNodeOrTree(call, context.client, { signal: context.signal })) {
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
@@ -43,8 +43,8 @@ async function watch(call: CommandCall, context: NodeContext): Promise<CommandRe
 }
 
 /** Observes a single node as a tree of at most one node. */
-export async function* watchObservations(
-  call: CommandCall,
+export async function* observeNodeOrTree(
+  call: CommandInvocation,
   client: ZooKeeper,
   { signal, resume = true }: ObserveOptions & { readonly signal: AbortSignal },
 ): AsyncGenerator<{ nodes: ReadonlyMap<string, NonNullable<Known>>; changed: readonly string[]; gap: boolean }> {
@@ -56,13 +56,13 @@ export async function* watchObservations(
 
 /** Prints each node with a mark: `=` for its initial state, then `+` created, `~` changed and `-` deleted. */
 class WatchView {
-  private readonly context: NodeContext
+  private readonly context: SessionCommandContext
   private readonly changesMax: number
   private readonly known = new Set<string>()
   private isFirstStep = true
   private changes = 0
 
-  constructor(context: NodeContext, changesMax: number) {
+  constructor(context: SessionCommandContext, changesMax: number) {
     this.context = context
     this.changesMax = changesMax
   }

@@ -1,7 +1,7 @@
 // addWatch and removewatches.
 
 import type { WatchKind } from '@tskeeper/client'
-import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
+import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
 
 export const addWatchCommand: ShellCommand = {
   name: 'addWatch',
@@ -34,7 +34,7 @@ export const removeWatchesCommand: ShellCommand = {
   run: removeWatches,
 }
 
-async function addWatch(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function addWatch(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const mode = (call.value('m') ?? 'PERSISTENT_RECURSIVE').toUpperCase()
   if (mode !== 'PERSISTENT' && mode !== 'PERSISTENT_RECURSIVE') throw call.usage()
   const kind = mode === 'PERSISTENT' ? 'persistent' : 'persistent-recursive'
@@ -49,7 +49,7 @@ const kinds: readonly (readonly [option: string, kind: WatchKind])[] = [
   ['r', 'persistent-recursive'],
 ]
 
-async function removeWatches(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function removeWatches(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const kind = kinds.find(([option]) => call.has(option))?.[1] ?? 'any'
   await context.client.removeWatches(call.path, kind, { ...context.operation, local: call.has('l') })
   return { json: { path: call.path, kind } }

@@ -4,13 +4,13 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { isBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import { maxArguments, SuperfluousWordsError } from '../argument-count.ts'
-import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
-import { DATA_FILE_OPTION, dataOf } from '../input.ts'
+import { maxArgumentsCheck, SuperfluousWordsError } from '../argument-count.ts'
+import type { CommandInvocation, CommandResult, SessionCommand, SessionCommandContext } from '../command.ts'
+import { DATA_FILE_OPTION, readDataArgument } from '../input.ts'
 
 const DISPLAYED_LENGTH_MAX = 16
 
-export const setCommand: NodeCommand = {
+export const setCommand: SessionCommand = {
   name: 'set',
   synopsis: 'path data [-s] [-v version] [-b]',
   purpose: 'Sets the data of a node.',
@@ -28,19 +28,19 @@ export const setCommand: NodeCommand = {
   run: set,
 }
 
-export const deleteCommand: NodeCommand = {
+export const deleteCommand: SessionCommand = {
   name: 'delete',
   synopsis: '[-v version] path',
   purpose: 'Deletes a node that has no children.',
   options: [{ name: 'v', value: 'version', help: 'fails unless the node has this version' }],
   wordsMin: 1,
-  check: maxArguments(2),
+  check: maxArgumentsCheck(2),
   run: remove,
 }
 
-function checkSet(call: CommandCall): void {
+function checkSet(call: CommandInvocation): void {
   const [path = '', data, ...more] = call.words
-  if (call.has(DATA_FILE_OPTION.name)) maxArguments(1)(call)
+  if (call.has(DATA_FILE_OPTION.name)) maxArgumentsCheck(1)(call)
   else if (data === undefined) throw call.usage()
   refuseInvalidUtf8(data ?? '', 'The data')
   const [version] = more
@@ -55,8 +55,8 @@ function checkSet(call: CommandCall): void {
   )
 }
 
-async function set(call: CommandCall, context: NodeContext): Promise<CommandResult> {
-  const data = (await dataOf(call, call.words[1], context)) ?? ''
+async function set(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
+  const data = (await readDataArgument(call, call.words[1], context)) ?? ''
   const bytes = call.has('b')
     ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE_OPTION.name) ?? '').trim())
     : data
@@ -73,7 +73,7 @@ function decodeBase64(lines: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'base64'))
 }
 
-async function remove(call: CommandCall, context: NodeContext): Promise<CommandResult> {
+async function remove(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const [, versionWord] = call.words
   let version = call.int('v') ?? -1
   if (versionWord !== undefined) {

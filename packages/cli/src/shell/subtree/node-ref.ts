@@ -2,18 +2,18 @@
 
 import { ShellError } from '../../command/shell-error.ts'
 import type { NodeRef } from '../../subtree/copy-plan.ts'
-import { type CommandContext, validPath } from '../command.ts'
+import { type CommandContext, requireValidPath } from '../command.ts'
 
 const SCHEME = 'zk://'
 
 /** Parses the argument, and connects to its server if necessary. */
-export async function openNodeRef(text: string, context: CommandContext): Promise<NodeRef> {
-  if (!text.startsWith(SCHEME)) return { client: context.client, path: validPath(text), isHere: true, text }
+export async function connectToNodeRef(text: string, context: CommandContext): Promise<NodeRef> {
+  if (!text.startsWith(SCHEME)) return { client: context.client, path: requireValidPath(text), isHere: true, text }
   const rest = text.slice(SCHEME.length)
   const slash = rest.indexOf('/')
   const servers = slash < 0 ? rest : rest.slice(0, slash)
   if (servers === '') throw new ShellError(`${text} names no server: write zk://host:port/path`)
-  const path = validPath(slash < 0 ? '/' : rest.slice(slash))
+  const path = requireValidPath(slash < 0 ? '/' : rest.slice(slash))
   return { client: await context.connectTo(servers), path, isHere: false, text }
 }
 

@@ -1,18 +1,18 @@
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan } from '../../subtree/change-plan.ts'
-import { interruptible } from '../../subtree/interruption.ts'
+import { runInterruptibly } from '../../subtree/signal-interruption.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
 import { LOST_REPLY_TEXT } from '../../text/error-text.ts'
-import type { NodeContext } from '../command.ts'
+import type { SessionCommandContext } from '../command.ts'
 
 /** Applies the plan for all paths of a subtree, which come parents first. Returns the number of changed nodes. */
 export function changeEachNode(
   root: string,
-  outer: NodeContext,
+  outer: SessionCommandContext,
   verb: string,
   planFor: (paths: string[]) => Omit<ChangePlan, 'report'>,
 ): Promise<number> {
-  return interruptible(outer, async (context) => {
+  return runInterruptibly(outer, async (context) => {
     const paths: string[] = []
     for await (const { path } of walkTree(context.client, root, { ...context.operation, withPin: true })) paths.push(path)
     const report: ChangePlan['report'] = ({ done, isUnknown }) => [

@@ -2,12 +2,12 @@
 
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
-import { compareNodes, differenceText } from '../../subtree/comparison.ts'
-import { type NodeRef, type SubtreeTarget, type WritePlan, withCounterRaises } from '../../subtree/copy-plan.ts'
-import type { ChangeContext } from '../../subtree/interruption.ts'
-import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
-import { counterPolicy } from '../../subtree/sequence-counters.ts'
-import type { CommandCall, CommandContext } from '../command.ts'
+import { addSequenceCounterRaises, type CopyDestination, type NodeRef, type SubtreeCopyPlan } from '../../subtree/copy-plan.ts'
+import { absolutePathUnder, collectSubtree, type NodeRecordWithStat } from '../../subtree/node-record.ts'
+import { parseCounterPolicy } from '../../subtree/sequence-counters.ts'
+import type { SubtreeChangeContext } from '../../subtree/signal-interruption.ts'
+import { differenceText, diffSubtrees } from '../../subtree/subtree-diff.ts'
+import type { CommandContext, CommandInvocation } from '../command.ts'
 
 /** The number of paths that an error shows as text. The JSON output has all of them. */
 const DISPLAYED_MAX = 20
@@ -19,10 +19,10 @@ function shortened(lines: readonly string[]): string[] {
 /** Builds the destination of a copy from its path and the options `-f` and `-counters`. */
 export function copyTargetOf(
   { client, path }: Pick<NodeRef, 'client' | 'path'>,
-  call: CommandCall,
-  { operation, warn }: ChangeContext,
-): SubtreeTarget {
-  const counters = counterPolicy('-counters', call.value('counters'))
+  call: CommandInvocation,
+  { operation, warn }: SubtreeChangeContext,
+): CopyDestination {
+  const counters = parseCounterPolicy('-counters', call.value('counters'))
   return { client, root: path, operation, warn, counters, mayOverwrite: call.has('f') }
 }
 
@@ -31,8 +31,8 @@ export function copyTargetOf(
  * and lists the paths if nodes already exist. `/` always exists, so it does not count.
  */
 export async function writeCopy(
-  target: SubtreeTarget,
-  plan: WritePlan,
+  target: CopyDestination,
+  plan: SubtreeCopyPlan,
   context: CommandContext,
   nextStep = 'run it again with -f',
 ): Promise<ReadonlySet<string>> {
@@ -44,7 +44,7 @@ export async function writeCopy(
     throw new ShellError(`Node already exists: ${first}`, { code: 'NODE_EXISTS', path: first, paths: existing })
   }
   if (isTopKept) context.warn('/ keeps its own data and access control list: -f replaces them')
-  return (await applyPlan(target.client, await withCounterRaises(target, plan, nextStep), context)).closed
+  return (await applyPlan(target.client, await addSequenceCounterRaises(target, plan, nextStep), context)).closed
 }
 
 export interface CopyCheckOptions {
@@ -60,18 +60,18 @@ export interface CopyCheckOptions {
  * Reads both subtrees again, and throws if a source node is missing or different in the target. Ephemeral nodes are ignored, and
  * so are extra nodes in the target. Returns the nodes of the source.
  */
-export async function checkCopy(
+export async function verifyCopy(
   source: NodeRef,
   target: NodeRef,
   options: CopyCheckOptions,
-): Promise<ReadonlyMap<string, SourceNode>> {
+): Promise<ReadonlyMap<string, NodeRecordWithStat>> {
   const { context, hasAcl, isDeep, closed } = options
   const reading = { operation: context.operation, hasAcl }
   const [sourceNodes, targetNodes] = await Promise.all([
     collectSubtree(source.client, source.path, reading),
     collectSubtree(target.client, target.path, closed.size === 0 ? reading : { ...reading, onHidden: () => undefined }),
   ])
-  const differences = compareNodes(sourceNodes, targetNodes).filter(({ sign, path, fields }) => {
+  const differences = diffSubtrees(sourceNodes, targetNodes).filter(({ sign, path, fields }) => {
     if (fields.join() === 'acl' && closed.has(absolutePathUnder(target.path, path))) return false
     const isCopied = isDeep || path === '/'
     return sign !== '+' && isCopied && sourceNodes.get(path)?.kind !== 'ephemeral'

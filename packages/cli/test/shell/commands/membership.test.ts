@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { clientConfig } from '../../../src/shell/commands/membership.ts'
+import { versionAndClientAddressesText } from '../../../src/shell/commands/membership.ts'
 
 test('config -c prints the version and the client addresses on one line', () => {
   const text = [
@@ -7,9 +7,9 @@ test('config -c prints the version and the client addresses on one line', () => 
     'server.2=127.0.0.1:2889:3889:participant',
     'version=100000000',
   ].join('\n')
-  expect(clientConfig(text)).toBe('100000000 127.0.0.1:2181,')
+  expect(versionAndClientAddressesText(text)).toBe('100000000 127.0.0.1:2181,')
 })
 
 test('config -c prints no version or addresses for a standalone server', () => {
-  expect(clientConfig('')).toBe(' ')
+  expect(versionAndClientAddressesText('')).toBe(' ')
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseOptions } from '../../../src/command/option-parser.ts'
-import { CommandCall, type ReadContext } from '../../../src/shell/command.ts'
+import { CommandInvocation, type ReadCommandContext } from '../../../src/shell/command.ts'
 import { treeCommand } from '../../../src/shell/commands/tree.ts'
 
 const LEVELS = 5000
@@ -10,8 +10,8 @@ async function linesOfChain(isJson: boolean): Promise<string[]> {
   const childrenWithStat = async (path: string) => ({ children: path.length < 2 * LEVELS ? ['a'] : [], stat: { dataLength: 0 } })
   const context = { client: { childrenWithStat }, operation: {}, isJson, print: (line: string) => lines.push(line) }
   await treeCommand.run(
-    new CommandCall(treeCommand, parseOptions(['/a'], treeCommand.options)),
-    context as unknown as ReadContext,
+    new CommandInvocation(treeCommand, parseOptions(['/a'], treeCommand.options)),
+    context as unknown as ReadCommandContext,
   )
   return lines
 }

@@ -1,6 +1,6 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import { ShellError } from '../command/shell-error.ts'
-import { describeFailure, LOST_REPLY_TEXT } from '../text/error-text.ts'
+import { LOST_REPLY_TEXT, toShellError } from '../text/error-text.ts'
 
 /** Records the changes of a command so far, such as "deleted 3 of 9 nodes". Each call replaces the previous text. */
 export type RecordChangesFn = (changes: string) => void
@@ -13,7 +13,7 @@ export async function withPartialChangeReport<T>(path: string, run: (recordChang
       lines[0] = `Before that, the command ${changes}`
     })
   } catch (error) {
-    const failure = describeFailure(error, path)
+    const failure = toShellError(error, path)
     if (isZooKeeperError(failure.cause) && failure.cause.mayHaveBeenApplied) lines.push(LOST_REPLY_TEXT)
     if (lines.length === 0) throw failure
     const { code, paths, exitCode, cause } = failure

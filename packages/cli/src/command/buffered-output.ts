@@ -4,7 +4,7 @@ import type { Environment } from './environment.ts'
 const CHUNK_LENGTH = 1 << 16
 
 /** Buffers output, because a system call for each of millions of lines would dominate the run time. */
-export class LineOutput {
+export class BufferedOutput {
   private readonly environment: Environment
   private parts: string[] = []
   private length = 0

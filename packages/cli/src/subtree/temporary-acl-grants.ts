@@ -23,7 +23,7 @@ interface OpenedNode {
 /** Whether a node has the data that its wanted ACL is for; null if that is unknown. */
 type IsWritten = (path: string, stat: Stat) => boolean | null
 
-export class TemporaryAccess {
+export class TemporaryAclGrants {
   private readonly client: ZooKeeper
   private readonly operation: OperationOptions
   /** The temporary ACL entry for this session. Empty until `findEntry` has run. */
@@ -35,8 +35,8 @@ export class TemporaryAccess {
     this.operation = operation
   }
 
-  static prepare(client: ZooKeeper, operation: OperationOptions): Promise<TemporaryAccess> {
-    return new TemporaryAccess(client, operation).findEntry()
+  static prepare(client: ZooKeeper, operation: OperationOptions): Promise<TemporaryAclGrants> {
+    return new TemporaryAclGrants(client, operation).findEntry()
   }
 
   async findEntry(): Promise<this> {

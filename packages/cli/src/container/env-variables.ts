@@ -4,7 +4,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 
 /** A variable, the zoo.cfg key that it sets, and the default value. */
-export type VariableMapping = readonly [variable: string, key: string, usual?: string]
+export type EnvToConfigMapping = readonly [variable: string, key: string, usual?: string]
 
 /** The variable names that ZooKeeper images use. */
 const FAMILIES = /^(ZOO_|ZOOKEEPER_|KAFKA_|BITNAMI_|ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)|EXTRA_ARGS$)/
@@ -67,7 +67,7 @@ export class ContainerVariables {
   }
 
   /** Copies each mapped variable to its zoo.cfg key in `settings`. A default does not replace an existing value. */
-  apply(rows: readonly VariableMapping[], settings: Map<string, string>): void {
+  apply(rows: readonly EnvToConfigMapping[], settings: Map<string, string>): void {
     for (const [name, key, usual] of rows) {
       const value = this.line(name) ?? settings.get(key) ?? usual
       if (value !== undefined) settings.set(key, value)

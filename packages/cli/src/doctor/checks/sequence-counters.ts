@@ -3,7 +3,7 @@ import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-i
 import type { Finding } from '../finding.ts'
 
 /** Reports nodes that have used half of their sequence numbers. Each node is reported once, even if several members list it. */
-export function checkSequences(info: EnsembleInfo): readonly Finding[] {
+export function checkSequenceCounters(info: EnsembleInfo): readonly Finding[] {
   const highest = new Map<string, number>()
   for (const { diagnosis } of membersWithDiagnosis(info))
     for (const { path, counter } of diagnosis.sequence_counters ?? [])

@@ -4,14 +4,14 @@ import { hoursOf } from '@tskeeper/server/internal/config/index'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import type { Settings } from '../init/inherited-settings.ts'
+import type { ServerSettingsMap } from '../init/inherited-settings.ts'
 import { type JoiningMember, type NewMemberOptions, planMember } from './new-member.ts'
 
-export const RETAIN_DEFAULT = '7d'
+export const DEFAULT_ARCHIVE_RETENTION = '7d'
 /** The share of an archive's disk for history. The rest is for the newest snapshots and logs, and the writes between two purges. */
 const DISK_SHARE = 0.7
 
-export function checkRetain(retain: string | undefined, isArchive: boolean): void {
+export function validateRetainOption(retain: string | undefined, isArchive: boolean): void {
   if (retain === undefined) return
   if (!isArchive) throw new CommandError('--retain is the time for which an archive keeps its history, so it needs --archive')
   const retainMs = readDuration(retain) ?? 0
@@ -19,10 +19,15 @@ export function checkRetain(retain: string | undefined, isArchive: boolean): voi
     throw new CommandError(`--retain must be at least 1s, with the units s, m, h, d or w, as in --retain 30d, not ${retain}`)
 }
 
-export function planArchive(wish: NewMemberOptions, retain: string, membership: Membership, source: Settings): JoiningMember {
+export function planArchive(
+  options: NewMemberOptions,
+  retain: string,
+  membership: Membership,
+  source: ServerSettingsMap,
+): JoiningMember {
   // Ignore the `server.N` line that an earlier run added for this archive: it has no client ports to keep.
-  const members = new Map([...membership.members].filter(([id]) => id !== wish.id))
-  const observer = planMember({ ...wish, role: 'observer' }, { ...membership, members }, source)
+  const members = new Map([...membership.members].filter(([id]) => id !== options.id))
+  const observer = planMember({ ...options, role: 'observer' }, { ...membership, members }, source)
   const { id, member: own, next } = observer
   const addresses = own.addresses.map((address) => ({ ...address, quorumPort: 0 }))
   const member: Member = { id, role: 'observer', addresses, client: null, secureClient: null }

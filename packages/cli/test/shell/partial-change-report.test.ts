@@ -1,6 +1,6 @@
 import { ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { withPartialChangeReport } from '../../src/shell/partial-changes.ts'
+import { withPartialChangeReport } from '../../src/shell/partial-change-report.ts'
 
 test('a command whose request gets no answer says that its change may have been made', async () => {
   const lost = new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied: true })

@@ -1,7 +1,13 @@
 // sync, getEphemerals and getAllChildrenNumber.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { type CommandCall, type CommandContext, type CommandResult, listText, type ShellCommand } from '../command.ts'
+import {
+  bracketedListText,
+  type CommandContext,
+  type CommandInvocation,
+  type CommandResult,
+  type ShellCommand,
+} from '../command.ts'
 
 /** The same timeout as in Apache's shell. */
 const SYNC_TIMEOUT_MS = 30_000
@@ -33,7 +39,7 @@ export const getAllChildrenNumberCommand: ShellCommand = {
   run: getAllChildrenNumber,
 }
 
-async function sync(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function sync(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   try {
     await context.client.sync(path, { ...context.operation, deadlineMs: SYNC_TIMEOUT_MS })
@@ -48,12 +54,12 @@ async function sync(call: CommandCall, context: CommandContext): Promise<Command
   }
 }
 
-async function getEphemerals(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function getEphemerals(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const paths = await context.client.getEphemerals(call.words.length === 0 ? '/' : call.path, context.operation)
-  return { out: [listText(paths)], json: { paths } }
+  return { out: [bracketedListText(paths)], json: { paths } }
 }
 
-async function getAllChildrenNumber(call: CommandCall, context: CommandContext): Promise<CommandResult> {
+async function getAllChildrenNumber(call: CommandInvocation, context: CommandContext): Promise<CommandResult> {
   const count = await context.client.getAllChildrenNumber(call.path, context.operation)
   return { out: [String(count)], json: { path: call.path, count } }
 }

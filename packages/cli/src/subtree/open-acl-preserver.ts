@@ -13,14 +13,14 @@ import {
   TEMPORARY_ENTRY,
 } from '@tskeeper/protocol'
 import { BATCH_BYTES_MAX, type ChangePlan, type PlanStep } from './change-plan.ts'
-import { pathList } from './comparison.ts'
 import { dryRun, dryRunSetAcl } from './dry-run.ts'
-import type { TemporaryAccess } from './temporary-access.ts'
+import { truncatedPathList } from './subtree-diff.ts'
+import type { TemporaryAclGrants } from './temporary-acl-grants.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
-export class OpenAclNodes {
+export class OpenAclPreserver {
   private readonly client: ZooKeeper
-  private readonly access: TemporaryAccess
+  private readonly access: TemporaryAclGrants
   /** Maps each new open-ACL node to its group: the connected open-ACL nodes, listed from the topmost one down. */
   private readonly groups = new Map<string, string[]>()
   /** The parent ACLs that open-ACL nodes get instead, if only the temporary entry on a new parent would permit the open ACL. */
@@ -28,7 +28,7 @@ export class OpenAclNodes {
   /** The nodes that get children, if only to raise their counters. */
   private readonly parents = new Set<string>()
 
-  constructor(client: ZooKeeper, access: TemporaryAccess) {
+  constructor(client: ZooKeeper, access: TemporaryAclGrants) {
     this.client = client
     this.access = access
   }
@@ -103,7 +103,7 @@ async function inheritsWithoutAdmin(client: ZooKeeper, top: string): Promise<boo
 
 function warningOf(paths: readonly string[]): string {
   return (
-    `These nodes were open, but stay closed: ${pathList(paths)}. ` +
+    `These nodes were open, but stay closed: ${truncatedPathList(paths)}. ` +
     "They have inherited their parent's ACL (acl.inherit), and opening them takes the permission admin: setAcl PATH world:anyone:cdrwa"
   )
 }

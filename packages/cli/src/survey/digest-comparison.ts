@@ -4,7 +4,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { type Diagnosis, type EnsembleInfo, isNonMember, type MemberInfo } from './ensemble-info.ts'
+import { type EnsembleInfo, isNonMember, type MemberInfo, type ServerDiagnosis } from './ensemble-info.ts'
 import { queryAdminFields } from './query-member.ts'
 
 export interface DigestMismatch {
@@ -18,12 +18,12 @@ export interface DigestMismatch {
 export const DIGEST_MISMATCH_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
 
 /** Fetches the digests with the admin command `hash` if the diagnosis lacks them, as in earlier releases. */
-export async function withDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
+export async function fetchMissingDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
   const { diagnosis, endpoint } = info
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return info
   const { digests } = await queryAdminFields(endpoint.admin, 'hash', connector)
   if (!Array.isArray(digests)) return info
-  const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
+  const prints = (digests as NonNullable<ServerDiagnosis['digests']>).map(({ zxid, digest }) => ({
     zxid,
     digest: fingerprintOf(digest),
   }))
@@ -79,6 +79,6 @@ export function digestMismatchText({ zxid, groups, minority }: DigestMismatch): 
     : `The members' data differ at zxid ${hexText(zxid)}, and no digest has a majority: ${groups.map(names).join(' against ')}.`
 }
 
-function digestsOf(diagnosis: Diagnosis | null): Map<number, number> {
+function digestsOf(diagnosis: ServerDiagnosis | null): Map<number, number> {
   return new Map(diagnosis?.digests?.map(({ zxid, digest }) => [zxid, digest]))
 }

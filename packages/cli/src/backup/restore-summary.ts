@@ -8,7 +8,7 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
 
-export function backupText(backup: Backup, nowMs: number): string {
+export function backupSummaryText(backup: Backup, nowMs: number): string {
   const { zxid, nodeCount, sessionIds, replayedCount } = backup
   const state = replayedCount === null ? '' : `, with ${pluralize(replayedCount, 'transaction')} replayed from its logs`
   return `Backup:    ${pluralize(nodeCount, 'node')} and ${pluralize(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${dateText(backup, nowMs)}\n`
@@ -22,7 +22,7 @@ function dateText({ zxid, newestMs, lastTransactionMs }: Backup, nowMs: number):
   return `its newest value was written ${when(newestMs)}, but it may include later deletions and ACL changes`
 }
 
-export function replacedDataText(
+export function restoreImpactText(
   forecast: RestoreStatus,
   { endingCount, changedCount }: { readonly endingCount: number; readonly changedCount: number },
 ): string {

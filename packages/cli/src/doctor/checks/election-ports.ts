@@ -8,7 +8,7 @@ export function loopbackFinding(problem: string): Finding {
 }
 
 /** Reports election ports that this machine cannot reach. */
-export function checkPorts({ members }: EnsembleInfo): readonly Finding[] {
+export function checkElectionPorts({ members }: EnsembleInfo): readonly Finding[] {
   return members.flatMap<Finding>(({ name, closedPorts, diagnosis }) =>
     diagnosis?.loopback_only != null
       ? loopbackFinding(diagnosis.loopback_only)

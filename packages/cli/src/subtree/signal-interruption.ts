@@ -7,7 +7,7 @@ import { ShellError } from '../command/shell-error.ts'
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** The part of a command's context that a change of a subtree needs. */
-export interface ChangeContext {
+export interface SubtreeChangeContext {
   /** The options for all requests. Aborting their `signal` interrupts the command. */
   readonly operation: OperationOptions
   readonly environment: Pick<Environment, 'progress'>
@@ -19,7 +19,7 @@ export interface ChangeContext {
  * but only after `work` has ended and its error is printed. Only a second Ctrl-C ends it at once: a closing
  * terminal sends SIGHUP twice, and `timeout` and npm repeat SIGTERM.
  */
-export async function interruptible<Context extends ChangeContext, Result>(
+export async function runInterruptibly<Context extends SubtreeChangeContext, Result>(
   context: Context,
   work: (context: Context) => Promise<Result>,
 ): Promise<Result> {

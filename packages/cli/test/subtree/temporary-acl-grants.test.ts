@@ -1,7 +1,7 @@
 import { ZooKeeperError } from '@tskeeper/client'
 import { parseAcl, TEMPORARY_ENTRY } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { TemporaryAccess } from '../../src/subtree/temporary-access.ts'
+import { TemporaryAclGrants } from '../../src/subtree/temporary-acl-grants.ts'
 
 const acl = (...entries: string[]) => entries.map((entry) => parseAcl(entry)).filter((entry) => entry !== null)
 const WANTED = acl('world:anyone:r')
@@ -29,7 +29,7 @@ function serverOf(identities: { scheme: string; id: string }[] | null, invalidSc
       return nodeAt(path).stat
     },
   }
-  return { lists, access: TemporaryAccess.prepare(client as never, {}) }
+  return { lists, access: TemporaryAclGrants.prepare(client as never, {}) }
 }
 
 test.each([

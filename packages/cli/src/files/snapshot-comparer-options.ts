@@ -5,7 +5,7 @@ import { type OptionSpec, parseOptions } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { parseInteger } from './snapshot-file.ts'
 
-export interface ComparisonOptions {
+export interface SnapshotComparerOptions {
   readonly left: string
   readonly right: string
   /** A node is printed if the size of its subtree differs by more bytes than this. */
@@ -27,7 +27,7 @@ const SPECS: readonly (OptionSpec & { readonly long: string })[] = [
 /** The required options, in the order in which the error message lists them. */
 const REQUIRED = ['l', 'r', 'b', 'n']
 
-export const COMPARISON_USAGE: string = [
+export const SNAPSHOT_COMPARER_USAGE: string = [
   'usage: zkSnapshotComparer.sh -l LEFT -r RIGHT -b BYTETHRESHOLD -n NODETHRESHOLD [-d] [-i]',
   ...SPECS.map(({ name, long, value, help }) => {
     const form = value === undefined ? `-${name},--${long}` : `-${name},--${long} <${value}>`
@@ -37,7 +37,7 @@ export const COMPARISON_USAGE: string = [
 ].join('\n')
 
 /** Returns the options, or an error message. */
-export function readComparisonOptions(args: readonly string[]): ComparisonOptions | string {
+export function parseSnapshotComparerOptions(args: readonly string[]): SnapshotComparerOptions | string {
   const found = sortOut(args)
   if (typeof found === 'string') return found
   const value = (name: string): string => found.get(name) ?? ''

@@ -3,8 +3,8 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { timeText } from '@tskeeper/server/internal/offline/time-format'
 import { isArchive } from '@tskeeper/server/internal/tools'
-import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareVersionOf } from './ensemble-info.ts'
-import type { Ensemble } from './query-ensemble.ts'
+import { type ArchiveReport, type MemberInfo, type ServerDiagnosis, softwareVersionOf } from './ensemble-info.ts'
+import type { DiscoveredEnsemble } from './query-ensemble.ts'
 
 /** The most lag that an archive in sync may have. A healthy one reports twice per tick, and stays far below this. */
 const LAG_MS_MAX = 10_000
@@ -32,7 +32,10 @@ export interface ArchiveStatus {
   }[]
 }
 
-export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStatus[] {
+export function archiveStatusesOf(
+  { membership, archives = [] }: DiscoveredEnsemble,
+  leader: MemberInfo | undefined,
+): ArchiveStatus[] {
   // Include the queried archives, because the member list of a new ensemble lacks the archive of its predecessor.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])
@@ -65,12 +68,12 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
 }
 
 /** Whether the archive has joined and caught up. If the leader reports no lag, the archive's own `phase` decides. */
-export function isArchiveInSync(archive: ArchiveStatus | undefined, phase: Diagnosis['phase'] | undefined): boolean {
+export function isArchiveInSync(archive: ArchiveStatus | undefined, phase: ServerDiagnosis['phase'] | undefined): boolean {
   const hasJoined = (archive?.isUp === true && archive.lag !== null) || phase === 'broadcast'
   return hasJoined && (archive?.lagMs ?? 0) <= LAG_MS_MAX
 }
 
-function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, selfReport: Diagnosis | null): string | null {
+function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, selfReport: ServerDiagnosis | null): string | null {
   if (selfReport !== null && selfReport.is_archive !== true)
     return 'Its configuration lacks archive=true, so it serves clients and follows any history.'
   if (isUp === null) return 'Its state is unknown, because no leader reports it.'

@@ -2,7 +2,7 @@
 
 import { type Acl, formatAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
-import { isMasked, maskPasswordHash } from '../text/acl-text.ts'
+import { hasMaskedPasswordHash, maskPasswordHash } from '../text/acl-text.ts'
 import type { NodeRecord } from './node-record.ts'
 
 const LISTED_MAX = 10
@@ -19,7 +19,7 @@ export interface SubtreeDifference {
 }
 
 /** The differences in the order of their paths. */
-export function compareNodes(left: ReadonlyMap<string, NodeRecord>, right: ReadonlyMap<string, NodeRecord>): SubtreeDifference[] {
+export function diffSubtrees(left: ReadonlyMap<string, NodeRecord>, right: ReadonlyMap<string, NodeRecord>): SubtreeDifference[] {
   const differences: SubtreeDifference[] = []
   for (const path of [...new Set([...left.keys(), ...right.keys()])].sort()) {
     const mine = left.get(path)
@@ -40,7 +40,7 @@ export function differenceText({ sign, path, fields }: SubtreeDifference): strin
 }
 
 /** Such as `/a, /b and 3 more`. */
-export function pathList(paths: readonly string[]): string {
+export function truncatedPathList(paths: readonly string[]): string {
   const first = paths.slice(0, LISTED_MAX).map(shownText).join(', ')
   return paths.length > LISTED_MAX ? `${first} and ${paths.length - LISTED_MAX} more` : first
 }
@@ -60,7 +60,7 @@ function isSameData(left: Uint8Array | null, right: Uint8Array | null): boolean 
 
 /** If either side has masked password hashes, the hashes are not compared. */
 export function isSameAcl(left: readonly Acl[], right: readonly Acl[]): boolean {
-  const isHidden = left.some(isMasked) || right.some(isMasked)
+  const isHidden = left.some(hasMaskedPasswordHash) || right.some(hasMaskedPasswordHash)
   const text = (acl: readonly Acl[]): string => (isHidden ? acl.map(maskPasswordHash) : acl).map(formatAcl).sort().join(',')
   return text(left) === text(right)
 }
