@@ -1,4 +1,4 @@
-import { callGuarded, messageOf } from './callbacks.ts'
+import { callCatchingErrors, messageOf } from './callback-errors.ts'
 import { warn } from './warning-logger.ts'
 
 /** The listeners of each signal. The keys are weak, so an entry lives no longer than the caller's signal. */
@@ -28,7 +28,7 @@ class AbortListeners {
     // A callback may remove other callbacks while this loop runs. Removed callbacks are not called.
     for (const callback of this.#callbacks) {
       this.delete(callback)
-      callGuarded(callback, (error) => warn(`a callback of whenAborted failed: ${messageOf(error)}`, null))
+      callCatchingErrors(callback, (error) => warn(`a callback of whenAborted failed: ${messageOf(error)}`, null))
     }
   }
 }

@@ -2,20 +2,20 @@
 
 import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol'
 import { rules } from '@tskeeper/protocol/basics'
-import { badArguments } from './operations/arguments.ts'
+import { badArgumentsError } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
 
 export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
-export { asError, callAndLogFailure, inspected, messageOf } from './callbacks.ts'
+export { asError, callAndLogFailure, inspected, messageOf } from './callback-errors.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
 export { loggerOf } from './warning-logger.ts'
 export { rules, type WarningTarget, warn }
 
 function error(message: string, path: string | null): Error {
-  return badArguments(path, message)
+  return badArgumentsError(path, message)
 }
 
 /** Checks the arguments of a constructor or function, and returns them converted. Throws `BAD_ARGUMENTS`. */

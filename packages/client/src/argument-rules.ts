@@ -5,7 +5,7 @@ import { rules, shownText } from '@tskeeper/protocol/basics'
 import { acl, data, deadlineMs, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './argument-checks.ts'
 import { CREATE_FLAGS } from './operations/arguments.ts'
 import type * as Options from './options.ts'
-import { SESSION_TIMEOUT_MS } from './session/session-settings.ts'
+import { SESSION_TIMEOUT_MS_DEFAULT } from './session/session-settings.ts'
 import type { ConnectOptions } from './session/until-connected.ts'
 import type { TlsOptions } from './transport/tls-options.ts'
 
@@ -118,8 +118,8 @@ const clientName = rule(
   (value) => typeof value === 'string' && value.length <= NAME_LENGTH_MAX,
 )
 
-export const CLIENT_OPTIONS: rules.OptionRules<Options.ClientOptions> = {
-  sessionTimeoutMs: withDefault(SESSION_TIMEOUT_MS, positive),
+export const CLIENT_OPTION_RULES: rules.OptionRules<Options.ClientOptions> = {
+  sessionTimeoutMs: withDefault(SESSION_TIMEOUT_MS_DEFAULT, positive),
   auth: secret(
     orOff(
       list(
@@ -183,14 +183,14 @@ const connectString = rule('a string such as "zk1:2181,zk2:2181/app"', (value) =
 const waiting: rules.OptionRules<ConnectOptions> = { signal, deadlineMs }
 
 /** The arguments of the constructor, or of the function `connect` if `isWaiting` is true. */
-export function clientSignature(servers: unknown, isWaiting: boolean): rules.Signature {
+export function clientConstructorRules(servers: unknown, isWaiting: boolean): rules.Signature {
   const chroot: Instead[string] = (_, root) =>
     root === '/' || (typeof servers === 'string' && /[^/]\/[^/]/.test(servers))
       ? null
       : 'put it into the connect string: "zk1:2181/app"'
   return {
     connectString,
-    options: options(isWaiting ? { ...CLIENT_OPTIONS, ...waiting } : CLIENT_OPTIONS, {
+    options: options(isWaiting ? { ...CLIENT_OPTION_RULES, ...waiting } : CLIENT_OPTION_RULES, {
       instead: { ...CLIENT_ADVICE, chroot, namespace: chroot, ...(isWaiting ? {} : { timeout: 'sessionTimeoutMs' }) },
     }),
   }
@@ -347,7 +347,7 @@ const readOps = byType({ get: readOp, children: readOp, getChildren: readOp }, "
 const opVersion = options<{ readonly version?: number }>({ version }, VERSION_ADVICE)
 
 /** `keep` stores the validation error of a step. `commit` later rejects with it. */
-export function builderMethods<Builder>(
+export function transactionBuilderRules<Builder>(
   keep: (builder: Builder, error: unknown) => unknown,
 ): Rejecting<'commit'> & Throwing<'create' | 'set' | 'delete' | 'check', { readonly to: typeof keep }> {
   return {
@@ -445,13 +445,13 @@ type SyncMethod =
   | 'observeTree'
   | 'updateServers'
 
-export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
+export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
   at: { throws: { path } },
   connect: {
     rejects: {
       // The method reports `tls`, `sasl` and `auth` unless the client was created with them.
       options: options<ConnectOptions & Pick<Options.ClientOptions, 'tls' | 'sasl' | 'auth'>>(
-        { ...waiting, tls: CLIENT_OPTIONS.tls, sasl: CLIENT_OPTIONS.sasl, auth: CLIENT_OPTIONS.auth },
+        { ...waiting, tls: CLIENT_OPTION_RULES.tls, sasl: CLIENT_OPTION_RULES.sasl, auth: CLIENT_OPTION_RULES.auth },
         { instead: { ...waitAdvice, ssl: 'tls' }, example: '{ deadlineMs, signal }' },
       ),
     },

@@ -1,5 +1,5 @@
 import { type ErrorName, errorEntry, parentPath } from '@tskeeper/protocol'
-import { inspected } from './callbacks.ts'
+import { inspected } from './callback-errors.ts'
 import { warn } from './warning-logger.ts'
 
 /** Error codes that originate in the client. No server sends them. */

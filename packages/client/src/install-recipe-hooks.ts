@@ -4,7 +4,7 @@ import { removeWatches } from './operations/watch-operations.ts'
 import { RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './session/request.ts'
 import type { Session } from './session/session.ts'
-import type { EventPathMapper } from './watch/event-paths.ts'
+import type { EventPathMapper } from './watch/event-path-mapper.ts'
 import type { WatchKind } from './watch/watch-event.ts'
 
 /** ZooKeeper 3.4 cannot remove watches. With a fallback operation, the session learns that without reporting a lost connection. */

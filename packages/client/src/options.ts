@@ -1,6 +1,6 @@
 import type { Acl } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
-import type { DataInput } from './data.ts'
+import type { DataInput } from './data-encoding.ts'
 import type { ZooKeeperError } from './errors.ts'
 import type { ClientRuntime, Random } from './runtime/runtime.ts'
 import type { SaslMechanism } from './sasl.ts'

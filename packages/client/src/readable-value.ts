@@ -1,6 +1,6 @@
 import { checkMethods, rules } from './argument-checks.ts'
-import { messageOf } from './callbacks.ts'
-import { decodeText } from './data.ts'
+import { messageOf } from './callback-errors.ts'
+import { decodeText } from './data-encoding.ts'
 import type { ReadableValue, Schema } from './results.ts'
 import type { Stat } from './stat.ts'
 

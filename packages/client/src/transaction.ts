@@ -1,6 +1,6 @@
 import { checkMethods, type WarningTarget } from './argument-checks.ts'
-import { builderMethods } from './argument-rules.ts'
-import type { DataInput } from './data.ts'
+import { transactionBuilderRules } from './argument-rules.ts'
+import type { DataInput } from './data-encoding.ts'
 import type { OperationOptions, TransactionCreateOptions, TransactionOperation } from './options.ts'
 import type { TransactionResult } from './results.ts'
 
@@ -31,7 +31,7 @@ export class TransactionBuilder {
       builder.#mistake ??= error
       return builder
     }
-    checkMethods(TransactionBuilder.prototype, 'transaction().', builderMethods(keep), (builder) => builder.#client)
+    checkMethods(TransactionBuilder.prototype, 'transaction().', transactionBuilderRules(keep), (builder) => builder.#client)
   }
 
   constructor(commit: CommitFn)

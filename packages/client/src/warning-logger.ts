@@ -1,5 +1,5 @@
 import { type LogFields, type Logger, rules, silentLogger } from '@tskeeper/protocol/basics'
-import { callGuarded, inspected, messageOf } from './callbacks.ts'
+import { callCatchingErrors, inspected, messageOf } from './callback-errors.ts'
 import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
 
@@ -39,8 +39,9 @@ export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRunt
       const giveUp = (error: unknown): void => {
         if (rules.isNewWarning(given, message)) emitWarning(runtime, `the logger failed to write "${message}"`, error)
       }
-      const retry = fields === undefined ? giveUp : (): void => callGuarded(() => given[level](message, asText(fields)), giveUp)
-      callGuarded(() => given[level](...entry), retry)
+      const retry =
+        fields === undefined ? giveUp : (): void => callCatchingErrors(() => given[level](message, asText(fields)), giveUp)
+      callCatchingErrors(() => given[level](...entry), retry)
     }
   const wrapper = { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
   wrappers.set(given, wrapper).set(wrapper, wrapper)
@@ -62,7 +63,7 @@ function asText(fields: LogFields): LogFields {
 /** Emits a platform warning, and retries without the cause if the platform cannot print it. */
 function emitWarning(runtime: Pick<ClientRuntime, 'warn'>, message: string, cause: unknown): void {
   const emit = (displayed: unknown): void => runtime.warn?.(`client: ${message}`, displayed)
-  callGuarded(
+  callCatchingErrors(
     () => emit(cause),
     () => inspected(() => emit(null), undefined),
   )

@@ -1,22 +1,22 @@
 import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { checkArguments, checkMethods, warn } from './argument-checks.ts'
-import { CLIENT_METHODS, CLIENT_OPTIONS, clientSignature } from './argument-rules.ts'
+import { CLIENT_METHOD_RULES, CLIENT_OPTION_RULES, clientConstructorRules } from './argument-rules.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
-import type { DataInput } from './data.ts'
+import type { DataInput } from './data-encoding.ts'
 import { afterChange, isZooKeeperError } from './errors.ts'
 import { installRecipeHooks } from './install-recipe-hooks.ts'
-import { childrenSubject, dataSubject } from './observe/node-subjects.ts'
+import { createChildrenSubject, createDataSubject } from './observe/observed-node.ts'
+import { ObservedTree } from './observe/observed-tree.ts'
 import { Observer } from './observe/observer.ts'
 import { Stream, watchStream } from './observe/stream.ts'
-import { TreeSubject } from './observe/tree-subject.ts'
-import { aclOrOpen, badArguments, checkPath, dataBytes, isSequentialKind } from './operations/arguments.ts'
-import { commitWithPins, deleteWithPin } from './operations/container-pins.ts'
-import { createFailure, createOnce, planCreate } from './operations/create.ts'
+import { aclOrDefault, badArgumentsError, checkPath, dataBytes, isSequentialCreateMode } from './operations/arguments.ts'
+import { commitDeletingPinChildren, deleteIncludingPinChild } from './operations/container-pins.ts'
+import { addCreatedParentsToError, attemptCreate, prepareCreateRequest } from './operations/create.ts'
 import { deleteSubtree } from './operations/delete-tree.ts'
 import { multiRead } from './operations/multi-operations.ts'
-import { planReads, planTransaction } from './operations/plan-multi.ts'
+import { prepareMultiOps, prepareMultiReadOps } from './operations/prepare-multi.ts'
 import { ProtectedCreate } from './operations/protected-create.ts'
 import {
   exists,
@@ -33,7 +33,7 @@ import {
   whoAmI,
 } from './operations/read-operations.ts'
 import { Requester } from './operations/requester.ts'
-import { EARLIER_ATTEMPT_TEXT, type RetryContext } from './operations/retry-loop.ts'
+import { EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT, type RetryContext } from './operations/retry-loop.ts'
 import { reconfig, setAcl, setData } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
@@ -66,12 +66,12 @@ import type {
 import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
 import { Session } from './session/session.ts'
-import { NO_AUTH, settingsFrom } from './session/session-settings.ts'
+import { EMPTY_CREDENTIALS, resolveSessionSettings } from './session/session-settings.ts'
 import { type ConnectOptions, untilConnected } from './session/until-connected.ts'
 import type { Stat } from './stat.ts'
 import { type ClientState, isFinalState, type StateChange } from './state.ts'
 import { TransactionBuilder } from './transaction.ts'
-import { pathMapperFor } from './watch/event-paths.ts'
+import { pathMapperFor } from './watch/event-path-mapper.ts'
 import { PersistentWatches, removeAllWatches } from './watch/persistent-watches.ts'
 import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind } from './watch/watch-event.ts'
 
@@ -115,7 +115,7 @@ export class ZooKeeper implements AsyncDisposable {
   readonly #attempts: RetryContext
 
   static {
-    checkMethods(ZooKeeper.prototype, '', CLIENT_METHODS, (client) => client)
+    checkMethods(ZooKeeper.prototype, '', CLIENT_METHOD_RULES, (client) => client)
   }
 
   /** Creates a client, which connects on `connect()` or on its first request. Throws `BAD_ARGUMENTS` for invalid options. */
@@ -138,12 +138,12 @@ export class ZooKeeper implements AsyncDisposable {
       return
     }
     const given = [origin as string, second as ClientOptions | undefined, ...surplus] as const
-    const [connectString, options = {}] = checkArguments('new ZooKeeper', clientSignature(origin, false), given, given[1])
+    const [connectString, options = {}] = checkArguments('new ZooKeeper', clientConstructorRules(origin, false), given, given[1])
     const servers = parseConnectString(connectString)
     const runtime = options.runtime ?? platformRuntime()
-    if (runtime === null) throw badArguments(null, 'options.runtime is missing, and this platform has no default runtime')
+    if (runtime === null) throw badArgumentsError(null, 'options.runtime is missing, and this platform has no default runtime')
     this.runtime = runtime
-    const settings = settingsFrom(options, this.runtime)
+    const settings = resolveSessionSettings(options, this.runtime)
     this.#chroot = new Chroot(servers.chroot)
     this.logger = options.logger ?? settings.logger
     this.#attempts = settings
@@ -218,9 +218,10 @@ export class ZooKeeper implements AsyncDisposable {
   async connect(options: ConnectOptions = {}): Promise<this> {
     for (const name of ['tls', 'sasl', 'auth'] as const) {
       const sessionValue = this.#session.settings[name]
-      if ((options as ClientOptions)[name] === undefined || (sessionValue !== null && sessionValue !== NO_AUTH)) continue
+      if ((options as ClientOptions)[name] === undefined || (sessionValue !== null && sessionValue !== EMPTY_CREDENTIALS))
+        continue
       const message = `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`
-      if (name === 'tls') throw badArguments(null, message)
+      if (name === 'tls') throw badArgumentsError(null, message)
       warn(message, this)
     }
     await untilConnected(this.#session, options)
@@ -257,7 +258,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Creates a node and returns its path, including the sequence number if it has one. Rejects with `NODE_EXISTS`, `NO_NODE` (no
-   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost connection.
+   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `EMPTY_CREDENTIALS`, `INVALID_ACL`. Only a protected create recovers from a lost connection.
    */
   async create(path: string, data: DataInput = '', options: CreateOptions = {}): Promise<string> {
     const created = await this.#create(path, data, options)
@@ -270,18 +271,18 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   async #create(path: string, data: DataInput, options: CreateOptions): Promise<CreatedNode> {
-    const plan = planCreate(path, data, options, this.#chroot)
+    const plan = prepareCreateRequest(path, data, options, this.#chroot)
     try {
       const created = plan.isProtected
         ? await new ProtectedCreate(this.#session, this.#attempts, plan).run(options)
-        : await this.#requester.repeat(false, options, (limits) => createOnce(this.#session, plan, limits))
+        : await this.#requester.repeat(false, options, (limits) => attemptCreate(this.#session, plan, limits))
       return { path: this.#chroot.toClient(created.path), stat: created.stat }
     } catch (error) {
-      throw createFailure(error, plan, this.#chroot)
+      throw addCreatedParentsToError(error, plan, this.#chroot)
     }
   }
 
-  /** A node's data and Stat. Rejects with `NO_NODE`, `NO_AUTH`. */
+  /** A node's data and Stat. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`. */
   get(path: string, options?: WatchOptions): Promise<ReadableValue> {
     return this.#requester.read(getData, path, options)
   }
@@ -301,19 +302,19 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#requester.read(exists, path, options)
   }
 
-  /** Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `NO_AUTH`. */
+  /** Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `EMPTY_CREDENTIALS`. */
   set(path: string, data: DataInput, options: VersionOptions = {}): Promise<Stat> {
     return this.#requester.write(setData, path, options, () => ({ data: dataBytes(data), version: options.version ?? -1 }))
   }
 
   /**
    * Sets a node's data, or creates the node with `options` if it does not exist. If several clients do so concurrently, the last
-   * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `NO_AUTH`, `INVALID_ACL`.
+   * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `EMPTY_CREDENTIALS`, `INVALID_ACL`.
    */
   async put(path: string, data: DataInput, options: CreateOptions = {}): Promise<Stat> {
-    const plan = planCreate(path, data, options, this.#chroot)
-    if (plan.isProtected || isSequentialKind(options.mode ?? 'persistent')) {
-      throw badArguments(
+    const plan = prepareCreateRequest(path, data, options, this.#chroot)
+    if (plan.isProtected || isSequentialCreateMode(options.mode ?? 'persistent')) {
+      throw badArgumentsError(
         path,
         `put ${path}: a sequential or protected node gets a unique name, so it cannot be overwritten: use create`,
       )
@@ -326,7 +327,7 @@ export class ZooKeeper implements AsyncDisposable {
         return isThere ? await this.set(path, value, limits) : (await this.#create(path, value, options)).stat
       } catch (error) {
         if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
-          throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_TEXT) : error
+          throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
         isInDoubt ||= error.mayHaveBeenApplied
         // Retry with the copied data, because the caller may have reused its array by now.
         value = plan.body.data
@@ -336,7 +337,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Deletes a node, and a recipe's pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
-   * `recursive`), `NO_AUTH`.
+   * `recursive`), `EMPTY_CREDENTIALS`.
    *
    * Removing the pin needs the delete permission on the node itself, and a second request. So await the call: if you write to the
    * same node meanwhile, it rejects with `NOT_EMPTY`.
@@ -350,7 +351,7 @@ export class ZooKeeper implements AsyncDisposable {
       if (options.recursive === true) await deleteSubtree(this.#session, this.#attempts, path, serverPath, version, options)
       else {
         await this.#requester.repeat(false, options, (limits) =>
-          deleteWithPin(this.#session, this.#attempts, { path, serverPath, version }, limits),
+          deleteIncludingPinChild(this.#session, this.#attempts, { path, serverPath, version }, limits),
         )
       }
     } catch (error) {
@@ -358,7 +359,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `NO_AUTH`. */
+  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`. */
   children(path: string, options?: ChildrenOptions): Promise<string[]> {
     return this.#requester.read(options?.withPin === true ? getChildrenWithPin : getChildren, path, options)
   }
@@ -384,7 +385,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Whether a node is a container. Null if the server cannot tell: Apache's servers and earlier releases. Needs the same permission as
-   * `getAcl`. Rejects with `NO_NODE`, `NO_AUTH`.
+   * `getAcl`. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`.
    */
   isContainer(path: string, options?: ReadOptions): Promise<boolean | null> {
     return this.#requester.read(isContainer, path, options)
@@ -392,7 +393,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Replaces a node's access control list; `version` is compared with the Stat's `aversion`. */
   setAcl(path: string, acl: readonly Acl[], options: VersionOptions = {}): Promise<Stat> {
-    return this.#requester.write(setAcl, path, options, () => ({ acl: aclOrOpen(path, acl), version: options.version ?? -1 }))
+    return this.#requester.write(setAcl, path, options, () => ({ acl: aclOrDefault(path, acl), version: options.version ?? -1 }))
   }
 
   /** Begins a transaction. */
@@ -402,16 +403,16 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Applies all operations atomically. Rejects with a `TransactionError` that names the failed operation. */
   async multi(operations: readonly TransactionOperation[], options?: OperationOptions): Promise<TransactionResult[]> {
-    const ops = planTransaction(operations, this.#chroot)
+    const ops = prepareMultiOps(operations, this.#chroot)
     const results = await this.#requester.repeat(false, options, (limits) =>
-      commitWithPins(this.#session, this.#attempts, ops, limits),
+      commitDeletingPinChildren(this.#session, this.#attempts, ops, limits),
     )
     return results.map((result) => (result.type === 'create' ? { ...result, path: this.#chroot.toClient(result.path) } : result))
   }
 
   /** Reads several nodes with one request. Each read succeeds or fails by itself. */
   async multiRead(operations: readonly ReadOperation[], options?: ReadOptions): Promise<ReadResult[]> {
-    return this.#requester.request(multiRead, planReads(operations, this.#chroot), options)
+    return this.#requester.request(multiRead, prepareMultiReadOps(operations, this.#chroot), options)
   }
 
   // ---- watches and observations
@@ -467,20 +468,20 @@ export class ZooKeeper implements AsyncDisposable {
    */
   observe(path: string, options: ObserveOptions = {}): AsyncIterable<Observation<ReadableValue>> {
     checkPath(path)
-    const subject = dataSubject(this.#session, path, this.#chroot, options.resume !== false)
+    const subject = createDataSubject(this.#session, path, this.#chroot, options.resume !== false)
     return new Observer(this.#session, this.#watches, subject, options.signal)
   }
 
   /** Like `observe` with `resume: false`, for the list of a node's children. */
   observeChildren(path: string, options: IterationOptions = {}): AsyncIterable<Observation<ChildrenValue>> {
     checkPath(path)
-    return new Observer(this.#session, this.#watches, childrenSubject(this.#session, path, this.#chroot), options.signal)
+    return new Observer(this.#session, this.#watches, createChildrenSubject(this.#session, path, this.#chroot), options.signal)
   }
 
   /** Like `observe` with `resume: false`, for a node and everything below it. */
   observeTree(path: string, options: IterationOptions = {}): AsyncIterable<TreeObservation> {
     checkPath(path)
-    return new Observer(this.#session, this.#watches, new TreeSubject(this.#session, path, this.#chroot), options.signal)
+    return new Observer(this.#session, this.#watches, new ObservedTree(this.#session, path, this.#chroot), options.signal)
   }
 
   // ---- other operations
@@ -542,7 +543,7 @@ export class ZooKeeper implements AsyncDisposable {
     const servers = parseConnectString(connectString)
     const { chroot } = servers
     if (chroot !== '' && chroot !== this.chroot) {
-      throw badArguments(null, `the chroot of a client cannot change from "${this.chroot}" to "${chroot}"`)
+      throw badArgumentsError(null, `the chroot of a client cannot change from "${this.chroot}" to "${chroot}"`)
     }
     this.#session.updateServers(servers)
   }
@@ -584,8 +585,8 @@ const START_MS = 30_000
  */
 export function connect(connectString: string, options?: ClientOptions & ConnectOptions): Promise<ZooKeeper>
 export async function connect(...given: [string, (ClientOptions & ConnectOptions)?]): Promise<ZooKeeper> {
-  const [connectString, options = {}] = checkArguments('connect', clientSignature(given[0], true), given, given[1])
-  const entries = Object.keys(CLIENT_OPTIONS).map((name) => [name, Reflect.get(options, name)])
+  const [connectString, options = {}] = checkArguments('connect', clientConstructorRules(given[0], true), given, given[1])
+  const entries = Object.keys(CLIENT_OPTION_RULES).map((name) => [name, Reflect.get(options, name)])
   const client = new ZooKeeper(connectString, Object.fromEntries(entries))
   try {
     const { deadlineMs, signal } = options

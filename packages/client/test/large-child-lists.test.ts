@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { readChildren } from '../src/operations/read-operations.ts'
+import { decodeChildNames } from '../src/operations/read-operations.ts'
 
 test('a list is decoded like its single names, whatever their bytes, and a truncated one is refused', () => {
   const ascii = fc.uint8Array({ max: 127, maxLength: 100, size: 'max' })
@@ -22,9 +22,9 @@ test('a list is decoded like its single names, whatever their bytes, and a trunc
     for (const name of names) out.writeBuffer(name)
     out.writeInt(0)
     const [whole, single] = [new ByteReader(out.toBytes()), new ByteReader(out.toBytes())]
-    expect(readChildren(whole)).toEqual(Array.from({ length: single.readInt() }, () => single.readString() ?? ''))
+    expect(decodeChildNames(whole)).toEqual(Array.from({ length: single.readInt() }, () => single.readString() ?? ''))
     expect(whole.remaining()).toBe(4)
-    expect(() => readChildren(new ByteReader(out.toBytes().slice(0, -5)))).toThrow()
+    expect(() => decodeChildNames(new ByteReader(out.toBytes().slice(0, -5)))).toThrow()
   })
   fc.assert(property)
 })

@@ -1,6 +1,6 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { isZooKeeperError } from '../errors.ts'
-import { pause } from '../operations/retry-loop.ts'
+import { abortableSleep } from '../operations/retry-loop.ts'
 import type { Session } from '../session/session.ts'
 import { isFinalState } from '../state.ts'
 import type { MissedValueFn } from '../watch/missed-events.ts'
@@ -106,7 +106,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
       if (isOver && state === 'closed') this.#end()
       else if (isOver) this.#fail(sessionEndedError(state, this.#subject.path))
       else if (!isZooKeeperError(error) || (!error.isRetryable && error.category !== 'session')) this.#fail(error)
-      else await pause(this.#session.settings.runtime, READ_AGAIN_MS)
+      else await abortableSleep(this.#session.settings.runtime, READ_AGAIN_MS)
       return null
     } finally {
       if (this.#isEnded) this.#forgetOneShots()

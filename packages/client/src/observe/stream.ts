@@ -1,5 +1,5 @@
 import { whenAborted } from '../abort-listeners.ts'
-import { asError } from '../callbacks.ts'
+import { asError } from '../callback-errors.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'

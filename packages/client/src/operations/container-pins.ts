@@ -15,7 +15,7 @@ import { deleteNode } from './write-operations.ts'
 type Deletion = MultiOp & { readonly op: typeof Op.delete; readonly version: number }
 
 /** Deletes a node that has no children, or only a pin. */
-export async function deleteWithPin(
+export async function deleteIncludingPinChild(
   session: Session,
   context: RetryContext,
   node: Omit<Deletion, 'op'>,
@@ -31,7 +31,7 @@ export async function deleteWithPin(
 }
 
 /** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `ops` only. */
-export function commitWithPins(
+export function commitDeletingPinChildren(
   session: Session,
   context: RetryContext,
   ops: readonly MultiOp[],

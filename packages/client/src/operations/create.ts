@@ -1,16 +1,16 @@
 import { CreateMode, parentPath } from '@tskeeper/protocol'
 import type { Chroot } from '../chroot.ts'
-import type { DataInput } from '../data.ts'
+import type { DataInput } from '../data-encoding.ts'
 import { afterChange, isZooKeeperError } from '../errors.ts'
 import type { CreateOptions, OperationOptions } from '../options.ts'
 import type { CreatedNode } from '../results.ts'
 import type { Session } from '../session/session.ts'
-import { aclOrOpen, checkCreatePath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
-import { mayHaveChanged } from './retry-loop.ts'
+import { aclOrDefault, checkCreatePath, createFlagsAndTtl, dataBytes, isSequentialCreateMode } from './arguments.ts'
+import { writeMayHaveApplied } from './retry-loop.ts'
 import { type CreateBody, create2, createContainer, createTtl } from './write-operations.ts'
 
 /** The validated arguments of a create. */
-export interface CreatePlan {
+export interface PreparedCreate {
   readonly serverPath: string
   /** The path as the caller passed it. */
   readonly path: string
@@ -22,14 +22,14 @@ export interface CreatePlan {
 }
 
 /** Checks the arguments of a create. Throws `BAD_ARGUMENTS` for invalid ones. */
-export function planCreate(path: string, data: DataInput, options: CreateOptions, chroot: Chroot): CreatePlan {
+export function prepareCreateRequest(path: string, data: DataInput, options: CreateOptions, chroot: Chroot): PreparedCreate {
   const mode = options.mode ?? 'persistent'
-  const kind = createKind(path, mode, options.ttlMs)
-  checkCreatePath(path, isSequentialKind(mode))
+  const kind = createFlagsAndTtl(path, mode, options.ttlMs)
+  checkCreatePath(path, isSequentialCreateMode(mode))
   return {
     path,
     serverPath: chroot.toServer(path),
-    body: { data: dataBytes(data), acl: aclOrOpen(path, options.acl), ...kind },
+    body: { data: dataBytes(data), acl: aclOrDefault(path, options.acl), ...kind },
     withParents: options.withParents ?? false,
     isProtected: options.protected ?? false,
     createdParents: new Set(),
@@ -40,14 +40,14 @@ export function planCreate(path: string, data: DataInput, options: CreateOptions
  * Adds the parents that a failed create leaves behind to its error. They are not deleted, because other clients may already use
  * them.
  */
-export function createFailure(error: unknown, { createdParents }: CreatePlan, chroot: Chroot): unknown {
+export function addCreatedParentsToError(error: unknown, { createdParents }: PreparedCreate, chroot: Chroot): unknown {
   if (createdParents.size === 0) return error
   const parents = [...createdParents].map((parent) => chroot.toClient(parent))
   return afterChange(error, `the call may have created the parents ${parents.join(', ')}`)
 }
 
 /** Makes one attempt to create the node, and its parents if `withParents` is set. The result has the server path. */
-export async function createOnce(session: Session, plan: CreatePlan, options: OperationOptions): Promise<CreatedNode> {
+export async function attemptCreate(session: Session, plan: PreparedCreate, options: OperationOptions): Promise<CreatedNode> {
   try {
     return await requestCreate(session, plan, options)
   } catch (error) {
@@ -58,7 +58,7 @@ export async function createOnce(session: Session, plan: CreatePlan, options: Op
 }
 
 /** Sends the create request, without creating parents. */
-export function requestCreate(session: Session, plan: CreatePlan, options?: OperationOptions): Promise<CreatedNode> {
+export function requestCreate(session: Session, plan: PreparedCreate, options?: OperationOptions): Promise<CreatedNode> {
   const { flags, ttlMs } = plan.body
   const operation = ttlMs !== null ? createTtl : flags === CreateMode.container ? createContainer : create2
   return session.request(operation, plan.path, plan.serverPath, plan.body, null, options)
@@ -69,7 +69,7 @@ export function isEphemeral({ flags }: CreateBody): boolean {
 }
 
 /** Creates the node's missing ancestors. Idempotent. */
-export async function createParents(session: Session, plan: CreatePlan, options: OperationOptions): Promise<void> {
+export async function createParents(session: Session, plan: PreparedCreate, options: OperationOptions): Promise<void> {
   const missing: string[] = []
   for (let parent = parentPath(plan.serverPath); parent !== '/'; parent = parentPath(parent)) missing.unshift(parent)
   const body: CreateBody = { data: new Uint8Array(0), acl: plan.body.acl, flags: 0, ttlMs: null }
@@ -78,7 +78,7 @@ export async function createParents(session: Session, plan: CreatePlan, options:
     missing.map((parent) => session.request(create2, parent, parent, body, null, options)),
   )
   for (const [index, outcome] of outcomes.entries()) {
-    if (mayHaveChanged(outcome)) plan.createdParents.add(missing[index] as string)
+    if (writeMayHaveApplied(outcome)) plan.createdParents.add(missing[index] as string)
   }
   for (const outcome of outcomes) {
     if (outcome.status === 'rejected' && !isHarmless(outcome.reason)) throw outcome.reason

@@ -2,10 +2,10 @@ import { childPath, ErrorCode, Op } from '@tskeeper/protocol'
 import { afterChange, errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
 import type { Session } from '../session/session.ts'
-import { badArguments } from './arguments.ts'
+import { badArgumentsError } from './arguments.ts'
 import { checkOnlyMulti } from './multi-operations.ts'
 import { getChildrenWithPin } from './read-operations.ts'
-import { CallLimits, mayHaveChanged, type RetryContext, withRetries } from './retry-loop.ts'
+import { CallLimits, type RetryContext, withRetries, writeMayHaveApplied } from './retry-loop.ts'
 import { deleteNode } from './write-operations.ts'
 
 /** The most requests that a recursive delete has in flight. */
@@ -32,7 +32,7 @@ export async function deleteSubtree(
   version: number,
   options: OperationOptions,
 ): Promise<void> {
-  if (path === '/') throw badArguments(path, 'the root cannot be deleted')
+  if (path === '/') throw badArgumentsError(path, 'the root cannot be deleted')
   const deleted = { count: 0 }
   try {
     // Retrying is safe, because each attempt lists the remaining nodes first.
@@ -110,7 +110,7 @@ async function deleteAll(
   for (let end = paths.length; end > 0; end -= BATCH) {
     const batch = paths.slice(Math.max(0, end - BATCH), end).reverse()
     const outcomes = await Promise.allSettled(batch.map((path) => session.request(deleteNode, path, path, -1, null, options())))
-    deleted.count += outcomes.filter(mayHaveChanged).length
+    deleted.count += outcomes.filter(writeMayHaveApplied).length
     for (const outcome of outcomes) {
       if (outcome.status === 'fulfilled') continue
       const { reason } = outcome

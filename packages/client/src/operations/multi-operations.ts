@@ -13,8 +13,8 @@ import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError } from '..
 import type { ReadResult, TransactionResult } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat } from '../stat.ts'
-import { readChildren, readNodeValue } from './read-operations.ts'
-import { type CreateBody, writeCreate } from './write-operations.ts'
+import { decodeChildNames, decodeNodeValue } from './read-operations.ts'
+import { type CreateBody, encodeCreateBody } from './write-operations.ts'
 
 /** A validated operation of a transaction. */
 export type MultiOp = { readonly path: string; readonly serverPath: string } & (
@@ -105,7 +105,7 @@ function writeMultiOp(out: ByteWriter, multiOp: MultiOp): void {
       if (multiOp.op === CHECK_STAT) writeExpectedStat(out, multiOp.stat)
       return
     default:
-      writeCreate(out, multiOp.serverPath, multiOp.create)
+      encodeCreateBody(out, multiOp.serverPath, multiOp.create)
   }
 }
 
@@ -190,9 +190,9 @@ export function transactionError(wireCodes: readonly number[], ops: readonly Mul
 function readReadResult(input: ByteReader, op: number, multiOp: MultiReadOp): ReadResult {
   switch (op) {
     case Op.getData:
-      return { type: 'get', value: readNodeValue(input, multiOp) }
+      return { type: 'get', value: decodeNodeValue(input, multiOp) }
     case Op.getChildren:
-      return { type: 'children', children: readChildren(input) }
+      return { type: 'children', children: decodeChildNames(input) }
     case Op.error:
       return { type: 'error', error: errorFromWire(input.readInt(), 'multiRead', multiOp.path) }
     default:

@@ -8,7 +8,7 @@
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import { type Logger, makeUuid } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
-import { asError } from '../callbacks.ts'
+import { asError } from '../callback-errors.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
 import type { CreatedNode } from '../results.ts'
@@ -16,10 +16,10 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import { isFinalState } from '../state.ts'
-import { type CreatePlan, createParents, isEphemeral, requestCreate } from './create.ts'
+import { createParents, isEphemeral, type PreparedCreate, requestCreate } from './create.ts'
 import { multi } from './multi-operations.ts'
 import { exists, getChildren } from './read-operations.ts'
-import { CallLimits, pause, type RetryContext, retryPolicyOf } from './retry-loop.ts'
+import { abortableSleep, CallLimits, type RetryContext, retryPolicyOf } from './retry-loop.ts'
 import { deleteNode } from './write-operations.ts'
 
 /** The name prefix of protected nodes, shared with other ZooKeeper libraries. */
@@ -32,13 +32,13 @@ export class ProtectedCreate {
   readonly #session: Session
   readonly #context: RetryContext
   readonly #logger: Logger
-  readonly #plan: CreatePlan
+  readonly #plan: PreparedCreate
   readonly #parent: string
   readonly #prefix: string
   /** Whether the caller has aborted or timed out. */
   #isUnwanted = false
 
-  constructor(session: Session, context: RetryContext, plan: CreatePlan) {
+  constructor(session: Session, context: RetryContext, plan: PreparedCreate) {
     this.#session = session
     this.#context = context
     this.#logger = session.settings.logger
@@ -97,7 +97,7 @@ export class ProtectedCreate {
           const found = await this.#find(error)
           if (found !== null) return found
           if (!repeatsAmbiguous && !(await this.#wasNeverThere(sinceZxid, error))) throw this.#unknownOutcome(error)
-        } else await pause(this.#context.runtime, RECHECK_MS)
+        } else await abortableSleep(this.#context.runtime, RECHECK_MS)
         if (this.#isUnwanted) throw error
       }
     }
@@ -151,7 +151,7 @@ export class ProtectedCreate {
         return await sendRequest()
       } catch (error) {
         if (!isZooKeeperError(error) || !(error.isRetryable || this.#outlives(error))) throw error
-        await pause(this.#context.runtime, RECHECK_MS)
+        await abortableSleep(this.#context.runtime, RECHECK_MS)
       }
     }
   }

@@ -1,5 +1,5 @@
 import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, PIN_NAME, readAcl } from '@tskeeper/protocol'
-import { decodeText } from '../data.ts'
+import { decodeText } from '../data-encoding.ts'
 import { ReadValue } from '../readable-value.ts'
 import type { AclValue, ChildrenValue, Identity, ReadableValue } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
@@ -12,7 +12,7 @@ export const getData: Operation<undefined, ReadableValue> = {
   watchKind: 'data',
   resultIfMissing: undefined,
   encode: writePathAndWatch,
-  decode: readNodeValue,
+  decode: decodeNodeValue,
   statOf: ({ stat }) => stat,
 }
 
@@ -35,7 +35,7 @@ export const getChildren: Operation<undefined, string[]> = {
   watchKind: 'children',
   resultIfMissing: undefined,
   encode: writePathAndWatch,
-  decode: readChildren,
+  decode: decodeChildNames,
 }
 
 export const getChildrenWithPin: Operation<undefined, string[]> = { ...getChildren, decode: readStrings }
@@ -47,7 +47,7 @@ export const getChildren2: Operation<undefined, ChildrenValue> = {
   watchKind: 'children',
   resultIfMissing: undefined,
   encode: writePathAndWatch,
-  decode: (input) => ({ children: readChildren(input), stat: readStat(input) }),
+  decode: (input) => ({ children: decodeChildNames(input), stat: readStat(input) }),
 }
 
 export const getChildren2WithPin: Operation<undefined, ChildrenValue> = {
@@ -134,13 +134,13 @@ export const whoAmI: Operation<undefined, Identity[]> = {
   },
 }
 
-export function readNodeValue(input: ByteReader, { path }: { readonly path: string | null }): ReadableValue {
+export function decodeNodeValue(input: ByteReader, { path }: { readonly path: string | null }): ReadableValue {
   const data = input.readBuffer()
   return new ReadValue(data, readStat(input), path)
 }
 
 /** Reads the names of a node's children, without the pin (see container-pins.ts). */
-export function readChildren(input: ByteReader): string[] {
+export function decodeChildNames(input: ByteReader): string[] {
   const names = readStrings(input)
   const index = names.indexOf(PIN_NAME)
   if (index >= 0) names.splice(index, 1)

@@ -1,4 +1,4 @@
-import { decodeText } from '../data.ts'
+import { decodeText } from '../data-encoding.ts'
 import { isZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import { exists, getData } from './read-operations.ts'

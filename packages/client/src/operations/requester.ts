@@ -3,8 +3,8 @@ import type { OperationOptions, WatchOptions } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
-import { type EventPathMapper, unchangedPaths } from '../watch/event-paths.ts'
-import { pathProblem } from './arguments.ts'
+import { type EventPathMapper, identityPathMapper } from '../watch/event-path-mapper.ts'
+import { invalidPathErrorOrNull } from './arguments.ts'
 import { type RetryContext, retryPolicyOf, withRetries } from './retry-loop.ts'
 
 /** Turns API calls into requests: validates the path, prepends the chroot, and retries according to the call's options. */
@@ -16,7 +16,7 @@ export class Requester {
   /** Whether the client's default policy retries. */
   readonly #hasRetries: boolean
 
-  constructor(session: Session, chroot: Chroot, context: RetryContext, mapPaths: EventPathMapper = unchangedPaths) {
+  constructor(session: Session, chroot: Chroot, context: RetryContext, mapPaths: EventPathMapper = identityPathMapper) {
     this.#mapPaths = mapPaths
     this.#session = session
     this.#chroot = chroot
@@ -26,7 +26,7 @@ export class Requester {
 
   /** Sends a read for a path. This is the hot path: without retries it returns the request's own promise. */
   read<Result>(operation: Operation<undefined, Result>, path: string, options: WatchOptions | undefined): Promise<Result> {
-    const problem = pathProblem(path)
+    const problem = invalidPathErrorOrNull(path)
     if (problem !== null) return Promise.reject(problem)
     const serverPath = this.#chroot.toServer(path)
     const watch = options?.watch === undefined ? null : this.#mapPaths(options.watch)
@@ -41,7 +41,7 @@ export class Requester {
     options: OperationOptions,
     makeBody: () => Body,
   ): Promise<Result> {
-    const problem = pathProblem(path)
+    const problem = invalidPathErrorOrNull(path)
     if (problem !== null) return Promise.reject(problem)
     let body: Body
     try {

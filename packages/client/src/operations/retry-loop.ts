@@ -3,8 +3,8 @@ import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, RetryPolicy } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
-import { type RequestGuard, type RequestOptions, WRITE_GUARD_OPTION } from '../session/request.ts'
-import { deadlineOf } from './arguments.ts'
+import { type RequestOptions, WRITE_GUARD_OPTION, type WriteGuardWithServerPath } from '../session/request.ts'
+import { normalizeDeadlineMs } from './arguments.ts'
 
 /** The client settings that retries need. */
 export interface RetryContext {
@@ -16,7 +16,7 @@ export interface RetryContext {
 }
 
 /** Appended to the error message of a call that was retried after a lost reply. */
-export const EARLIER_ATTEMPT_TEXT = 'an earlier attempt may have been carried out'
+export const EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT = 'an earlier attempt may have been carried out'
 
 /** Returns the call's retry policy, or the client's default. */
 export function retryPolicyOf(context: RetryContext, options: OperationOptions | undefined): RetryPolicy {
@@ -48,11 +48,11 @@ export async function withRetries<T>(
         const delayMs = policy.nextDelayMs(count, clock.monotonicMs() - startedMs, error, random) ?? null
         if (delayMs === null || delayMs >= limits.remainingMs) throw error
         isInDoubt ||= error.mayHaveBeenApplied
-        await pause(context.runtime, delayMs, options?.signal)
+        await abortableSleep(context.runtime, delayMs, options?.signal)
       }
     }
   } catch (error) {
-    throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_TEXT) : error
+    throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
   }
 }
 
@@ -60,7 +60,7 @@ export async function withRetries<T>(
 export class CallLimits {
   readonly #runtime: ClientRuntime
   readonly #signal: AbortSignal | undefined
-  readonly #guard: RequestGuard | undefined
+  readonly #guard: WriteGuardWithServerPath | undefined
   readonly #deadlineAtMs: number | null
   readonly #linearizable: boolean | undefined
 
@@ -69,7 +69,7 @@ export class CallLimits {
     this.#runtime = context.runtime
     this.#signal = options?.signal
     this.#guard = options?.[WRITE_GUARD_OPTION]
-    const deadlineMs = deadlineOf(options?.deadlineMs ?? context.requestTimeoutMs)
+    const deadlineMs = normalizeDeadlineMs(options?.deadlineMs ?? context.requestTimeoutMs)
     this.#deadlineAtMs = deadlineMs === null ? null : context.runtime.clock.monotonicMs() + deadlineMs
   }
 
@@ -92,7 +92,7 @@ export class CallLimits {
 }
 
 /** Resolves after `delayMs`. Rejects with `ABORTED` if the signal is aborted first. */
-export function pause(runtime: ClientRuntime, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function abortableSleep(runtime: ClientRuntime, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const onAbort = (): void => {
       timer.cancel()
@@ -108,6 +108,6 @@ export function pause(runtime: ClientRuntime, delayMs: number, signal?: AbortSig
 }
 
 /** Whether a write with this outcome has taken effect, or may have. */
-export function mayHaveChanged(outcome: PromiseSettledResult<unknown>): boolean {
+export function writeMayHaveApplied(outcome: PromiseSettledResult<unknown>): boolean {
   return outcome.status === 'fulfilled' || (isZooKeeperError(outcome.reason) && outcome.reason.mayHaveBeenApplied)
 }

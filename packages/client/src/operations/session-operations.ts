@@ -4,7 +4,7 @@ import { CONFIRMED_SYNC_PATH, encodeResumePoint, LINEARIZABLE_SYNC_PATH, Op } fr
 import { TransactionError } from '../errors.ts'
 import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
-import type { WatchBatch } from '../watch/watch-table.ts'
+import type { SetWatchesBatch } from '../watch/watch-table.ts'
 import { checkOnlyMulti, type MultiOp } from './multi-operations.ts'
 
 /** Ends the session. */
@@ -18,8 +18,8 @@ export const closeSession: Operation<undefined, true> = {
   decode: () => true,
 }
 
-/** Holds the position of an `addAuth` among waiting requests. It succeeds in its turn, and `AuthList` then writes the packet. */
-export const authPlaceholder: Operation<undefined, undefined> = {
+/** Holds the position of an `addAuth` among waiting requests. It succeeds in its turn, and `CredentialList` then writes the packet. */
+export const addAuthQueuePlaceholder: Operation<undefined, undefined> = {
   op: Op.auth,
   name: 'addAuth',
   isWrite: false,
@@ -30,7 +30,7 @@ export const authPlaceholder: Operation<undefined, undefined> = {
 }
 
 /** A sync whose result says whether a quorum has confirmed it. */
-export const fenceSync: Operation<undefined, boolean> = {
+export const syncFenceOperation: Operation<undefined, boolean> = {
   op: Op.sync,
   name: 'sync',
   isWrite: false,
@@ -44,7 +44,7 @@ export const fenceSync: Operation<undefined, boolean> = {
 const ROOT_CHECK: readonly MultiOp[] = [{ op: Op.check, path: '/', serverPath: '/', version: -1 }]
 
 /** A transaction that changes nothing, but that a quorum must commit. */
-export const fenceWrite: Operation<undefined, undefined> = {
+export const noOpWriteOperation: Operation<undefined, undefined> = {
   op: Op.multi,
   name: 'multi',
   isWrite: false,
@@ -65,7 +65,7 @@ export const fenceWrite: Operation<undefined, undefined> = {
 /** The watches to restore, and the last zxid seen before the connection was lost. */
 export interface SetWatchesBody {
   readonly relativeZxid: bigint
-  readonly batch: WatchBatch
+  readonly batch: SetWatchesBatch
 }
 
 /** Restores one-shot watches, the only kind that servers before 3.6 support. */
@@ -125,7 +125,7 @@ export const queryWriteOutcomes: Operation<bigint, WriteOutcomesReply | null> = 
 }
 
 /** One step of a SASL exchange; the result is the server's token. */
-export const sasl: Operation<Uint8Array | null, Uint8Array | null> = {
+export const saslOperation: Operation<Uint8Array | null, Uint8Array | null> = {
   op: Op.sasl,
   name: 'sasl',
   isWrite: false,

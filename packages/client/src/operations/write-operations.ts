@@ -3,7 +3,7 @@ import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { CreatedNode, ReadableValue } from '../results.ts'
 import type { Operation } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
-import { exists, readNodeValue } from './read-operations.ts'
+import { decodeNodeValue, exists } from './read-operations.ts'
 
 /** A node to create. */
 export interface CreateBody {
@@ -20,7 +20,7 @@ export const createContainer: Operation<CreateBody, CreatedNode> = {
   isWrite: true,
   watchKind: null,
   resultIfMissing: undefined,
-  encode: (out, { serverPath, body }) => writeCreate(out, serverPath, body),
+  encode: (out, { serverPath, body }) => encodeCreateBody(out, serverPath, body),
   decode: (input) => ({ path: input.readString() ?? '', stat: readStat(input) }),
 }
 
@@ -33,7 +33,7 @@ const createWithoutStat: Operation<CreateBody, string> = {
   isWrite: true,
   watchKind: null,
   resultIfMissing: undefined,
-  encode: (out, { serverPath, body }) => writeCreate(out, serverPath, body),
+  encode: (out, { serverPath, body }) => encodeCreateBody(out, serverPath, body),
   decode: (input) => input.readString() ?? '',
 }
 
@@ -62,12 +62,12 @@ export const create2: Operation<CreateBody, CreatedNode> = {
   },
 }
 
-export interface SetBody {
+export interface SetDataBody {
   readonly data: Uint8Array | null
   readonly version: number
 }
 
-export const setData: Operation<SetBody, Stat> = {
+export const setData: Operation<SetDataBody, Stat> = {
   op: Op.setData,
   name: 'setData',
   isWrite: true,
@@ -134,11 +134,11 @@ export const reconfig: Operation<ReconfigBody, ReadableValue> = {
     out.writeString(body.members)
     out.writeLong(body.fromVersion)
   },
-  decode: readNodeValue,
+  decode: decodeNodeValue,
 }
 
 /** Writes the body of every kind of create. */
-export function writeCreate(out: ByteWriter, serverPath: string, body: CreateBody): void {
+export function encodeCreateBody(out: ByteWriter, serverPath: string, body: CreateBody): void {
   out.writeString(serverPath)
   out.writeBuffer(body.data)
   writeAcls(out, body.acl)

@@ -1,4 +1,4 @@
-import { deadlineOf } from '../operations/arguments.ts'
+import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import type { ClientRuntime, TimerHandle } from './runtime.ts'
 
 /** The part of the runtime that a deadline needs. */
@@ -25,7 +25,7 @@ export function afterDeadline(
   deadlineMs: number | null | undefined,
   callback: () => void,
 ): TimerHandle | null {
-  const delayMs = deadlineOf(deadlineMs)
+  const delayMs = normalizeDeadlineMs(deadlineMs)
   if (delayMs === null) return null
   const dueMs = clock.monotonicMs() + delayMs
   let isCancelled = false

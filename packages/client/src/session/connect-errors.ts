@@ -1,5 +1,5 @@
 import { type Logger } from '@tskeeper/protocol/basics'
-import { inspected } from '../callbacks.ts'
+import { inspected } from '../callback-errors.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 

@@ -18,17 +18,17 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { Stat } from '../stat.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
-import { EventOrder } from './event-order.ts'
 import { FrameSplitter } from './frame-splitter.ts'
-import { readSessionGrant, type SessionGrant, type SessionRequest, writeSessionRequest } from './handshake.ts'
+import { type HandshakeReply, type HandshakeRequest, readHandshakeReply, writeHandshakeRequest } from './handshake.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { OutputBuffer } from './output-buffer.ts'
-import { type AbandonCode, type AnyRequest, RequestStatus, requestEncodingError, requestTooLarge } from './request.ts'
+import { ReplyEventSequencer } from './reply-event-sequencer.ts'
+import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
 
 /** The events that a connection reports to its session. */
 export interface ConnectionOwner {
   /** The server answered the handshake. */
-  onGrant(connection: Connection, grant: SessionGrant): void
+  onGrant(connection: Connection, grant: HandshakeReply): void
   /** A watch fired. `input` is positioned at the event's type, state and path. The zxid is at `zxidOffset` in its bytes. */
   onEvent(input: ByteReader, zxidOffset: number): void
   /** The server answered a ping. `zxid` is its last zxid at that moment. */
@@ -63,7 +63,7 @@ interface Xids {
   readonly max: number
 }
 
-export function plainXids(): Xids {
+export function defaultXidRange(): Xids {
   return { last: 0, min: 1, max: 0x7ffffffe }
 }
 
@@ -71,7 +71,7 @@ export function plainXids(): Xids {
  * Xids for which servers keep the outcomes of writes. The first is random, so that two programs that share a session by mistake
  * are unlikely to get each other's outcomes.
  */
-export function retainedOutcomeXids({ random }: ClientRuntime): Xids {
+export function retryWritesXidRange({ random }: ClientRuntime): Xids {
   return { last: KEPT_XID_MIN + Math.floor(random.next() * (KEPT_XID_MAX - KEPT_XID_MIN)), min: KEPT_XID_MIN, max: KEPT_XID_MAX }
 }
 
@@ -83,7 +83,7 @@ export interface InterruptedRequest {
 }
 
 const FRAME_AND_HEADER_SIZE = 12
-const DISOWNING_CODES: readonly number[] = [ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.UNKNOWN_SESSION]
+const SESSION_REJECTED_CODES: readonly number[] = [ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.UNKNOWN_SESSION]
 
 type Phase = 'opening' | 'handshake' | 'ready' | 'closed'
 
@@ -97,9 +97,9 @@ export class Connection implements TransportHandler {
   readonly #owner: ConnectionOwner
   readonly #output = new OutputBuffer()
   readonly #splitter: FrameSplitter
-  readonly #order = new EventOrder((...frame) => this.#receiveHeld(...frame))
+  readonly #order = new ReplyEventSequencer((...frame) => this.#receiveHeld(...frame))
   readonly #input: ByteReader = new ByteReader(new Uint8Array(0))
-  readonly #sessionRequest: SessionRequest
+  readonly #sessionRequest: HandshakeRequest
   readonly #flushNow = (): void => this.#flush()
   #transport: TransportConnection | null = null
   #phase: Phase = 'opening'
@@ -134,7 +134,7 @@ export class Connection implements TransportHandler {
   /** The node that the newest request has read. A guarded write that follows it needs no read of its own. */
   lastRead: { readonly serverPath: string; readonly stat: Stat | null } | null = null
 
-  constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: SessionRequest) {
+  constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: HandshakeRequest) {
     this.#context = context
     this.#owner = owner
     this.server = server
@@ -215,7 +215,7 @@ export class Connection implements TransportHandler {
   }
 
   /** Fails the requests that await a reply. Each error says whether a server may have received the request. */
-  abandonPending(code: AbandonCode, cause: Error | null, sparesRepeatable = false): void {
+  abandonPending(code: NoReplyErrorCode, cause: Error | null, sparesRepeatable = false): void {
     const pending = this.#pending
     if (this.unknown !== null) this.#owner.onUnknownOperation(this.unknown)
     let sentCount = Math.max(0, this.#sentEnd - this.#firstPending)
@@ -243,7 +243,7 @@ export class Connection implements TransportHandler {
     const length = out.position - start - 4
     if (length > this.#context.requestBytesMax) {
       out.position = start
-      request.fail(requestTooLarge(request, length, this.#context.requestBytesMax))
+      request.fail(requestTooLargeError(request, length, this.#context.requestBytesMax))
       return
     }
     out.view.setInt32(start, length)
@@ -311,7 +311,7 @@ export class Connection implements TransportHandler {
   onOpen(): void {
     if (this.#phase !== 'opening') return
     this.#phase = 'handshake'
-    writeSessionRequest(this.#output.writer, this.#sessionRequest)
+    writeHandshakeRequest(this.#output.writer, this.#sessionRequest)
     this.#flush()
   }
 
@@ -349,7 +349,7 @@ export class Connection implements TransportHandler {
   #receive(bytes: Uint8Array, view: DataView, start: number, end: number): boolean {
     if (this.#phase === 'handshake') {
       this.#input.reset(bytes, view, start, end)
-      this.#becomeReady(readSessionGrant(this.#input))
+      this.#becomeReady(readHandshakeReply(this.#input))
       return this.isOpen
     }
     if (end - start < REPLY_HEADER_SIZE) throw new DecodeError('a reply is shorter than its header', start)
@@ -372,7 +372,7 @@ export class Connection implements TransportHandler {
     else this.#receiveSpecial(view, start, xid)
   }
 
-  #becomeReady(grant: SessionGrant): void {
+  #becomeReady(grant: HandshakeReply): void {
     this.#phase = 'ready'
     this.#hasNoReply = false
     this.#timer?.cancel()
@@ -463,7 +463,7 @@ export class Connection implements TransportHandler {
 
   /** A reply proves that the session was alive when its own request was sent, unless the server rejects the session. */
   #confirm(sentMs: number, wireCode: number): void {
-    if (this.#extendsSession && !DISOWNING_CODES.includes(wireCode)) this.#owner.onConfirmed(sentMs)
+    if (this.#extendsSession && !SESSION_REJECTED_CODES.includes(wireCode)) this.#owner.onConfirmed(sentMs)
   }
 
   #confirmPing(zxid: bigint, wireCode: number): void {

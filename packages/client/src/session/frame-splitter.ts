@@ -1,7 +1,7 @@
 import { FRAME_HEADER_SIZE } from '@tskeeper/protocol'
 
 /** Receives a frame's payload in `bytes[start, end)`, which is valid only during the call. Returns false to stop splitting. */
-export type ReceiveFrame = (bytes: Uint8Array, view: DataView, start: number, end: number) => boolean
+export type FrameCallback = (bytes: Uint8Array, view: DataView, start: number, end: number) => boolean
 
 const CARRY_SIZE_MIN = 4 * 1024
 
@@ -11,12 +11,12 @@ const CARRY_SIZE_MIN = 4 * 1024
  */
 export class FrameSplitter {
   readonly #lengthMax: number
-  readonly #receive: ReceiveFrame
+  readonly #receive: FrameCallback
   #carry: Uint8Array = EMPTY
   #carryView: DataView = EMPTY_VIEW
   #carryLength = 0
 
-  constructor(lengthMax: number, receive: ReceiveFrame) {
+  constructor(lengthMax: number, receive: FrameCallback) {
     this.#lengthMax = lengthMax
     this.#receive = receive
   }

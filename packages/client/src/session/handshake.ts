@@ -4,7 +4,7 @@ import { type ByteReader, type ByteWriter, beginFrame, endFrame, PASSWORD_LENGTH
 export const NO_PASSWORD: Uint8Array = new Uint8Array(PASSWORD_LENGTH)
 
 /** A client's part of the handshake. */
-export interface SessionRequest {
+export interface HandshakeRequest {
   readonly lastZxid: bigint
   readonly timeoutMs: number
   /** 0n asks for a new session. */
@@ -15,7 +15,7 @@ export interface SessionRequest {
 }
 
 /** A server's part of the handshake. */
-export interface SessionGrant {
+export interface HandshakeReply {
   /** 0 or less: the session is refused, which means that it has expired. */
   readonly timeoutMs: number
   readonly sessionId: bigint
@@ -24,7 +24,7 @@ export interface SessionGrant {
 }
 
 /** Writes the first frame of a connection. Unlike the generated record, it keeps all 64 bits of the zxid. */
-export function writeSessionRequest(out: ByteWriter, request: SessionRequest): void {
+export function writeHandshakeRequest(out: ByteWriter, request: HandshakeRequest): void {
   const start = beginFrame(out)
   out.writeInt(0)
   out.writeLong(request.lastZxid)
@@ -36,7 +36,7 @@ export function writeSessionRequest(out: ByteWriter, request: SessionRequest): v
 }
 
 /** Reads the first frame that a server sends; old servers leave out the last byte. */
-export function readSessionGrant(input: ByteReader): SessionGrant {
+export function readHandshakeReply(input: ByteReader): HandshakeReply {
   input.readInt()
   const timeoutMs = input.readInt()
   const sessionId = input.readLong()

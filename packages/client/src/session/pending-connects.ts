@@ -8,7 +8,7 @@ import type { TransportConnection, TransportHandler, TransportTarget } from '../
 export type LookupCallback<Item> = (error: Error | null, found: readonly Item[]) => void
 
 /** The lookups of one name by successive attempts. The first that succeeds answers the newest attempt. */
-export class LookupRace<Item> {
+export class DnsLookupRace<Item> {
   readonly #query: (done: LookupCallback<Item>) => void
   #pending: { done: LookupCallback<Item> } | null = null
 
@@ -46,7 +46,7 @@ interface SocketUser {
 }
 
 /** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. It can be attached again. */
-export class SharedSocket implements TransportConnection, TransportHandler {
+export class ReattachableSocket implements TransportConnection, TransportHandler {
   readonly target: TransportTarget
   /** Whether the socket has carried a connect request. */
   wasUsed = false

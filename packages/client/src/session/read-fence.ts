@@ -5,7 +5,7 @@
 // connection waits until the server has said which of the two it needs.
 
 import { ZooKeeperError } from '../errors.ts'
-import { fenceSync, fenceWrite } from '../operations/session-operations.ts'
+import { noOpWriteOperation, syncFenceOperation } from '../operations/session-operations.ts'
 import type { Connection } from './connection.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
@@ -51,11 +51,11 @@ export class ReadFence {
     this.#isProbing = true
     const onReply = (isConfirmed: boolean): void => {
       this.#isProbing = false
-      this.#operation = isConfirmed ? fenceSync : fenceWrite
+      this.#operation = isConfirmed ? syncFenceOperation : noOpWriteOperation
       this.#onProbed()
     }
     // If the probe fails, fall back to the no-op write, which works as a fence on every server.
-    this.#connection.send(internalRequest(fenceSync, undefined, onReply, () => onReply(false)))
+    this.#connection.send(internalRequest(syncFenceOperation, undefined, onReply, () => onReply(false)))
   }
 
   #writeFence(operation: Operation<undefined, unknown>): void {

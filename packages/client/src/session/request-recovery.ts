@@ -14,7 +14,7 @@
 import { ByteReader, ErrorCode } from '@tskeeper/protocol'
 import type { HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
-import { fenceWrite, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
+import { noOpWriteOperation, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
@@ -107,7 +107,7 @@ export class RequestRecovery {
     this.#isQueryDue = true
     this.#canFenceCurrent = false
     if (this.#doubts.size > 0)
-      this.#send(connection, fenceWrite, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
+      this.#send(connection, noOpWriteOperation, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
     else if (this.#lost.length > 0) this.#probe(connection, null)
   }
 

@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import { whenAborted } from '../abort-listeners.ts'
-import { messageOf } from '../callbacks.ts'
+import { messageOf } from '../callback-errors.ts'
 import { ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, ReadOptions } from '../options.ts'
 import type { WriteGuard } from '../recipe-hooks.ts'
@@ -38,16 +38,16 @@ export interface Operation<Body, Result> {
   /** The node's Stat in a result, for `Connection.lastRead`. */
   statOf?(result: Result): Stat | null
   /** Emulates this operation with those of ZooKeeper 3.4, for servers that do not support it. */
-  substitute?(session: RequestMaker, request: RequestContent<Body>): Promise<Result>
+  substitute?(session: SessionRequestSender, request: RequestContent<Body>): Promise<Result>
 }
 
 /** The part of a session that makes requests. */
-export interface RequestMaker {
+export interface SessionRequestSender {
   request<Body, Result>(operation: Operation<Body, Result>, path: string | null, serverPath: string, body: Body): Promise<Result>
 }
 
 /** A guard, with its path including the chroot. */
-export interface RequestGuard extends WriteGuard {
+export interface WriteGuardWithServerPath extends WriteGuard {
   readonly serverPath: string
 }
 
@@ -55,7 +55,7 @@ export interface RequestGuard extends WriteGuard {
 export const WRITE_GUARD_OPTION: unique symbol = Symbol.for('tskeeper.client.guard')
 
 export interface RequestOptions extends ReadOptions {
-  readonly [WRITE_GUARD_OPTION]?: RequestGuard
+  readonly [WRITE_GUARD_OPTION]?: WriteGuardWithServerPath
 }
 
 /** The stages of a request. */
@@ -83,7 +83,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
   /** Whether it is a read that needs a fence before it: see `ReadFence`. */
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
-  guard: RequestGuard | null = null
+  guard: WriteGuardWithServerPath | null = null
   /** The `WriteGuards` of the connection that the write may use without a further check. */
   passedGuards: object | null = null
   status: RequestStatus = RequestStatus.waiting
@@ -140,7 +140,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
   }
 
   /** Fails the request because no reply will arrive. `wasSent` says whether a server may have received it. */
-  abandon(code: AbandonCode, wasSent: boolean, cause: Error | null): void {
+  abandon(code: NoReplyErrorCode, wasSent: boolean, cause: Error | null): void {
     const mayHaveBeenApplied = wasSent && this.operation.isWrite
     const reason = ABANDON_REASONS[code]
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
@@ -182,7 +182,7 @@ export function internalRequest<Body, Result>(
 }
 
 /** The reasons why a request gets no reply. */
-export type AbandonCode = 'CONNECTION_LOSS' | 'SESSION_EXPIRED' | 'AUTH_FAILED' | 'CLOSED'
+export type NoReplyErrorCode = 'CONNECTION_LOSS' | 'SESSION_EXPIRED' | 'AUTH_FAILED' | 'CLOSED'
 
 const ABANDON_REASONS = {
   CONNECTION_LOSS: 'the connection was lost',
@@ -194,7 +194,7 @@ const ABANDON_REASONS = {
 const ABANDON_WIRE_CODES = { CONNECTION_LOSS: -4, SESSION_EXPIRED: -112, AUTH_FAILED: -115, CLOSED: null } as const
 
 /** The error for an oversized request. It is not sent, because the server would close the connection. */
-export function requestTooLarge(request: AnyRequest, length: number, lengthMax: number): ZooKeeperError {
+export function requestTooLargeError(request: AnyRequest, length: number, lengthMax: number): ZooKeeperError {
   return new ZooKeeperError(
     'REQUEST_TOO_LARGE',
     `${request.subject}: the request has ${length} bytes, but servers accept ${lengthMax} (jute.maxbuffer); it was not sent`,

@@ -11,12 +11,12 @@
 
 import { formatHost } from '../connect-string.ts'
 import { sync } from '../operations/read-operations.ts'
-import { closeSession, fenceWrite } from '../operations/session-operations.ts'
+import { closeSession, noOpWriteOperation } from '../operations/session-operations.ts'
 import type { AuthCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
-import { AuthList } from './auth-list.ts'
-import { Connection, type ConnectionOwner, plainXids } from './connection.ts'
-import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
+import { Connection, type ConnectionOwner, defaultXidRange } from './connection.ts'
+import { CredentialList } from './credential-list.ts'
+import { type HandshakeReply, NO_PASSWORD } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, Request } from './request.ts'
 import { SaslLogin } from './sasl-login.ts'
@@ -39,7 +39,7 @@ interface Refusal {
 /** Runs the probes of one client, one at a time. */
 export class RollbackDetector {
   readonly #settings: SessionSettings
-  readonly #auth: AuthList
+  readonly #auth: CredentialList
   #probe: RollbackProbe | null = null
   /** Whether probes authenticate. They do so only once a server has demanded it, because a login is one more step that can fail. */
   #logsIn = false
@@ -47,7 +47,7 @@ export class RollbackDetector {
   #pauseMs = 0
   #nextProbeMs = Number.NEGATIVE_INFINITY
 
-  constructor(settings: SessionSettings, auth: AuthList) {
+  constructor(settings: SessionSettings, auth: CredentialList) {
     this.#settings = settings
     this.#auth = auth
   }
@@ -89,7 +89,7 @@ class RollbackProbe implements ConnectionOwner {
   readonly #seenEpoch: bigint
   readonly #connection: Connection
   readonly #lastZxid = new LastZxid()
-  readonly #auth: AuthList
+  readonly #auth: CredentialList
   readonly #login: SaslLogin | null
   #stage: 'connecting' | 'logging in' | 'asking' | 'answered' = 'connecting'
   #isLoginRequired = false
@@ -101,7 +101,7 @@ class RollbackProbe implements ConnectionOwner {
     const { runtime, sasl } = settings
     this.#seenEpoch = seenZxid >> 32n
     this.#done = done
-    this.#auth = new AuthList(credentials ?? [])
+    this.#auth = new CredentialList(credentials ?? [])
     this.#login =
       credentials === null || sasl === null ? null : new SaslLogin(sasl, settings, (cause) => this.#connection.close(cause))
     const context = {
@@ -109,7 +109,7 @@ class RollbackProbe implements ConnectionOwner {
       requestBytesMax: BYTES_MAX,
       replyBytesMax: BYTES_MAX,
       lastZxid: this.#lastZxid,
-      xids: plainXids(),
+      xids: defaultXidRange(),
     }
     // With SASL, request at least the client's session timeout, because the login must finish before the first ping.
     const timeoutMs = this.#login === null ? TIMEOUT_MS : Math.max(settings.sessionTimeoutMs, TIMEOUT_MS)
@@ -130,7 +130,7 @@ class RollbackProbe implements ConnectionOwner {
     this.#connection.close(new Error('the probe was cancelled'))
   }
 
-  onGrant(connection: Connection, grant: SessionGrant): void {
+  onGrant(connection: Connection, grant: HandshakeReply): void {
     if (grant.timeoutMs <= 0) return connection.close(new Error('no session'))
     this.#stage = 'logging in'
     if (this.#login === null) this.#query(connection)
@@ -151,7 +151,7 @@ class RollbackProbe implements ConnectionOwner {
       leave()
     }
     const commit = (): void => {
-      if (connection.isOpen) connection.send(internalRequest(fenceWrite, undefined, onReply, leave))
+      if (connection.isOpen) connection.send(internalRequest(noOpWriteOperation, undefined, onReply, leave))
     }
     const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : onReply())
     connection.send(new Request(sync, null, '/', undefined, null, synced, commit) as unknown as AnyRequest)

@@ -1,9 +1,9 @@
 // Runs the SASL exchange on each new connection of a session, and decides whether a failure is final.
 
-import { callAndLogFailure, inspected, messageOf } from '../callbacks.ts'
+import { callAndLogFailure, inspected, messageOf } from '../callback-errors.ts'
 import { formatHost } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
-import { sasl } from '../operations/session-operations.ts'
+import { saslOperation } from '../operations/session-operations.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { SaslExchange, SaslMechanism } from '../sasl.ts'
@@ -53,7 +53,7 @@ export class SaslLogin {
     this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
     let mechanism = this.#mechanism
     const { host, port } = connection.server
-    const send = (token: Token): void => connection.send(internalRequest(sasl, token, onReply, refused))
+    const send = (token: Token): void => connection.send(internalRequest(saslOperation, token, onReply, refused))
     const onReply = (reply: Token): void =>
       this.#takeToken(
         attempt,

@@ -16,12 +16,12 @@ import type { TransportTarget } from '../transport/transport.ts'
 import { AddressResolver } from './address-resolver.ts'
 import type { Connection } from './connection.ts'
 import { HostList, isSameServer } from './host-list.ts'
-import { type LookupCallback, LookupRace, SharedSocket } from './pending-connects.ts'
-import { ReadOnlyProbe } from './read-only-probe.ts'
+import { DnsLookupRace, type LookupCallback, ReattachableSocket } from './pending-connects.ts'
 import type { SessionSettings } from './session-settings.ts'
+import { WritableServerProbe } from './writable-server-probe.ts'
 
 /** The servers of a connect string. */
-export type Servers = Pick<ConnectString, 'hosts' | 'service'>
+export type ConnectStringServers = Pick<ConnectString, 'hosts' | 'service'>
 
 /** The part of the session that the selector uses. */
 export interface ServerSelectorOwner {
@@ -40,7 +40,7 @@ function placeholderOf(service: string): HostPort {
 interface Attempt {
   readonly server: HostPort
   /** The attempt's socket, or null during the DNS lookup. */
-  socket: SharedSocket | null
+  socket: ReattachableSocket | null
   /** The untried addresses. */
   addresses: TransportTarget[]
   addressCount: number
@@ -68,8 +68,8 @@ export class ServerSelector {
   /** Late results and interrupted attempts. They go before the next server of the list. */
   #deferred: Attempt[] = []
   /** The dialled sockets, oldest first. Apart from the newest socket, at most one is pending per server address. */
-  #sockets: SharedSocket[] = []
-  #lookups: { readonly server: HostPort; readonly lookup: LookupRace<TransportTarget> }[] = []
+  #sockets: ReattachableSocket[] = []
+  #lookups: { readonly server: HostPort; readonly lookup: DnsLookupRace<TransportTarget> }[] = []
   /** Set if the server list comes from SRV records. They are looked up before each round of attempts. */
   #service: ServiceLookup | null = null
   /** Whether the last attempt was an SRV lookup. If so, the next one tries a known server even if the lookup failed. */
@@ -79,9 +79,9 @@ export class ServerSelector {
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
   #pause: TimerHandle | null = null
-  #probe: ReadOnlyProbe | null = null
+  #probe: WritableServerProbe | null = null
 
-  constructor({ hosts, service }: Servers, user: ServerSelectorOwner, settings: SessionSettings) {
+  constructor({ hosts, service }: ConnectStringServers, user: ServerSelectorOwner, settings: SessionSettings) {
     const { runtime } = settings
     this.#owner = user
     this.#settings = settings
@@ -171,14 +171,14 @@ export class ServerSelector {
   /** Looks for a writable server while the client is connected to a read-only one. */
   probeForWritableServer(connection: Connection): void {
     const others = this.#hosts.others(connection.server)
-    this.#probe = new ReadOnlyProbe(this.#settings.runtime, this.#dialer, others, (server) => {
+    this.#probe = new WritableServerProbe(this.#settings.runtime, this.#dialer, others, (server) => {
       this.#hosts.prefer(server)
       connection.close(new Error(`${formatHost(server)} accepts writes`))
     })
   }
 
   /** Replaces the server list, and leaves the current server if load balancing requires it. */
-  update({ hosts, service }: Servers): void {
+  update({ hosts, service }: ConnectStringServers): void {
     const lookup = service === null ? null : new ServiceLookup(service, this.#settings.runtime)
     this.#service = lookup
     if (lookup === null) return this.#replaceServers(hosts)
@@ -287,27 +287,29 @@ export class ServerSelector {
     })
   }
 
-  #lookupOf(server: HostPort): LookupRace<TransportTarget> {
+  #lookupOf(server: HostPort): DnsLookupRace<TransportTarget> {
     const known = this.#lookups.find((entry) => isSameServer(entry.server, server))
     if (known !== undefined) return known.lookup
-    const lookup = new LookupRace<TransportTarget>((done) => this.#dialer.resolve(server, (found, error) => done(error, found)))
+    const lookup = new DnsLookupRace<TransportTarget>((done) =>
+      this.#dialer.resolve(server, (found, error) => done(error, found)),
+    )
     this.#lookups.push({ server, lookup })
     return lookup
   }
 
-  #runLookup<Item>(lookup: LookupRace<Item>, done: LookupCallback<Item>): void {
+  #runLookup<Item>(lookup: DnsLookupRace<Item>, done: LookupCallback<Item>): void {
     if (!this.#usesLateResults) lookup.cancel()
     lookup.query(done)
   }
 
-  #oldestTo(target: TransportTarget): SharedSocket | undefined {
+  #oldestTo(target: TransportTarget): ReattachableSocket | undefined {
     return this.#sockets.find((socket) => socket.isPending && socket.leadsTo(target))
   }
 
-  #newSocket(target: TransportTarget, attempt: Attempt): SharedSocket {
+  #newSocket(target: TransportTarget, attempt: Attempt): ReattachableSocket {
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
     const onLateOpen = (): void => this.#useLateResult({ ...restOf(attempt, []), socket })
-    const socket = new SharedSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
+    const socket = new ReattachableSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
     this.#sockets.push(socket)
     return socket
   }
@@ -317,7 +319,7 @@ export class ServerSelector {
     this.#attach(attempt, connection, this.#newSocket(target, attempt))
   }
 
-  #attach(attempt: Attempt, connection: Connection, socket: SharedSocket): void {
+  #attach(attempt: Attempt, connection: Connection, socket: ReattachableSocket): void {
     attempt.socket = socket
     connection.open(socket.target, socket)
     socket.attach({
@@ -431,7 +433,7 @@ function replyTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number,
 /** Resolves a `dns-srv://name` connect string to its servers. */
 class ServiceLookup {
   readonly name: string
-  readonly race = new LookupRace<HostPort>((done) => this.find(done))
+  readonly race = new DnsLookupRace<HostPort>((done) => this.find(done))
   readonly #resolver: Resolver
 
   /** Throws `BAD_ARGUMENTS` if the resolver does not support SRV records. */

@@ -8,8 +8,8 @@ import type { SaslMechanism } from '../sasl.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 import { clientLogger } from '../warning-logger.ts'
 
-export const SESSION_TIMEOUT_MS = 30_000
-export const NO_AUTH: readonly AuthCredentials[] = []
+export const SESSION_TIMEOUT_MS_DEFAULT = 30_000
+export const EMPTY_CREDENTIALS: readonly AuthCredentials[] = []
 /**
  * Replies may be larger than requests, because all children of a node arrive in one frame. The limit keeps a corrupt length
  * prefix from making the client wait for gigabytes.
@@ -38,7 +38,7 @@ export interface SessionSettings {
 }
 
 /** Fills in the defaults. */
-export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): SessionSettings {
+export function resolveSessionSettings(options: ClientOptions, runtime: ClientRuntime): SessionSettings {
   const { session } = options
   const retryWrites = options.retryWrites ?? false
   const maxReplyBytes = options.maxReplyBytes ?? REPLY_BYTES_MAX
@@ -52,11 +52,11 @@ export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): Se
     runtime,
     logger: clientLogger(options.logger, runtime),
     name: options.name ?? '',
-    sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
+    sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS_DEFAULT,
     connectTimeoutMs: options.connectTimeoutMs ?? null,
     readOnly: options.readOnly ?? false,
     session: session === undefined ? null : { id: session.id, password: Uint8Array.from(session.password) },
-    auth: options.auth ?? NO_AUTH,
+    auth: options.auth ?? EMPTY_CREDENTIALS,
     sasl: options.sasl ?? null,
     retry: options.retry ?? retries.none,
     maxPacketBytes: options.maxPacketBytes ?? FRAME_LENGTH_MAX_DEFAULT,

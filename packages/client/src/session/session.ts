@@ -11,12 +11,12 @@
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
-import { callAndLogFailure } from '../callbacks.ts'
+import { callAndLogFailure } from '../callback-errors.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
-import { deadlineOf } from '../operations/arguments.ts'
-import { authPlaceholder, closeSession } from '../operations/session-operations.ts'
+import { normalizeDeadlineMs } from '../operations/arguments.ts'
+import { addAuthQueuePlaceholder, closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
@@ -24,11 +24,11 @@ import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { AuthList } from './auth-list.ts'
 import { ConnectErrors } from './connect-errors.ts'
-import { Connection, type ConnectionContext, type ConnectionOwner, plainXids, retainedOutcomeXids } from './connection.ts'
+import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
+import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
-import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
+import { type HandshakeReply, NO_PASSWORD } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { ReadFence } from './read-fence.ts'
 import {
@@ -44,7 +44,7 @@ import {
 import { RequestRecovery } from './request-recovery.ts'
 import { RollbackDetector } from './rollback-probe.ts'
 import { SaslLogin } from './sasl-login.ts'
-import { ServerSelector, type ServerSelectorOwner, type Servers } from './server-selector.ts'
+import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from './server-selector.ts'
 import { SessionLiveness } from './session-liveness.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
@@ -82,7 +82,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   readonly #runtime: ClientRuntime
   readonly #logger: Logger
   readonly #selector: ServerSelector
-  readonly #auth: AuthList
+  readonly #auth: CredentialList
   readonly #rollback: RollbackDetector
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
@@ -123,7 +123,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /** Why the last attempt or connection ended. */
   #lastError: Error | null = null
 
-  constructor(servers: Servers, chroot: Chroot, settings: SessionSettings) {
+  constructor(servers: ConnectStringServers, chroot: Chroot, settings: SessionSettings) {
     this.settings = settings
     this.chroot = chroot
     this.#runtime = settings.runtime
@@ -131,7 +131,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.feed = new StateEmitter(settings.logger)
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
     this.#selector = new ServerSelector(servers, this, settings)
-    this.#auth = new AuthList(settings.auth)
+    this.#auth = new CredentialList(settings.auth)
     this.#rollback = new RollbackDetector(settings, this.#auth)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
     this.#waiting = new WaitingRequests(settings.maxPacketBytes)
@@ -145,7 +145,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       requestBytesMax: settings.maxPacketBytes,
       replyBytesMax: settings.maxReplyBytes,
       lastZxid: new LastZxid(),
-      xids: settings.retryWrites ? retainedOutcomeXids(settings.runtime) : plainXids(),
+      xids: settings.retryWrites ? retryWritesXidRange(settings.runtime) : defaultXidRange(),
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>
       this.#selector.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)
@@ -232,7 +232,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
-      const deadlineMs = deadlineOf(options.deadlineMs ?? this.settings.requestTimeoutMs)
+      const deadlineMs = normalizeDeadlineMs(options.deadlineMs ?? this.settings.requestTimeoutMs)
       if (deadlineMs !== null || options.signal !== undefined) {
         applySignalAndDeadline(request, options, deadlineMs, this.#runtime)
         if (request.status === RequestStatus.settled) return
@@ -271,14 +271,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       const proceed = (): void => {
         if (connection?.isOpen === true) send(connection)
       }
-      const turn = internalRequest(authPlaceholder, undefined, proceed, () => undefined)
+      const turn = internalRequest(addAuthQueuePlaceholder, undefined, proceed, () => undefined)
       if (this.#guards?.admit(turn) === false) this.#waiting.add(turn)
       else proceed()
     })
   }
 
   /** Replaces the server list, and moves to another server if load balancing requires it. */
-  updateServers(servers: Servers): void {
+  updateServers(servers: ConnectStringServers): void {
     this.#selector.update(servers)
   }
 
@@ -408,7 +408,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
 
   // ---- handshake and authentication
 
-  onGrant(connection: Connection, grant: SessionGrant): void {
+  onGrant(connection: Connection, grant: HandshakeReply): void {
     // Cancel the rollback probe, because its zxid may be older than this connection's replies and look like a rollback.
     this.#rollback.stop()
     if (grant.timeoutMs <= 0) return this.#refused(connection)
@@ -439,7 +439,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /**
    * Requests are pipelined behind the credentials. The client counts as connected once the server has accepted the credentials.
    */
-  #becomeReady(connection: Connection, grant: SessionGrant): void {
+  #becomeReady(connection: Connection, grant: HandshakeReply): void {
     if (this.#connection !== connection) return
     this.#connectErrors.end()
     this.#ready = connection
@@ -469,7 +469,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#selector.succeeded()
   }
 
-  #becomeConnected(connection: Connection, grant: SessionGrant): void {
+  #becomeConnected(connection: Connection, grant: HandshakeReply): void {
     this.#logger.info('connected', { server: formatHost(connection.server), sessionId: hexText(grant.sessionId) })
     const state = grant.isReadOnly ? 'connected-read-only' : 'connected'
     if (!this.#isReconnecting || state !== this.#state) this.#setState(state, null)

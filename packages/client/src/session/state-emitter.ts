@@ -1,5 +1,5 @@
 import { type Logger } from '@tskeeper/protocol/basics'
-import { callAndLogFailure } from '../callbacks.ts'
+import { callAndLogFailure } from '../callback-errors.ts'
 import { runInMicrotask } from '../runtime/microtask.ts'
 import type { StateChange } from '../state.ts'
 import { withJson } from '../to-json.ts'

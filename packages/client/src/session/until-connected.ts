@@ -1,6 +1,6 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import { deadlineOf } from '../operations/arguments.ts'
+import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import { isConnectedState, isFinalState } from '../state.ts'
 import type { Session } from './session.ts'
@@ -19,7 +19,7 @@ export interface ConnectOptions {
 /** Starts connecting and resolves when connected. Rejects if the session ends, the deadline passes or the signal is aborted. */
 export function untilConnected(session: Session, { signal, deadlineMs }: ConnectOptions): Promise<void> {
   return new Promise((resolve, reject) => {
-    const limitMs = deadlineOf(deadlineMs)
+    const limitMs = normalizeDeadlineMs(deadlineMs)
     const settle = (error: ZooKeeperError | null): void => {
       timer?.cancel()
       stopListening()

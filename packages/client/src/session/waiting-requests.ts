@@ -1,5 +1,5 @@
 import { ByteWriter } from '@tskeeper/protocol'
-import { type AbandonCode, type AnyRequest, RequestStatus, requestEncodingError, requestTooLarge } from './request.ts'
+import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
 
 /** Bytes before a request's body: xid and type. */
 const HEADER_SIZE = 8
@@ -29,7 +29,7 @@ export class WaitingRequests {
       return request.fail(requestEncodingError(request, error))
     }
     const length = out.position + HEADER_SIZE
-    if (length > this.#lengthMax) return request.fail(requestTooLarge(request, length, this.#lengthMax))
+    if (length > this.#lengthMax) return request.fail(requestTooLargeError(request, length, this.#lengthMax))
     request.encoded = out.toBytes()
     if (this.#requests.length >= this.#sweepLength) {
       this.#requests = [...this.#take()]
@@ -49,7 +49,7 @@ export class WaitingRequests {
   }
 
   /** Fails all queued requests. */
-  abandon(code: AbandonCode, cause: Error | null): void {
+  abandon(code: NoReplyErrorCode, cause: Error | null): void {
     for (const request of this.#take()) request.abandon(code, false, cause)
   }
 

@@ -2,10 +2,10 @@ import { encodeResumePoint, RESUMPTION_BYTES_MAX } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
 import { setWatches, setWatches2 } from '../operations/session-operations.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import type { ResumePoint } from '../watch/event-position.ts'
 import type { MissedEvents } from '../watch/missed-events.ts'
+import type { ResumePoint } from '../watch/resume-point-tracker.ts'
 import type { WatchDispatcher } from '../watch/watch-dispatcher.ts'
-import type { WatchBatch } from '../watch/watch-table.ts'
+import type { SetWatchesBatch } from '../watch/watch-table.ts'
 import type { Connection } from './connection.ts'
 import { internalRequest } from './request.ts'
 import type { SessionSettings } from './session-settings.ts'
@@ -63,7 +63,7 @@ export class WatchRenewal {
     for (const pause of this.#pauses) pause.cancel()
   }
 
-  #send(connection: Connection, batch: WatchBatch): void {
+  #send(connection: Connection, batch: SetWatchesBatch): void {
     const failed = (error: ZooKeeperError): void => this.#failed(connection, batch, error)
     const body = { relativeZxid: this.#relativeZxid, batch }
     const onReply = (): void => {
@@ -73,7 +73,7 @@ export class WatchRenewal {
     connection.send(internalRequest(isPersistent(batch) ? setWatches2 : setWatches, body, onReply, failed))
   }
 
-  #resume(connection: Connection, batch: WatchBatch, point: ResumePoint | null): void {
+  #resume(connection: Connection, batch: SetWatchesBatch, point: ResumePoint | null): void {
     const watches = this.#watches
     const watchers = watches.pause(batch)
     const onReply = (missed: MissedEvents | null): void => {
@@ -94,7 +94,7 @@ export class WatchRenewal {
     connection.send(internalRequest(setWatches2, { relativeZxid, batch }, onReply, failed))
   }
 
-  #failed(connection: Connection, batch: WatchBatch, error: ZooKeeperError): void {
+  #failed(connection: Connection, batch: SetWatchesBatch, error: ZooKeeperError): void {
     // The next connection restores all watches again.
     if (!connection.isOpen) return
     this.#watches.position.lose()
@@ -120,6 +120,6 @@ export class WatchRenewal {
   }
 }
 
-function isPersistent(batch: WatchBatch): boolean {
+function isPersistent(batch: SetWatchesBatch): boolean {
   return batch.persistent.length + batch['persistent-recursive'].length > 0
 }

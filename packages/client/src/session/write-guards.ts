@@ -10,7 +10,7 @@ import type { ZooKeeperError } from '../errors.ts'
 import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
-import { type AnyRequest, type Operation, Request, type RequestGuard, RequestStatus } from './request.ts'
+import { type AnyRequest, type Operation, Request, RequestStatus, type WriteGuardWithServerPath } from './request.ts'
 import { writeOpsOf } from './write-tracker.ts'
 
 /** The checks of guarded writes on one connection. */
@@ -55,7 +55,7 @@ export class WriteGuards {
     return [serverPath, serverPath.replace(/\d{10}$/, '')].some((path) => this.#changing?.has(path) === true)
   }
 
-  #check(request: AnyRequest, guard: RequestGuard): void {
+  #check(request: AnyRequest, guard: WriteGuardWithServerPath): void {
     const { path, serverPath } = guard
     const connection = this.#connection
     const read = <T>(operation: Operation<undefined, T>, done: (result: T) => void, failed: typeof refuse): void =>

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
-import { asError, inspected, messageOf } from '../callbacks.ts'
+import { asError, inspected, messageOf } from '../callback-errors.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transport, TransportConnection, TransportHandler, TransportTarget } from './transport.ts'
 

@@ -6,7 +6,7 @@ import { readStat, type Stat } from '../stat.ts'
 import type { WatchFn } from './watch-event.ts'
 
 /** A node's value after a missed change. */
-export interface MissedValue {
+export interface MissedNodeValue {
   readonly data: Uint8Array | null
   readonly stat: Stat
 }
@@ -17,7 +17,7 @@ interface MissedEvent {
   readonly zxid: bigint
   readonly serverPath: string
   /** The node's value after the event, or null if the server sent none. */
-  readonly value: MissedValue | null
+  readonly value: MissedNodeValue | null
 }
 
 export interface MissedEvents {
@@ -27,10 +27,10 @@ export interface MissedEvents {
 }
 
 /** Called after a missed event with the node's resulting value, or null for a deletion. */
-export type MissedValueFn = (value: MissedValue | null) => void
+export type MissedValueFn = (value: MissedNodeValue | null) => void
 
 /** Maps a persistent watch's callback to the function that receives its missed values, if it has one. */
-export const missedValueFns: WeakMap<WatchFn, MissedValueFn> = new WeakMap()
+export const missedValueCallbacks: WeakMap<WatchFn, MissedValueFn> = new WeakMap()
 
 /** Reads the body of a reply to setWatches2; null if the server does not report missed events. */
 export function readMissedEvents(input: ByteReader): MissedEvents | null {

@@ -5,8 +5,8 @@ import { addWatch, removeWatches } from '../operations/watch-operations.ts'
 import type { OperationOptions, RemoveWatchesOptions } from '../options.ts'
 import type { Session } from '../session/session.ts'
 import { isConnectedState, isFinalState } from '../state.ts'
-import { type EventPathMapper, unchangedPaths } from './event-paths.ts'
-import { type MissedValueFn, missedValueFns } from './missed-events.ts'
+import { type EventPathMapper, identityPathMapper } from './event-path-mapper.ts'
+import { type MissedValueFn, missedValueCallbacks } from './missed-events.ts'
 import type { PersistentWatchMode, WatchFn, WatchHandle, WatchKind } from './watch-event.ts'
 
 const PIN_SUFFIX = `/${PIN_NAME}`
@@ -21,7 +21,7 @@ export class PersistentWatches {
   readonly #adding: Map<string, number>
 
   /** A view created by `at` passes its parent's instance as `others`, because both share one session. */
-  constructor(session: Session, mapPaths: EventPathMapper = unchangedPaths, others: PersistentWatches | null = null) {
+  constructor(session: Session, mapPaths: EventPathMapper = identityPathMapper, others: PersistentWatches | null = null) {
     this.#session = session
     this.mapPaths = mapPaths
     this.#adding = others === null ? new Map<string, number>() : others.#adding
@@ -39,7 +39,7 @@ export class PersistentWatches {
     const mapped = this.mapPaths(watcher)
     const hidesPins = mode === 'persistent-recursive' && !serverPath.endsWith(PIN_SUFFIX)
     const wrapper: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_SUFFIX) ? undefined : mapped(event))
-    if (onMissedValue !== undefined) missedValueFns.set(wrapper, onMissedValue)
+    if (onMissedValue !== undefined) missedValueCallbacks.set(wrapper, onMissedValue)
     const key = `${mode} ${serverPath}`
     this.#adding.set(key, (this.#adding.get(key) ?? 0) + 1)
     try {

@@ -1,15 +1,15 @@
 import { type ByteReader, EventType } from '@tskeeper/protocol'
 import { type Logger } from '@tskeeper/protocol/basics'
-import { callAndLogFailure } from '../callbacks.ts'
+import { callAndLogFailure } from '../callback-errors.ts'
 import type { Chroot } from '../chroot.ts'
 import { runInMicrotask } from '../runtime/microtask.ts'
 import type { LastZxid } from '../session/last-zxid.ts'
 import type { ClientState } from '../state.ts'
 import { withJson } from '../to-json.ts'
-import { EventPosition, eventKey, type ResumePoint } from './event-position.ts'
-import { type MissedEvents, missedValueFns } from './missed-events.ts'
+import { type MissedEvents, missedValueCallbacks } from './missed-events.ts'
+import { eventKey, type ResumePoint, ResumePointTracker } from './resume-point-tracker.ts'
 import type { WatchEvent, WatchEventType, WatchFn, WatchKind } from './watch-event.ts'
-import { type WatchBatch, WatchTable } from './watch-table.ts'
+import { type SetWatchesBatch, WatchTable } from './watch-table.ts'
 
 const TYPE_NAMES: ReadonlyMap<number, WatchEventType> = new Map([
   [EventType.nodeCreated, 'created'],
@@ -25,7 +25,7 @@ const TYPE_NAMES: ReadonlyMap<number, WatchEventType> = new Map([
  */
 export class WatchDispatcher {
   readonly table: WatchTable = new WatchTable()
-  readonly position: EventPosition = new EventPosition()
+  readonly position: ResumePointTracker = new ResumePointTracker()
   /**
    * The zxid up to which the one-shot watches have received their events. Null once all of them are set on the current
    * connection. It can be older than the session's last zxid, because a watch that is not restored yet gets no events.
@@ -67,7 +67,7 @@ export class WatchDispatcher {
   }
 
   /** Withholds live events from this batch's persistent watches, so that they cannot overtake the missed events. */
-  pause(batch: WatchBatch): ReadonlySet<WatchFn> {
+  pause(batch: SetWatchesBatch): ReadonlySet<WatchFn> {
     const watchers = this.table.persistentIn(batch)
     this.#paused = [...this.#paused, watchers]
     return watchers
@@ -94,7 +94,7 @@ export class WatchDispatcher {
       // the client cannot have read the value.
       if (value === null && name !== 'deleted') continue
       runInMicrotask(() => {
-        for (const watcher of watchers) missedValueFns.get(watcher)?.(value)
+        for (const watcher of watchers) missedValueCallbacks.get(watcher)?.(value)
       })
     }
   }

@@ -8,7 +8,7 @@ type Watchers = WatchFn | Set<WatchFn>
 type Kind = RequestWatchKind
 
 /** Paths of one setWatches request. */
-export interface WatchBatch {
+export interface SetWatchesBatch {
   readonly data: string[]
   readonly exists: string[]
   readonly children: string[]
@@ -96,7 +96,7 @@ export class WatchTable {
   }
 
   /** Returns the callbacks of the persistent watches in a batch. */
-  persistentIn(batch: WatchBatch): ReadonlySet<WatchFn> {
+  persistentIn(batch: SetWatchesBatch): ReadonlySet<WatchFn> {
     const found = new Set<WatchFn>()
     for (const mode of ['persistent', 'persistent-recursive'] as const)
       for (const path of batch[mode]) collect(this.#tables[mode].get(path), found)
@@ -137,9 +137,9 @@ export class WatchTable {
   }
 
   /** Splits all watches into batches that fit in a frame. Persistent and one-shot watches never share a batch. */
-  batches(requestBytesMax: number): WatchBatch[] {
+  batches(requestBytesMax: number): SetWatchesBatch[] {
     const lengthMax = Math.min(BATCH_LENGTH_MAX, (requestBytesMax - REQUEST_OVERHEAD) / CHARACTER_BYTES_MAX)
-    const batches: WatchBatch[] = []
+    const batches: SetWatchesBatch[] = []
     let batch = emptyBatch()
     let length = 0
     for (const kind of KINDS.any) {
@@ -194,7 +194,7 @@ const KINDS: Readonly<Record<WatchKind, readonly Kind[]>> = {
   any: ['data', 'exists', 'children', 'persistent', 'persistent-recursive'],
 }
 
-function emptyBatch(): WatchBatch {
+function emptyBatch(): SetWatchesBatch {
   return { data: [], exists: [], children: [], persistent: [], 'persistent-recursive': [] }
 }
 

@@ -1,6 +1,6 @@
 import { decodeResumePoint, EventType, Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { EventPosition } from '../../src/watch/event-position.ts'
+import { ResumePointTracker } from '../../src/watch/resume-point-tracker.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 const CHANGED = EventType.nodeDataChanged
@@ -71,7 +71,7 @@ test('after an event without a zxid, the client has no resume point for its watc
 })
 
 test('ping replies advance the resume point of an idle client', () => {
-  const position = new EventPosition()
+  const position = new ResumePointTracker()
   position.follow()
   position.recordEvent(CHANGED, '/a', -1n, 5n)
   position.recordPing(70n)

@@ -1,16 +1,16 @@
 import { CHECK_STAT, EXPECTED_STAT, type ExpectedStat, Op } from '@tskeeper/protocol'
 import type { Chroot } from '../chroot.ts'
 import type { ReadOperation, TransactionOperation } from '../options.ts'
-import { aclOrOpen, checkCreatePath, checkPath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
+import { aclOrDefault, checkCreatePath, checkPath, createFlagsAndTtl, dataBytes, isSequentialCreateMode } from './arguments.ts'
 import type { MultiOp, MultiReadOp } from './multi-operations.ts'
 
 /** Checks the operations of a transaction. Throws `BAD_ARGUMENTS` for the first invalid one. */
-export function planTransaction(operations: readonly TransactionOperation[], chroot: Chroot): MultiOp[] {
+export function prepareMultiOps(operations: readonly TransactionOperation[], chroot: Chroot): MultiOp[] {
   return operations.map((operation) => planMultiOp(operation, chroot))
 }
 
 /** Checks the operations of a multiRead. */
-export function planReads(operations: readonly ReadOperation[], chroot: Chroot): MultiReadOp[] {
+export function prepareMultiReadOps(operations: readonly ReadOperation[], chroot: Chroot): MultiReadOp[] {
   return operations.map(({ type, path }) => {
     checkPath(path)
     return { path, serverPath: chroot.toServer(path), op: type === 'get' ? Op.getData : Op.getChildren }
@@ -38,10 +38,10 @@ function planMultiOp(operation: TransactionOperation, chroot: Chroot): MultiOp {
 
 function planCreateOp(operation: Extract<TransactionOperation, { type: 'create' }>, chroot: Chroot): MultiOp {
   const { path, data = '', mode = 'persistent', ttlMs, acl } = operation
-  const kind = createKind(path, mode, ttlMs)
-  checkCreatePath(path, isSequentialKind(mode))
+  const kind = createFlagsAndTtl(path, mode, ttlMs)
+  checkCreatePath(path, isSequentialCreateMode(mode))
   // Not create2: in a multi, servers up to 3.8 answer it like create, without a Stat.
   const op = kind.ttlMs !== null ? Op.createTTL : mode === 'container' ? Op.createContainer : Op.create
-  const create = { data: dataBytes(data), acl: aclOrOpen(path, acl), ...kind }
+  const create = { data: dataBytes(data), acl: aclOrDefault(path, acl), ...kind }
   return { path, serverPath: chroot.toServer(path), op, create }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { asError, messageOf } from '../src/callbacks.ts'
+import { asError, messageOf } from '../src/callback-errors.ts'
 import { isZooKeeperError, type LogFields, silentLogger, whenAborted } from '../src/portable.ts'
 import { loggerOf } from '../src/warning-logger.ts'
 import { VirtualWorld } from './virtual-world.ts'

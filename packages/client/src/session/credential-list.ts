@@ -1,5 +1,5 @@
 import { Op, Xid } from '@tskeeper/protocol'
-import { encodeText } from '../data.ts'
+import { encodeText } from '../data-encoding.ts'
 import { ZooKeeperError } from '../errors.ts'
 import type { AuthCredentials } from '../options.ts'
 import type { Connection } from './connection.ts'
@@ -15,7 +15,7 @@ interface Entry {
  * A client's credentials. Servers forget them when a connection closes, so each new connection sends them all again, in order and
  * before any request.
  */
-export class AuthList {
+export class CredentialList {
   readonly #entries: Entry[] = []
   /** Sent on the current connection and awaiting a reply. Replies arrive in order. */
   #unanswered: Entry[] = []

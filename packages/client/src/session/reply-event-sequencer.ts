@@ -22,7 +22,7 @@ interface HeldFrame {
   readonly isEvent: boolean
 }
 
-export class EventOrder {
+export class ReplyEventSequencer {
   readonly #receive: Receive
   /** The delayed watch event and the frames behind it, or null if no event is delayed. */
   #held: Ring<HeldFrame> | null = null

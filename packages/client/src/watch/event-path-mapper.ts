@@ -6,7 +6,7 @@ import type { WatchFn } from './watch-event.ts'
 export type EventPathMapper = (watch: WatchFn) => WatchFn
 
 /** No translation, for the client that owns the session. */
-export const unchangedPaths: EventPathMapper = (watch) => watch
+export const identityPathMapper: EventPathMapper = (watch) => watch
 
 /** Translates event paths from the session's chroot to the chroot of a view created by `at`. */
 export function pathMapperFor(view: Chroot, session: Chroot): EventPathMapper {

@@ -6,7 +6,7 @@ import type { ChildrenValue, Observation, ReadableValue } from '../results.ts'
 import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
-import type { MissedValue } from '../watch/missed-events.ts'
+import type { MissedNodeValue } from '../watch/missed-events.ts'
 import type { WatchEvent, WatchFn } from '../watch/watch-event.ts'
 import type { ObservedSubject } from './observer.ts'
 
@@ -20,7 +20,7 @@ interface Aspect<T extends { readonly stat: Stat }> {
   /** The zxid of the last change. After a restore, a node can reach the same count again with another value. */
   readonly zxid: 'mzxid' | 'pzxid'
   /** Converts a value that the server replayed after a reconnect. Absent if the consumer gets only the latest value. */
-  readonly fromMissed?: (missed: MissedValue, path: string) => T
+  readonly fromMissed?: (missed: MissedNodeValue, path: string) => T
 }
 
 /** The number of events of each kind since the last read began. */
@@ -64,7 +64,7 @@ export function isSameNode(one: { readonly stat: Stat }, other: { readonly stat:
 }
 
 /** Creates the subject that observes a node's data. */
-export function dataSubject(
+export function createDataSubject(
   session: Session,
   path: string,
   chroot: Chroot,
@@ -74,7 +74,11 @@ export function dataSubject(
 }
 
 /** Creates the subject that observes a node's children. */
-export function childrenSubject(session: Session, path: string, chroot: Chroot): ObservedSubject<Observation<ChildrenValue>> {
+export function createChildrenSubject(
+  session: Session,
+  path: string,
+  chroot: Chroot,
+): ObservedSubject<Observation<ChildrenValue>> {
   return new NodeSubject(session, path, chroot.toServer(path), CHILDREN)
 }
 
@@ -113,7 +117,7 @@ class NodeSubject<T extends { readonly stat: Stat }> implements ObservedSubject<
     return true
   }
 
-  readonly onMissedValue = (missed: MissedValue | null): void => {
+  readonly onMissedValue = (missed: MissedNodeValue | null): void => {
     const { fromMissed } = this.#aspect
     if (fromMissed === undefined || this.#isFirst || this.#backlogBytes > BACKLOG_BYTES_MAX) return
     this.#backlogBytes += STEP_BYTES + (missed?.stat.dataLength ?? 0)

@@ -7,7 +7,7 @@ import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import { withJson } from '../to-json.ts'
 import type { WatchEvent, WatchFn } from '../watch/watch-event.ts'
-import { isSameNode } from './node-subjects.ts'
+import { isSameNode } from './observed-node.ts'
 import type { ObservedSubject } from './observer.ts'
 
 /** The most reads in flight. */
@@ -23,7 +23,7 @@ interface Changes {
  * Observes a subtree. The whole subtree is walked at the start and after a gap. Otherwise only the nodes named by events are
  * read.
  */
-export class TreeSubject implements ObservedSubject<TreeObservation> {
+export class ObservedTree implements ObservedSubject<TreeObservation> {
   readonly path: string
   readonly serverPath: string
   readonly mode = 'persistent-recursive'

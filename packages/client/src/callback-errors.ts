@@ -3,7 +3,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 
 /** Passes the exception or rejection of `call` to `onFailure`. Either would otherwise break the caller or end the process. */
-export function callGuarded(call: () => unknown, onFailure: (error: unknown) => void): void {
+export function callCatchingErrors(call: () => unknown, onFailure: (error: unknown) => void): void {
   try {
     const result = call()
     if (isThenable(result)) result.then(undefined, onFailure)
@@ -14,7 +14,7 @@ export function callGuarded(call: () => unknown, onFailure: (error: unknown) => 
 
 /** Calls an application callback and logs its exception or rejection. */
 export function callAndLogFailure(logger: Logger, message: string, call: () => unknown): void {
-  callGuarded(call, (error) => logger.error(message, { error }))
+  callCatchingErrors(call, (error) => logger.error(message, { error }))
 }
 
 /** Inspects a thrown value. Returns `fallback` if that throws, too, as a getter, a proxy or a missing prototype can make it. */

@@ -22,7 +22,7 @@ export function eventKey(type: number, serverPath: string): string {
   return `${type}${serverPath}`
 }
 
-export class EventPosition {
+export class ResumePointTracker {
   /** Where the next connection resumes. Null if that is unknown, or while the current connection delivers events. */
   point: ResumePoint | null = null
   #isFollowing = false
