@@ -2,7 +2,7 @@ import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type LiveMetrics, useLiveMetrics } from './api/use-live-metrics.ts'
-import { apiPost, apiGet, RequestError, whenSignedOut } from './api/request.ts'
+import { apiPost, apiGet, RequestError, setSignedOutHandler } from './api/request.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
 import { Header } from './layout/header.tsx'
 import { LogPage } from './log/log-page.tsx'
@@ -23,7 +23,7 @@ type Access =
 export function App(): JSX.Element | null {
   const [access, setAccess] = useState<Access>({ state: 'asking' })
   useEffect(() => {
-    whenSignedOut(() => setAccess((before) => (before.state === 'out' ? before : { state: 'out', problem: null })))
+    setSignedOutHandler(() => setAccess((before) => (before.state === 'out' ? before : { state: 'out', problem: null })))
     enter().then(
       (visit) => setAccess({ state: 'in', visit }),
       (error: unknown) => {

@@ -15,7 +15,7 @@ export class RequestError extends Error {
 /** Called when the server reports that the user is signed out. */
 let onSignedOut = (): void => {}
 
-export function whenSignedOut(callback: () => void): void {
+export function setSignedOutHandler(callback: () => void): void {
   onSignedOut = callback
 }
 

@@ -1,13 +1,13 @@
 import type { ChangesEvent } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-export type FeedState = 'opening' | 'open' | 'lost'
+export type FeedConnectionState = 'opening' | 'open' | 'lost'
 
 const RETRY_MS = 2000
 
 /** Subscribes to the changes in the subtree at `path`, unless that is null. The first event of each connection has no changes. */
-export function useSubtreeFeed(path: string | null, onEvent: (event: ChangesEvent) => void): FeedState {
-  const [state, setState] = useState<FeedState>('opening')
+export function useSubtreeFeed(path: string | null, onEvent: (event: ChangesEvent) => void): FeedConnectionState {
+  const [state, setState] = useState<FeedConnectionState>('opening')
   const listener = useRef(onEvent)
   listener.current = onEvent
   useEffect(() => {

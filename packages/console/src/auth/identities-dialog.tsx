@@ -2,7 +2,7 @@ import type { AddIdentityRequest, VisitReply } from '@tskeeper/server/internal/a
 import type { JSX } from 'preact'
 import { useRef } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
-import { UserForm } from '../layout/user-form.tsx'
+import { CredentialsForm } from '../layout/credentials-form.tsx'
 
 interface ReadersDialogProps {
   readonly visit: VisitReply
@@ -41,11 +41,11 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
         {visit.editing === 'unknown' && (
           <p class="hint">To change nodes, add the super user or a user that is listed in an ACL.</p>
         )}
-        <UserForm isNew={false} onAdd={add}>
+        <CredentialsForm isNew={false} onAdd={add}>
           <button type="submit" class="main">
             Add
           </button>
-        </UserForm>
+        </CredentialsForm>
         {problem !== null && <p class="problem-box">{problem}</p>}
         <p class="hint">Enter a digest user, or a SASL user from the server's JAAS file. A wrong digest password is accepted, but grants no access. Passwords are forgotten when you sign out.</p>
         <footer>

@@ -21,14 +21,14 @@ const LATENCY_MS_LOW = 0.1
 const LATENCY_MS_HIGH = 10
 
 /** A linear axis from 0 to a round number, for counts and rates. */
-export function countAxes(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
-  const maximum = roundMaximum(Math.max(...valuesOf(samples, fields), 0) * HEADROOM)
+export function axesForCounts(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
+  const maximum = roundMaximum(Math.max(...sampleFieldValues(samples, fields), 0) * HEADROOM)
   return { fromMs, toMs, minimum: 0, maximum, isLogarithmic: false }
 }
 
 /** A logarithmic axis for latencies, because the slowest requests can take a thousand times as long as the median. */
-export function latencyAxes(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
-  const values = valuesOf(samples, fields).filter((value) => value > 0)
+export function axesForLatencies(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
+  const values = sampleFieldValues(samples, fields).filter((value) => value > 0)
   const lowest = 10 ** Math.floor(Math.log10(Math.min(...values, LATENCY_MS_LOW)))
   const highest = 10 ** Math.ceil(Math.log10(Math.max(...values, LATENCY_MS_HIGH)))
   return { fromMs, toMs, minimum: lowest, maximum: highest, isLogarithmic: true }
@@ -43,13 +43,13 @@ function roundMaximum(value: number): number {
 }
 
 /** The values of the horizontal grid lines, in ascending order. */
-export function gridValues({ minimum, maximum, isLogarithmic }: ChartAxes): number[] {
+export function gridLineValues({ minimum, maximum, isLogarithmic }: ChartAxes): number[] {
   if (!isLogarithmic) return [minimum, maximum / 2, maximum]
   const decadeCount = Math.round(Math.log10(maximum / minimum))
   return Array.from({ length: decadeCount + 1 }, (_, index) => minimum * 10 ** index)
 }
 
-export function valuesOf(samples: readonly Sample[], fields: readonly number[]): number[] {
+export function sampleFieldValues(samples: readonly Sample[], fields: readonly number[]): number[] {
   return samples.flatMap((sample) => fields.flatMap((field) => sample[field] ?? []))
 }
 

@@ -1,7 +1,7 @@
 import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, TargetedPointerEvent } from 'preact'
-import { clockText, durationText } from '../text/quantities.ts'
-import { areaPath, CHART_SIZE, countAxes, gridValues, latencyAxes, linePath, sampleAt, valuesOf, scaleY } from './chart-geometry.ts'
+import { timeOfDayText, durationText } from '../text/quantities.ts'
+import { areaPath, CHART_SIZE, axesForCounts, gridLineValues, axesForLatencies, linePath, sampleAt, sampleFieldValues, scaleY } from './chart-geometry.ts'
 
 export interface ChartLine {
   readonly name: string
@@ -16,7 +16,7 @@ const LINE_STYLE_COUNT = 7
 /** No value is shown if the nearest sample is further than this from the pointer. */
 const NEAR_MS = 5000
 
-export interface ChartSubject {
+export interface ChartMetric {
   readonly title: string
   /** Explains the metric, in the tooltip of the title. */
   readonly meaning: string
@@ -26,7 +26,7 @@ export interface ChartSubject {
 }
 
 interface LineChartProps {
-  readonly subject: ChartSubject
+  readonly subject: ChartMetric
   readonly lines: readonly ChartLine[]
   readonly fromMs: number
   readonly toMs: number
@@ -39,7 +39,7 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
   const { title, meaning, kind, format } = subject
   const fields = [...new Set(lines.map(({ field }) => field))]
   const samples = lines.flatMap((line) => line.samples)
-  const frame = (kind === 'count' ? countAxes : latencyAxes)(samples, fields, fromMs, toMs)
+  const frame = (kind === 'count' ? axesForCounts : axesForLatencies)(samples, fields, fromMs, toMs)
   const pointedMs = fromMs + (pointed ?? 1) * (toMs - fromMs)
   const valueText = (line: ChartLine): string => {
     const sample = sampleAt(line.samples, pointed ?? 1, frame)
@@ -55,8 +55,8 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
   const [first] = lines
   const hasArea = kind === 'count' && first?.styleIndex === 0 && lines.every((line) => line.samples === first.samples)
   const summary = lines.map((line) => `${line.name} ${valueText(line)}`).join(', ')
-  const peak = Math.max(...valuesOf(samples, fields), 0)
-  const grid = gridValues(frame)
+  const peak = Math.max(...sampleFieldValues(samples, fields), 0)
+  const grid = gridLineValues(frame)
   return (
     <figure class="chart">
       <figcaption>
@@ -93,7 +93,7 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
         ))}
       </div>
       <div class="chart-time" aria-hidden="true">
-        <span>{pointed === null ? `${durationText(toMs - fromMs)} ago` : clockText(pointedMs)}</span>
+        <span>{pointed === null ? `${durationText(toMs - fromMs)} ago` : timeOfDayText(pointedMs)}</span>
         <span>now</span>
       </div>
     </figure>

@@ -2,7 +2,7 @@ import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/conso
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { latencyText, compactNumberText } from '../text/quantities.ts'
-import { type ChartLine, type ChartSubject, LineChart } from './line-chart.tsx'
+import { type ChartLine, type ChartMetric, LineChart } from './line-chart.tsx'
 
 /** The minimum length of the time axis, so that the few samples of a new server are not stretched over the chart. */
 const SPAN_MS_MIN = 60 * 1000
@@ -10,7 +10,7 @@ const SPAN_MS_MIN = 60 * 1000
 const MEDIAN = 'median'
 const SLOWEST = 'p99'
 
-interface Subject extends ChartSubject {
+interface Subject extends ChartMetric {
   readonly lines: readonly Pick<ChartLine, 'field' | 'name'>[]
 }
 

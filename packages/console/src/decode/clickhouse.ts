@@ -1,9 +1,9 @@
 // ClickHouse stores lines of the form `name: value`.
 
-import type { DecodedField, Decoder } from './decoder.ts'
+import type { DecodedField, NodeDataDecoder } from './decoder.ts'
 
 /** `<table>/replicas/<replica>/host` */
-export const clickHouseReplica: Decoder = ({ path, text }) => {
+export const decodeClickHouseReplica: NodeDataDecoder = ({ path, text }) => {
   const name = /\/replicas\/([^/]+)\/host$/.exec(path)?.[1]
   const details = linesOf(text)
   return name === undefined || !details.some(([key]) => key === 'tcp_port')
@@ -12,7 +12,7 @@ export const clickHouseReplica: Decoder = ({ path, text }) => {
 }
 
 /** `/clickhouse/task_queue/ddl/query-<number>` */
-export const clickHouseQuery: Decoder = ({ path, text }) => {
+export const decodeClickHouseQuery: NodeDataDecoder = ({ path, text }) => {
   const details = linesOf(text)
   const isQuery = /\/ddl\/query-\d+$/.test(path) && details.some(([key]) => key === 'query')
   return isQuery ? { what: 'ClickHouse distributed DDL query', details } : null

@@ -1,7 +1,7 @@
-import { type Decoder, decodedFieldsOf, timeField } from './decoder.ts'
+import { decodedFieldsOf, decodedTimeField, type NodeDataDecoder } from './decoder.ts'
 
 /** An instance registered with Curator's service discovery, at any path. */
-export const curatorInstance: Decoder = ({ json }) => {
+export const decodeCuratorInstance: NodeDataDecoder = ({ json }) => {
   if (json === null || typeof json['name'] !== 'string' || json['registrationTimeUTC'] === undefined) return null
   const details = decodedFieldsOf(json, {
     address: 'address',
@@ -12,6 +12,6 @@ export const curatorInstance: Decoder = ({ json }) => {
   })
   return {
     what: `Instance of the service ${json['name']}`,
-    details: [...details, ...timeField('since', json['registrationTimeUTC'])],
+    details: [...details, ...decodedTimeField('since', json['registrationTimeUTC'])],
   }
 }

@@ -1,28 +1,34 @@
 import { layOutJson } from '../text/json-layout.ts'
-import { clickHouseQuery, clickHouseReplica } from './clickhouse.ts'
-import { curatorInstance } from './curator.ts'
-import { type DecodedNode, type Decoder, objectOf } from './decoder.ts'
-import { hbase } from './hbase.ts'
-import { kafkaBroker, kafkaController, kafkaPartition, kafkaTopic, kafkaTopicSettings } from './kafka.ts'
-import { patroniMember, patroniSettings, patroniStatus, patroniSync } from './patroni.ts'
-import { solrCollection } from './solr.ts'
+import { decodeClickHouseQuery, decodeClickHouseReplica } from './clickhouse.ts'
+import { decodeCuratorInstance } from './curator.ts'
+import { asJsonObject, type DecodedNode, type NodeDataDecoder } from './decoder.ts'
+import { decodeHBaseNode } from './hbase.ts'
+import {
+  decodeKafkaBroker,
+  decodeKafkaController,
+  decodeKafkaPartition,
+  decodeKafkaTopic,
+  decodeKafkaTopicSettings,
+} from './kafka.ts'
+import { decodePatroniMember, decodePatroniSettings, decodePatroniStatus, decodePatroniSync } from './patroni.ts'
+import { decodeSolrCollection } from './solr.ts'
 
 /** The first decoder that recognizes a node is used. */
-const DECODERS: readonly Decoder[] = [
-  kafkaBroker,
-  kafkaController,
-  kafkaTopic,
-  kafkaPartition,
-  kafkaTopicSettings,
-  hbase,
-  solrCollection,
-  clickHouseReplica,
-  clickHouseQuery,
-  patroniMember,
-  patroniSettings,
-  patroniStatus,
-  patroniSync,
-  curatorInstance,
+const DECODERS: readonly NodeDataDecoder[] = [
+  decodeKafkaBroker,
+  decodeKafkaController,
+  decodeKafkaTopic,
+  decodeKafkaPartition,
+  decodeKafkaTopicSettings,
+  decodeHBaseNode,
+  decodeSolrCollection,
+  decodeClickHouseReplica,
+  decodeClickHouseQuery,
+  decodePatroniMember,
+  decodePatroniSettings,
+  decodePatroniStatus,
+  decodePatroniSync,
+  decodeCuratorInstance,
 ]
 
 /** Describes a node of a well-known application. Returns null if no decoder recognizes it. */
@@ -35,7 +41,7 @@ export function decodeNode(path: string, bytes: Uint8Array, text: string | null)
   return null
 }
 
-function jsonObjectOf(text: string | null): ReturnType<typeof objectOf> {
+function jsonObjectOf(text: string | null): ReturnType<typeof asJsonObject> {
   // `layOutJson` rejects deeply nested JSON, which would overflow the stack in the decoders.
-  return text?.trimStart()[0] === '{' && layOutJson(text) !== null ? objectOf(JSON.parse(text)) : null
+  return text?.trimStart()[0] === '{' && layOutJson(text) !== null ? asJsonObject(JSON.parse(text)) : null
 }

@@ -22,14 +22,14 @@ export interface DecodedNode {
 
 export type DecodedField = readonly [name: string, value: string]
 
-export type Decoder = (node: NodeContent) => DecodedNode | null
+export type NodeDataDecoder = (node: NodeContent) => DecodedNode | null
 
 /** Returns a field for each non-empty property in `names`, which maps property names to labels. */
 export function decodedFieldsOf(object: JsonObject, names: Readonly<Record<string, string>>): DecodedField[] {
   return Object.entries(names).flatMap(([key, name]): DecodedField[] => {
     const value = object[key]
     if (value === undefined || value === null || value === '') return []
-    return [[name, valueText(value)]]
+    return [[name, jsonValueText(value)]]
   })
 }
 
@@ -39,16 +39,16 @@ export function allDecodedFieldsOf(object: JsonObject): DecodedField[] {
 }
 
 /** Returns a field for a time in milliseconds since 1970, given as a number or a string. */
-export function timeField(name: string, value: unknown): DecodedField[] {
+export function decodedTimeField(name: string, value: unknown): DecodedField[] {
   const ms = typeof value === 'object' ? 0 : Number(value)
   return !Number.isFinite(ms) || ms <= 0 ? [] : [[name, timeText(ms)]]
 }
 
-export function objectOf(value: unknown): JsonObject | null {
+export function asJsonObject(value: unknown): JsonObject | null {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as JsonObject) : null
 }
 
-export function valueText(value: unknown): string {
-  if (Array.isArray(value)) return value.length === 0 ? 'none' : value.map(valueText).join(', ')
+export function jsonValueText(value: unknown): string {
+  if (Array.isArray(value)) return value.length === 0 ? 'none' : value.map(jsonValueText).join(', ')
   return typeof value === 'string' ? value : JSON.stringify(value)
 }

@@ -1,7 +1,7 @@
-import { allDecodedFieldsOf, type DecodedField, type Decoder, decodedFieldsOf, objectOf } from './decoder.ts'
+import { allDecodedFieldsOf, asJsonObject, type DecodedField, decodedFieldsOf, type NodeDataDecoder } from './decoder.ts'
 
 /** `/service/<cluster>/members/<member>` */
-export const patroniMember: Decoder = ({ path, json }) => {
+export const decodePatroniMember: NodeDataDecoder = ({ path, json }) => {
   const [, cluster, member] = /\/([^/]+)\/members\/([^/]+)$/.exec(path) ?? []
   if (cluster === undefined || json?.['conn_url'] === undefined) return null
   const names = {
@@ -20,7 +20,7 @@ export const patroniMember: Decoder = ({ path, json }) => {
 }
 
 /** `/service/<cluster>/config` */
-export const patroniSettings: Decoder = ({ path, json }) => {
+export const decodePatroniSettings: NodeDataDecoder = ({ path, json }) => {
   const cluster = /\/([^/]+)\/config$/.exec(path)?.[1]
   if (cluster === undefined || json?.['loop_wait'] === undefined) return null
   const names = {
@@ -33,7 +33,7 @@ export const patroniSettings: Decoder = ({ path, json }) => {
 }
 
 /** `/service/<cluster>/sync` */
-export const patroniSync: Decoder = ({ path, json }) => {
+export const decodePatroniSync: NodeDataDecoder = ({ path, json }) => {
   const cluster = /\/([^/]+)\/sync$/.exec(path)?.[1]
   if (cluster === undefined || json?.['sync_standby'] === undefined) return null
   const members = { primary: json['leader'], 'synchronous standbys': json['sync_standby'] ?? 'none' }
@@ -41,10 +41,12 @@ export const patroniSync: Decoder = ({ path, json }) => {
 }
 
 /** `/service/<cluster>/status` */
-export const patroniStatus: Decoder = ({ path, json }) => {
+export const decodePatroniStatus: NodeDataDecoder = ({ path, json }) => {
   const cluster = /\/([^/]+)\/status$/.exec(path)?.[1]
   if (cluster === undefined || typeof json?.['optime'] !== 'number') return null
-  const slots = Object.entries(objectOf(json['slots']) ?? {}).flatMap(([name, position]) => walField(`slot ${name}`, position))
+  const slots = Object.entries(asJsonObject(json['slots']) ?? {}).flatMap(([name, position]) =>
+    walField(`slot ${name}`, position),
+  )
   return { what: `Status of the Patroni cluster ${cluster}`, details: [...walField('WAL position', json['optime']), ...slots] }
 }
 

@@ -9,7 +9,7 @@ const BYTES = 2
 const FIXED_32 = 5
 
 /** Returns null if the bytes are not a valid message. */
-export function readMessage(bytes: Uint8Array): ProtobufMessage | null {
+export function decodeProtobufMessage(bytes: Uint8Array): ProtobufMessage | null {
   const fields = new Map<number, number | Uint8Array>()
   let at = 0
   /** Returns NaN at the end of the input. Numbers above 2^53 lose precision. */
@@ -37,12 +37,12 @@ export function readMessage(bytes: Uint8Array): ProtobufMessage | null {
   return [...fields.values()].some(Number.isNaN) ? null : fields
 }
 
-export function numberAt(message: ProtobufMessage, field: number): number | null {
+export function protobufNumberField(message: ProtobufMessage, field: number): number | null {
   const value = message.get(field)
   return typeof value === 'number' ? value : null
 }
 
-export function textAt(message: ProtobufMessage, field: number): string | null {
+export function protobufTextField(message: ProtobufMessage, field: number): string | null {
   const value = message.get(field)
   return value instanceof Uint8Array ? new TextDecoder().decode(value) : null
 }

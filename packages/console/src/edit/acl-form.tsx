@@ -2,7 +2,7 @@ import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/ser
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
-import { UserForm } from '../layout/user-form.tsx'
+import { CredentialsForm } from '../layout/credentials-form.tsx'
 import { PERMISSIONS, identityText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
@@ -87,7 +87,7 @@ interface NewEntryProps {
 
 function NewEntry({ entries, onAdd }: NewEntryProps): JSX.Element {
   return (
-    <UserForm
+    <CredentialsForm
       isNew
       onAdd={({ user, password }, clear) => {
         onAdd({ scheme: 'digest', id: user, permissions: ALL, password })
@@ -100,7 +100,7 @@ function NewEntry({ entries, onAdd }: NewEntryProps): JSX.Element {
           Add everybody
         </button>
       )}
-    </UserForm>
+    </CredentialsForm>
   )
 }
 

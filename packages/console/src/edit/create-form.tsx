@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
 import { routeHash } from '../route.ts'
 import { base64OfText } from '../text/node-data.ts'
-import { childPath } from '../tree/branches.ts'
+import { childPath } from '../tree/expanded-nodes.ts'
 
 export function CreateForm({ parent, onClose }: { readonly parent: string; readonly onClose: () => void }): JSX.Element {
   const [name, setName] = useState('')

@@ -6,7 +6,7 @@ import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
-import { newJsonError, draftOf, textOfDraft } from './draft.ts'
+import { jsonErrorIntroducedByEdit, toEditorText, fromEditorText } from './editor-text.ts'
 
 interface DataEditorProps {
   readonly path: string
@@ -21,14 +21,14 @@ interface DataEditorProps {
 /** Edits text data in three steps: type, review the diff, save. */
 export function DataEditor({ path, text, version, czxid, onSaved, onClose }: DataEditorProps): JSX.Element {
   const [base, setBase] = useState({ text, version, czxid })
-  const [draft, setDraft] = useState(() => draftOf(text))
+  const [draft, setDraft] = useState(() => toEditorText(text))
   const [isReviewing, setReviewing] = useState(false)
   const { isSending, problem, send } = useMutation<unknown>()
   // A node that was deleted and created again can have the same version.
   const hasChangedMeanwhile = version !== base.version || czxid !== base.czxid || text !== base.text
-  const edited = useMemo(() => (isReviewing ? textOfDraft(draft, base.text) : base.text), [isReviewing, draft, base])
+  const edited = useMemo(() => (isReviewing ? fromEditorText(draft, base.text) : base.text), [isReviewing, draft, base])
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
-  const jsonProblem = useMemo(() => newJsonError(base.text, edited), [base, edited])
+  const jsonProblem = useMemo(() => jsonErrorIntroducedByEdit(base.text, edited), [base, edited])
   const save = (): void => {
     const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid: base.czxid }
     send('set-data', request, () => {

@@ -5,7 +5,7 @@ import { RequestError, apiGet } from '../api/request.ts'
 import { useMutation } from '../api/use-mutation.ts'
 import { routeHash } from '../route.ts'
 import { pluralize } from '../text/quantities.ts'
-import { parentPath } from '../tree/branches.ts'
+import { parentPath } from '../tree/expanded-nodes.ts'
 
 interface DeletePanelProps {
   readonly path: string

@@ -9,7 +9,7 @@ import { VersionDiff } from './version-diff.tsx'
 import { HistoryFooter } from './history-footer.tsx'
 import { RestorePanel } from './restore-panel.tsx'
 import { useHistory } from './use-history.ts'
-import { isEphemeral, isVersion, keyOf, type Version, versionName } from './versions.ts'
+import { isEphemeralCreation, isNodeDataVersion, changeKeyOf, type NodeDataVersion, versionName } from './versions.ts'
 import { useQuery } from '../api/use-query.ts'
 
 /** Most pages show times in whole seconds, so a time without a fraction includes its whole second. */
@@ -30,7 +30,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
   const [until, setUntil] = useState<number | null>(null)
   const [problem, setProblem] = useState<string | null>(null)
   // The selection is kept when the time filter changes, so that distant versions can be compared.
-  const [picked, setPicked] = useState<Partial<Record<Side, Version>>>({})
+  const [picked, setPicked] = useState<Partial<Record<Side, NodeDataVersion>>>({})
   const history = useHistory(queryOf(path, until))
   const show = (event: Event): void => {
     event.preventDefault()
@@ -52,9 +52,9 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
     history.refresh()
   }
   const changes = history.reply?.changes ?? []
-  const versions = changes.filter(isVersion)
+  const versions = changes.filter(isNodeDataVersion)
   const to = picked.to ?? versions[0]
-  const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && keyOf(each) === keyOf(to)) + 1] ?? to
+  const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && changeKeyOf(each) === changeKeyOf(to)) + 1] ?? to
   return (
     <>
       {history.reply !== null && <Explanation key={changes[0]?.zxid} query={queryOf(path, until)} />}
@@ -83,13 +83,13 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
         {/* A scrollable region must be reachable by keyboard. */}
         <ol class="events" tabIndex={0} aria-label="Changes" hidden={changes.length === 0}>
           {changes.map((change) => (
-            <ChangeItem key={keyOf(change)} change={change}>
-              {isVersion(change) && (
+            <ChangeItem key={changeKeyOf(change)} change={change}>
+              {isNodeDataVersion(change) && (
                 <VersionActions
                   version={change}
                   compared={{ from, to }}
                   onPick={(side) => setPicked({ ...picked, [side]: change })}
-                  onRestored={editing === 'on' && !isEphemeral(change) ? showRestored : null}
+                  onRestored={editing === 'on' && !isEphemeralCreation(change) ? showRestored : null}
                 />
               )}
             </ChangeItem>
@@ -117,8 +117,8 @@ function queryOf(path: string, untilMs: number | null): Record<string, string | 
 }
 
 interface VersionActionsProps {
-  readonly version: Version
-  readonly compared: Readonly<Record<Side, Version | undefined>>
+  readonly version: NodeDataVersion
+  readonly compared: Readonly<Record<Side, NodeDataVersion | undefined>>
   readonly onPick: (side: Side) => void
   /** Null if the user cannot restore this version. */
   readonly onRestored: (() => void) | null
@@ -126,7 +126,7 @@ interface VersionActionsProps {
 
 function VersionActions({ version, compared, onPick, onRestored }: VersionActionsProps): JSX.Element {
   const name = `${versionName(version)} of ${timeText(version.timeMs)}`
-  const isThis = (other: Version | undefined): boolean => other !== undefined && keyOf(other) === keyOf(version)
+  const isThis = (other: NodeDataVersion | undefined): boolean => other !== undefined && changeKeyOf(other) === changeKeyOf(version)
   return (
     <div class="version-actions">
       {SIDES.map((side) => (

@@ -7,10 +7,10 @@ import { ErrorMessage } from '../layout/error-message.tsx'
 import { aclText } from '../text/acl-text.ts'
 import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { diffData, type Version } from './versions.ts'
+import { diffData, type NodeDataVersion } from './versions.ts'
 
 interface RestorePanelProps {
-  readonly version: Version
+  readonly version: NodeDataVersion
   readonly onRestored: () => void
   readonly onClose: () => void
 }

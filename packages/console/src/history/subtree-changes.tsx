@@ -1,10 +1,10 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { type FeedState, useSubtreeFeed } from '../api/use-subtree-feed.ts'
+import { type FeedConnectionState, useSubtreeFeed } from '../api/use-subtree-feed.ts'
 import { ChangeItem } from './change-item.tsx'
 import { HistoryFooter } from './history-footer.tsx'
 import { useHistory } from './use-history.ts'
-import { keyOf } from './versions.ts'
+import { changeKeyOf } from './versions.ts'
 
 /**
  * The pause between two log searches. It grows with a search's duration, so that one page uses at most a third of the history thread's
@@ -13,7 +13,7 @@ import { keyOf } from './versions.ts'
 const PAUSE_MS_MIN = 500
 const PAUSE_FACTOR = 2
 
-const FEED_TEXTS: Readonly<Record<FeedState, string>> = {
+const FEED_TEXTS: Readonly<Record<FeedConnectionState, string>> = {
   opening: 'Connecting…',
   open: 'New changes appear automatically.',
   lost: 'Live updates are interrupted: the node was deleted, you may not read it, or the server is not serving.',
@@ -54,7 +54,7 @@ export function SubtreeChanges({ path }: { readonly path: string }): JSX.Element
         </button>
       </header>
       <ol class="events">
-        {history.reply?.changes.map((change) => <ChangeItem key={keyOf(change)} change={change} hasPath />)}
+        {history.reply?.changes.map((change) => <ChangeItem key={changeKeyOf(change)} change={change} hasPath />)}
       </ol>
       <HistoryFooter {...history} readOlder={readOlder} />
     </section>

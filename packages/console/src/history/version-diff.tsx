@@ -7,12 +7,12 @@ import { DiffView } from '../text/diff-view.tsx'
 import type { DiffLine } from '../text/line-diff.ts'
 import { bytesOfBase64 } from '../text/node-data.ts'
 import { timeText } from '../text/quantities.ts'
-import { diffData, keyOf, type Version, versionName } from './versions.ts'
+import { diffData, changeKeyOf, type NodeDataVersion, versionName } from './versions.ts'
 
 /** Shows the diff between two versions, or the whole data if both are the same version. */
-export function VersionDiff({ from, to }: { readonly from: Version; readonly to: Version }): JSX.Element {
+export function VersionDiff({ from, to }: { readonly from: NodeDataVersion; readonly to: NodeDataVersion }): JSX.Element {
   const [outcome, setOutcome] = useState<readonly DiffLine[] | RequestError | null>(null)
-  const isOne = keyOf(from) === keyOf(to)
+  const isOne = changeKeyOf(from) === changeKeyOf(to)
   useEffect(() => {
     const leaving = new AbortController()
     const { signal } = leaving
@@ -22,7 +22,7 @@ export function VersionDiff({ from, to }: { readonly from: Version; readonly to:
       (error: unknown) => signal.aborted || setOutcome(error instanceof RequestError ? error : null),
     )
     return () => leaving.abort()
-  }, [keyOf(from), keyOf(to)])
+  }, [changeKeyOf(from), changeKeyOf(to)])
   return (
     <section class="panel comparison">
       <header class="panel-head">
@@ -52,7 +52,7 @@ function diffVersions(before: string | null, after: string | null): DiffLine[] {
   ]
 }
 
-async function completeData({ path, zxid, part, deed }: Version, signal: AbortSignal): Promise<string | null> {
+async function completeData({ path, zxid, part, deed }: NodeDataVersion, signal: AbortSignal): Promise<string | null> {
   if (bytesOfBase64(deed.data ?? '').length === deed.dataLength) return deed.data
   return (await apiGet<VersionReply>('version', { path, zxid, part }, signal)).data
 }

@@ -4,21 +4,21 @@ import type { ChangePlace, PastChange, PastData } from '@tskeeper/server/interna
 import { type DiffLine, diffLines } from '../text/line-diff.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 
-export type Version = PastChange & { readonly deed: PastData }
+export type NodeDataVersion = PastChange & { readonly deed: PastData }
 
-export function isVersion(change: PastChange): change is Version {
+export function isNodeDataVersion(change: PastChange): change is NodeDataVersion {
   return 'data' in change.deed
 }
 
-export function isEphemeral({ deed }: Version): boolean {
+export function isEphemeralCreation({ deed }: NodeDataVersion): boolean {
   return deed.type === 'created' && deed.kind === 'ephemeral'
 }
 
-export function keyOf({ zxid, part }: ChangePlace): string {
+export function changeKeyOf({ zxid, part }: ChangePlace): string {
   return `${zxid}.${part}`
 }
 
-export function versionName({ deed }: Version): string {
+export function versionName({ deed }: NodeDataVersion): string {
   return `version ${deed.type === 'set' ? deed.version : 0}`
 }
 

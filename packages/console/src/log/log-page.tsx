@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { timeText } from '../text/quantities.ts'
 
@@ -14,7 +14,7 @@ const LEVELS = { warn: 'warning', error: 'error' } as const
 export function LogPage(): JSX.Element {
   const [isShort, setShort] = useState(false)
   const [filter, setFilter] = useState('')
-  const { reply, error, chosen, choice } = useMembers('log', {}, REFRESH_MS)
+  const { reply, error, chosen, choice } = useAllMembersQuery('log', {}, REFRESH_MS)
   if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const lines = chosen

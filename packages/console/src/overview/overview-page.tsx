@@ -1,10 +1,10 @@
-import { RestorablePanel } from './restorable-panel.tsx'
+import { OldestRestorePointPanel } from './oldest-restore-point-panel.tsx'
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { SeriesCharts } from '../chart/series-charts.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { bytesText, pluralize, countText, durationText } from '../text/quantities.ts'
 import { healthSummary } from './health-summary.ts'
 import { MemberTable } from './member-table.tsx'
@@ -18,7 +18,7 @@ interface OverviewPageProps {
 
 export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element {
   const { overview, samples } = live
-  const { reply, servers, chosen, choice } = useMembers('samples', {}, REFRESH_MS)
+  const { reply, servers, chosen, choice } = useAllMembersQuery('samples', {}, REFRESH_MS)
   if (overview === null) return <p class="waiting">Querying the servers…</p>
   const { tone, headline, consequence } = healthSummary(overview)
   const { server, members } = overview
@@ -52,7 +52,7 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
         <AbsentMembers absent={reply?.absent ?? []} missing="metrics" />
         {charted.length > 0 && <SeriesCharts members={charted} />}
       </section>
-      <RestorablePanel />
+      <OldestRestorePointPanel />
     </>
   )
 }

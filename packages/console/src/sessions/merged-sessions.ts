@@ -26,13 +26,13 @@ export function mergeSessions(answers: readonly MemberAnswer<SessionsReply>[], o
   for (const { server, reply } of answers) {
     for (const session of reply.sessions) {
       const known = byId.get(session.id)
-      if (known === undefined || connectedMs(session) > connectedMs(known))
+      if (known === undefined || connectedSinceMs(session) > connectedSinceMs(known))
         byId.set(session.id, { ...session, server: session.connection === null ? null : server })
     }
   }
   const weightOf = (session: SessionView): number => WEIGHTS[order](session) ?? -Number.MAX_VALUE
   const sessions = [...byId.values()].sort(
-    (left, right) => weightOf(right) - weightOf(left) || connectedMs(right) - connectedMs(left),
+    (left, right) => weightOf(right) - weightOf(left) || connectedSinceMs(right) - connectedSinceMs(left),
   )
   // If a member truncated its list, the merged list is complete only up to that length.
   const cut = answers.find(({ reply }) => reply.foundCount > reply.sessions.length)
@@ -40,7 +40,7 @@ export function mergeSessions(answers: readonly MemberAnswer<SessionsReply>[], o
 }
 
 /** When the session's connection began, or 0. If two servers list a client that has moved, the newer connection is used. */
-export function connectedMs({ connection }: SessionView): number {
+export function connectedSinceMs({ connection }: SessionView): number {
   return connection?.sinceMs ?? 0
 }
 

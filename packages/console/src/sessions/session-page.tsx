@@ -2,22 +2,22 @@ import type { MemberAnswer, PathsView, SessionReply } from '@tskeeper/server/int
 import type { ComponentChildren, JSX } from 'preact'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, pluralize, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
-import { connectedMs } from './merged-sessions.ts'
+import { connectedSinceMs } from './merged-sessions.ts'
 import { operationText } from './operation-text.ts'
 
 const REFRESH_MS = 2000
 
 /** Shows one session with its ephemeral nodes and watches. */
 export function SessionPage({ id }: { readonly id: string }): JSX.Element {
-  const { reply, error } = useMembers('session', { id }, REFRESH_MS)
+  const { reply, error } = useAllMembersQuery('session', { id }, REFRESH_MS)
   const answers = reply?.answers ?? []
   const [best] = answers
     .flatMap(({ server, reply: known }) => (known === null ? [] : [{ server, reply: known }]))
-    .sort((left, right) => connectedMs(right.reply.session) - connectedMs(left.reply.session))
+    .sort((left, right) => connectedSinceMs(right.reply.session) - connectedSinceMs(left.reply.session))
   return (
     <>
       <header class="page-head">

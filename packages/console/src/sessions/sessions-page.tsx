@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { agoText, pluralize, countText, durationText, latencyText } from '../text/quantities.ts'
 import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
@@ -23,7 +23,7 @@ const ORDERS: readonly (readonly [SessionOrder, string])[] = [
 export function SessionsPage(): JSX.Element {
   const [filter, setFilter] = useState('')
   const [order, setOrder] = useState<SessionOrder>('latency')
-  const { reply, error, chosen, isOneChosen, choice } = useMembers('sessions', { filter, order }, REFRESH_MS)
+  const { reply, error, chosen, isOneChosen, choice } = useAllMembersQuery('sessions', { filter, order }, REFRESH_MS)
   if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const merged = mergeSessions(chosen, order)

@@ -9,7 +9,7 @@ export interface DiffLine {
 }
 
 /** A run of unchanged lines, or of old lines and their replacements. */
-export interface LineRun {
+export interface DiffLineRun {
   readonly isSame: boolean
   old: readonly string[]
   fresh: readonly string[]
@@ -29,7 +29,7 @@ export function diffLines(before: string, after: string): DiffLine[] {
   if (before === after) return []
   const [oldText, newText] = [jsonLines(before), jsonLines(after)]
   const isLaidOut = oldText !== null && newText !== null && oldText !== newText
-  const runs = lineRuns((isLaidOut ? oldText : before).split('\n'), (isLaidOut ? newText : after).split('\n'))
+  const runs = diffLineRuns((isLaidOut ? oldText : before).split('\n'), (isLaidOut ? newText : after).split('\n'))
   return nearChanges(runs.flatMap(linesOf))
 }
 
@@ -41,12 +41,12 @@ function jsonLines(text: string): string | null {
   )
 }
 
-export function lineRuns(old: readonly string[], fresh: readonly string[]): LineRun[] {
+export function diffLineRuns(old: readonly string[], fresh: readonly string[]): DiffLineRun[] {
   const [head, tail] = commonEnds(old, fresh)
   const middle = { isSame: false, old: old.slice(head, old.length - tail), fresh: fresh.slice(head, fresh.length - tail) }
   const maxEditLength = Math.min(EDITS_MAX, Math.ceil(STEPS_MAX / Math.max(middle.old.length, middle.fresh.length)))
   const changes = diffArrays(middle.old, middle.fresh, { maxEditLength })
-  const same = (lines: readonly string[]): LineRun => ({ isSame: true, old: lines, fresh: lines })
+  const same = (lines: readonly string[]): DiffLineRun => ({ isSame: true, old: lines, fresh: lines })
   const runs = [same(old.slice(0, head))]
   if (changes === undefined) runs.push(middle)
   for (const { value, added, removed } of changes ?? []) {
@@ -67,7 +67,7 @@ function commonEnds(old: ArrayLike<string>, fresh: ArrayLike<string>): [head: nu
   return [head, tail]
 }
 
-function linesOf({ isSame, old, fresh }: LineRun): DiffLine[] {
+function linesOf({ isSame, old, fresh }: DiffLineRun): DiffLine[] {
   if (isSame) return old.map((text) => ({ kind: 'same', text }))
   const side = (kind: DiffLine['kind'], own: readonly string[], other: readonly string[]): DiffLine[] =>
     own.map((text, index) => ({ kind, text: own.length === other.length ? differingPart(text, other[index] ?? '') : text }))

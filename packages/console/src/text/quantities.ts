@@ -77,7 +77,7 @@ export function timeText(ms: number): string {
 }
 
 /** Formats the time of day, `18:06:00`, for use where the date is shown nearby. */
-export function clockText(ms: number): string {
+export function timeOfDayText(ms: number): string {
   return exactTimeText(ms).slice(11, 19)
 }
 

@@ -8,7 +8,7 @@ import { RadioGroup } from '../layout/radio-group.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { clockText, pluralize, timeText } from '../text/quantities.ts'
+import { timeOfDayText, pluralize, timeText } from '../text/quantities.ts'
 import { describeEvent } from './event-description.ts'
 
 /** Refresh rarely, because each request reads the logs of the whole time span. */
@@ -80,7 +80,7 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
             <summary>{'toMs' in event ? `${pluralize(sessions.length, 'session')} expired as a result` : 'Sessions'}</summary>
             {sessions.map((session) => (
               <p key={session.session} class="hint">
-                <ClientName client={session} isAlive={false} />, ended at {clockText(session.timeMs)}
+                <ClientName client={session} isAlive={false} />, ended at {timeOfDayText(session.timeMs)}
               </p>
             ))}
           </details>

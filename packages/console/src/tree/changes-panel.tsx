@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { useSubtreeFeed } from '../api/use-subtree-feed.ts'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { clockText, countText } from '../text/quantities.ts'
+import { timeOfDayText, countText } from '../text/quantities.ts'
 
 /** Older changes are dropped from the list. */
 const DISPLAYED_MAX = 200
@@ -31,7 +31,7 @@ export function ChangesPanel({ path }: { readonly path: string }): JSX.Element {
       <ol class="plain changes" aria-live="polite">
         {changes.map(({ path: changed, kind, timeMs }, index) => (
           <li key={index}>
-            <time>{clockText(timeMs)}</time>
+            <time>{timeOfDayText(timeMs)}</time>
             <b>{DONE[kind]}</b>
             <a href={routeHash({ page: 'tree', path: changed })}>
               <code>

@@ -38,7 +38,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
   const json = useMemo(() => (text === null || !isComplete ? null : layOutJson(text)), [text, isComplete])
   const forms: Form[] = [...(json === null ? [] : ['json' as const]), ...(text === null ? [] : ['text' as const]), 'hex']
   const form = chosen !== null && forms.includes(chosen) ? chosen : (forms[0] ?? 'hex')
-  const obstacle = whyNotEditable(editing, isComplete, text !== null)
+  const readOnlyReason = whyNotEditable(editing, isComplete, text !== null)
   return (
     <section class="data" aria-label="Data">
       <header>
@@ -52,7 +52,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
             </button>
           </>
         )}
-        {obstacle === null && !isEditing && (
+        {readOnlyReason === null && !isEditing && (
           <button type="button" onClick={() => setEditing(true)}>
             Edit
           </button>
@@ -86,7 +86,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           </button>
         </p>
       )}
-      {obstacle !== null && <p class="hint">{obstacle}</p>}
+      {readOnlyReason !== null && <p class="hint">{readOnlyReason}</p>}
     </section>
   )
 }

@@ -14,7 +14,7 @@ import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
 import { RecipeView } from './recipe-view.tsx'
 import { StatTable } from './stat-table.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 
 const REFRESH_MS = 3000
 /** The amount of data that is loaded at first. A node can hold a megabyte. */
@@ -114,7 +114,7 @@ function QuotaMeter({ limit, format, unit }: QuotaMeterProps): JSX.Element {
 
 /** Lists the sessions that watch a node, on all members. */
 function WatchesPanel({ path }: { readonly path: string }): JSX.Element {
-  const { reply, error, chosen } = useMembers('watches', { path }, REFRESH_MS)
+  const { reply, error, chosen } = useAllMembersQuery('watches', { path }, REFRESH_MS)
   const total = chosen.reduce((sum, answer) => sum + answer.reply.total, 0)
   const watches = chosen.flatMap(({ server, reply: { first } }) => first.map((watch) => ({ ...watch, server })))
   return (

@@ -6,7 +6,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, pluralize, countText, durationText, timeText } from '../text/quantities.ts'
@@ -227,7 +227,7 @@ function periodText(nextMs: number | null, nowMs: number): string {
 
 function useAddresses(contenders: readonly Pick<Contender, 'session'>[]): Gathered<SessionAddresses> | null {
   const ids = [...new Set(contenders.flatMap(({ session }) => session ?? []))].sort().join(' ')
-  const { reply, error } = useMembers('addresses', { ids }, REFRESH_MS)
+  const { reply, error } = useAllMembersQuery('addresses', { ids }, REFRESH_MS)
   return error === null ? reply : null
 }
 

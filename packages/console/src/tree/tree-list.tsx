@@ -3,9 +3,9 @@ import { useRef } from 'preact/hooks'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
-import { parentPath, rowsOf, indentOf, type TreeRow } from './branches.ts'
+import { parentPath, visibleTreeRows, treeRowIndent, type TreeRow } from './expanded-nodes.ts'
 import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
-import type { TreeViewState } from './use-branches.ts'
+import type { TreeViewState } from './use-tree-view-state.ts'
 
 interface TreeListProps {
   readonly tree: TreeViewState
@@ -15,7 +15,7 @@ interface TreeListProps {
 /** The tree view. The up and down keys move between rows, right expands a node, and left collapses it or moves to the parent. */
 export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
   const list = useRef<HTMLUListElement>(null)
-  const rows = rowsOf(tree.branches)
+  const rows = visibleTreeRows(tree.branches)
   const focusRow = (index: number): void => {
     const row = list.current?.querySelectorAll<HTMLElement>('[role=treeitem]')[index]
     row?.focus()
@@ -40,7 +40,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
               role="treeitem"
               aria-level={row.level}
               class="tree-more"
-              style={{ '--steps': indentOf(row.level) }}
+              style={{ '--steps': treeRowIndent(row.level) }}
               onClick={() => tree.extend(row.path)}
               onKeyDown={(event) => handleKey(event, row, index)}
             >
@@ -72,7 +72,7 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       href={routeHash({ page: 'tree', path })}
       class="tree-row"
       title={`${kind}: ${NODE_KIND_DESCRIPTIONS[kind]}`}
-      style={{ '--steps': indentOf(level) }}
+      style={{ '--steps': treeRowIndent(level) }}
       aria-level={level}
       aria-selected={isSelected}
       {...(canOpen ? { 'aria-expanded': isOpen } : {})}

@@ -6,10 +6,10 @@ import { NodeHistory } from '../history/node-history.tsx'
 import { SubtreeChanges } from '../history/subtree-changes.tsx'
 import { type NodePage, type Route, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { pathsTo, parentPath } from './branches.ts'
+import { pathsFromRoot, parentPath } from './expanded-nodes.ts'
 import { NodeView } from './node-view.tsx'
 import { TreeList } from './tree-list.tsx'
-import { useBranches, type TreeViewState } from './use-branches.ts'
+import { useTreeViewState, type TreeViewState } from './use-tree-view-state.ts'
 import { useEffect, useState } from 'preact/hooks'
 import { countText } from '../text/quantities.ts'
 
@@ -26,7 +26,7 @@ const VIEWS: readonly (readonly [NodePage, string])[] = [
 
 export function TreePage({ route, editing }: TreePageProps): JSX.Element {
   const path = route.page === 'search' ? '/' : route.path
-  const tree = useBranches(path)
+  const tree = useTreeViewState(path)
   return (
     <div class="tree-page">
       <nav class="panel tree-panel" aria-label="Tree of nodes">
@@ -49,7 +49,7 @@ export function TreePage({ route, editing }: TreePageProps): JSX.Element {
             </nav>
             {route.page === 'tree' && <NodeView key={path} path={path} editing={editing} onChildren={(stat) => tree.compare(path, stat)} />}
             {route.page === 'history' && (
-              <NodeHistory key={path} path={path} editing={editing} onRestored={() => tree.open(pathsTo(path).at(-2) ?? '/')} />
+              <NodeHistory key={path} path={path} editing={editing} onRestored={() => tree.open(pathsFromRoot(path).at(-2) ?? '/')} />
             )}
             {route.page === 'changes' && <SubtreeChanges key={path} path={path} />}
           </>
@@ -60,7 +60,7 @@ export function TreePage({ route, editing }: TreePageProps): JSX.Element {
 }
 
 function Crumbs({ page, path }: { readonly page: NodePage; readonly path: string }): JSX.Element {
-  const above = pathsTo(path)
+  const above = pathsFromRoot(path)
   return (
     <h1 class="crumbs">
       {above.map((each, index) => {

@@ -1,6 +1,6 @@
 import type { Sample } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
-import { areaPath, countAxes, gridValues, latencyAxes, linePath, sampleAt } from '../../src/chart/chart-geometry.ts'
+import { areaPath, axesForCounts, axesForLatencies, gridLineValues, linePath, sampleAt } from '../../src/chart/chart-geometry.ts'
 
 const FRAME = { fromMs: 1000, toMs: 2000, minimum: 0, maximum: 10, isLogarithmic: false }
 const SAMPLES: readonly Sample[] = [
@@ -12,13 +12,13 @@ const SAMPLES: readonly Sample[] = [
 ]
 
 test('a count axis ends at a round number above the largest value', () => {
-  const maximumOf = (value: number): number => countAxes([[0, value, null]], [1, 2], 0, 1).maximum
+  const maximumOf = (value: number): number => axesForCounts([[0, value, null]], [1, 2], 0, 1).maximum
   expect([0, 3, 4, 9, 10, 19, 21, 399, 900].map(maximumOf)).toEqual([4, 4, 10, 10, 20, 20, 40, 1000, 1000])
-  expect(countAxes([], [1], 0, 1).maximum).toBe(4)
+  expect(axesForCounts([], [1], 0, 1).maximum).toBe(4)
 })
 
 test('a latency axis is logarithmic and covers whole powers of ten', () => {
-  const frame = latencyAxes(
+  const frame = axesForLatencies(
     [
       [1000, 0.02, 340],
       [2000, null, 0],
@@ -27,8 +27,8 @@ test('a latency axis is logarithmic and covers whole powers of ten', () => {
     1000,
     2000,
   )
-  expect(gridValues(frame).map((value) => value.toPrecision(1))).toEqual(['0.01', '0.1', '1', '1e+1', '1e+2', '1e+3'])
-  expect(gridValues(latencyAxes([], [1], 0, 1)).map((value) => value.toPrecision(1))).toEqual(['0.1', '1', '1e+1'])
+  expect(gridLineValues(frame).map((value) => value.toPrecision(1))).toEqual(['0.01', '0.1', '1', '1e+1', '1e+2', '1e+3'])
+  expect(gridLineValues(axesForLatencies([], [1], 0, 1)).map((value) => value.toPrecision(1))).toEqual(['0.1', '1', '1e+1'])
   expect(
     linePath(
       [

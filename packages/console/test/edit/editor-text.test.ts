@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { draftOf, newJsonError, textOfDraft } from '../../src/edit/draft.ts'
+import { fromEditorText, jsonErrorIntroducedByEdit, toEditorText } from '../../src/edit/editor-text.ts'
 
 test.each(['', 'a', 'a\r\n', '\uFEFFa\r\nb\nc\rd', '\n\r\n\r'])(
   'saving an unedited draft of %j does not change the text',
   (text) => {
-    expect(textOfDraft(draftOf(text), text)).toBe(text)
+    expect(fromEditorText(toEditorText(text), text)).toBe(text)
   },
 )
 
@@ -15,12 +15,12 @@ test.each([
   ['a\r\nb', 'a\nb\nc', 'a\r\nb\r\nc'],
   ['\uFEFFa\n', 'b', '\uFEFFb'],
 ])('%j edited to %j keeps its line ends and its byte-order mark', (original, draft, expected) => {
-  expect(textOfDraft(draft, original)).toBe(expected)
+  expect(fromEditorText(draft, original)).toBe(expected)
 })
 
 test('an error is reported only if valid JSON becomes invalid', () => {
-  expect(newJsonError('\uFEFF{"a":1}', '\uFEFF{"a":1,}')).toMatch(/JSON/)
-  expect(newJsonError('{"a":1}', '')).toMatch(/JSON/)
-  expect(newJsonError('{"a":1}', '[2]')).toBeNull()
-  expect(newJsonError('a=1', '{')).toBeNull()
+  expect(jsonErrorIntroducedByEdit('\uFEFF{"a":1}', '\uFEFF{"a":1,}')).toMatch(/JSON/)
+  expect(jsonErrorIntroducedByEdit('{"a":1}', '')).toMatch(/JSON/)
+  expect(jsonErrorIntroducedByEdit('{"a":1}', '[2]')).toBeNull()
+  expect(jsonErrorIntroducedByEdit('a=1', '{')).toBeNull()
 })

@@ -1,12 +1,12 @@
 import type { JSX } from 'preact'
-import { useMembers } from '../members/use-members.tsx'
+import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { exactTimeText, zxidText } from '../text/quantities.ts'
 
 const REFRESH_MS = 5000
 
 /** The oldest restorable point in time of each server that retains its history, and the periods that an archive has lost. */
-export function RestorablePanel(): JSX.Element | null {
-  const { chosen } = useMembers('restorable', {}, REFRESH_MS)
+export function OldestRestorePointPanel(): JSX.Element | null {
+  const { chosen } = useAllMembersQuery('restorable', {}, REFRESH_MS)
   // Remove duplicates: if an archive serves this page, the leader's reply lists it too.
   const histories = new Map(chosen.flatMap(({ reply }) => reply.map((history) => [history.id, history] as const)))
   if (histories.size === 0) return null

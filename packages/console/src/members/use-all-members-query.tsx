@@ -16,7 +16,7 @@ interface MembersState<Reply> extends QueryState<Gathered<Reply>> {
 }
 
 /** Polls all members through this server. */
-export function useMembers<Name extends keyof MemberReplies>(
+export function useAllMembersQuery<Name extends keyof MemberReplies>(
   name: Name,
   query: Readonly<Record<string, string>>,
   intervalMs: number,

@@ -11,7 +11,7 @@ interface UserFormProps {
 }
 
 /** A form for the name and password of a `digest` or `sasl` user. */
-export function UserForm({ isNew, onAdd, children }: UserFormProps): JSX.Element {
+export function CredentialsForm({ isNew, onAdd, children }: UserFormProps): JSX.Element {
   const [user, setUser] = useState('')
   const [password, setPassword] = useState('')
   const add = (event: Event): void => {

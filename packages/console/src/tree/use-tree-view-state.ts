@@ -1,12 +1,19 @@
 import type { ChildrenReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { apiGet } from '../api/request.ts'
-import { type Branches, childNameTowards, collapseBranch, hasChild, pathsTo, withChildrenPage } from './branches.ts'
+import {
+  childNameOnPathTo,
+  collapseBranch,
+  type ExpandedNodes,
+  isChildLoaded,
+  pathsFromRoot,
+  withChildrenPage,
+} from './expanded-nodes.ts'
 
 export const CHILDREN_PER_PAGE = 100
 
 export interface TreeViewState {
-  readonly branches: Branches
+  readonly branches: ExpandedNodes
   readonly open: (path: string) => void
   readonly close: (path: string) => void
   /** Loads the next page of a node's children. */
@@ -17,15 +24,15 @@ export interface TreeViewState {
 }
 
 /** Holds the state of the tree view. The selected node and its ancestors are expanded automatically. */
-export function useBranches(selected: string): TreeViewState {
-  const [branches, setBranches] = useState<Branches>(new Map())
+export function useTreeViewState(selected: string): TreeViewState {
+  const [branches, setBranches] = useState<ExpandedNodes>(new Map())
   const latest = useRef(branches)
   latest.current = branches
   const cversions = useRef(new Map<string, number>())
   const target = useRef(selected)
   target.current = selected
   const load = useCallback((path: string, filter: string, after: string): void => {
-    const wanted = childNameTowards(path, target.current)
+    const wanted = childNameOnPathTo(path, target.current)
     apiGet<ChildrenReply>('children', { path, filter, after, limit: CHILDREN_PER_PAGE, wanted }).then(
       (reply) => setBranches((before) => withChildrenPage(before, reply, filter, after === '')),
       // If loading fails, the node stays collapsed. Selecting it shows the error.
@@ -33,10 +40,10 @@ export function useBranches(selected: string): TreeViewState {
     )
   }, [])
   useEffect(() => {
-    for (const path of pathsTo(selected)) {
+    for (const path of pathsFromRoot(selected)) {
       const branch = latest.current.get(path)
-      const name = childNameTowards(path, selected)
-      if (branch === undefined || (name !== '' && !hasChild(branch, name))) load(path, branch?.filter ?? '', '')
+      const name = childNameOnPathTo(path, selected)
+      if (branch === undefined || (name !== '' && !isChildLoaded(branch, name))) load(path, branch?.filter ?? '', '')
     }
   }, [selected, load])
   return {

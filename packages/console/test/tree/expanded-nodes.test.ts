@@ -1,15 +1,15 @@
 import type { ChildrenReply, ChildView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import {
-  type Branches,
-  childNameTowards,
+  childNameOnPathTo,
   collapseBranch,
-  hasChild,
-  indentOf,
-  pathsTo,
-  rowsOf,
+  type ExpandedNodes,
+  isChildLoaded,
+  pathsFromRoot,
+  treeRowIndent,
+  visibleTreeRows,
   withChildrenPage,
-} from '../../src/tree/branches.ts'
+} from '../../src/tree/expanded-nodes.ts'
 
 function child(name: string): ChildView {
   return { name, facts: { kind: 'persistent', childCount: 0, dataLength: 0 } }
@@ -20,8 +20,10 @@ function reply(path: string, names: readonly string[], hasMore = false, wanted: 
   return { path, total: names.length + (hasMore ? 50 : 0), children, hasMore, wanted: wanted === null ? null : child(wanted) }
 }
 
-function shown(branches: Branches): string[] {
-  return rowsOf(branches).map((row) => `${' '.repeat(row.level - 1)}${row.kind === 'node' ? row.name : `more of ${row.path}`}`)
+function shown(branches: ExpandedNodes): string[] {
+  return visibleTreeRows(branches).map(
+    (row) => `${' '.repeat(row.level - 1)}${row.kind === 'node' ? row.name : `more of ${row.path}`}`,
+  )
 }
 
 test('expanded nodes are flattened into rows', () => {
@@ -37,37 +39,37 @@ test('expanded nodes are flattened into rows', () => {
 test('the path to the selected node is shown even if it is on a later page', () => {
   let branches = withChildrenPage(new Map(), reply('/', ['a', 'b'], true, 'y'), '', true)
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' more of /', ' y'])
-  expect(['b', 'y', 'z'].map((name) => hasChild(branches.get('/'), name))).toEqual([true, true, false])
+  expect(['b', 'y', 'z'].map((name) => isChildLoaded(branches.get('/'), name))).toEqual([true, true, false])
   branches = withChildrenPage(branches, reply('/', ['y', 'z'], false, 'y'), '', false)
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' y', ' z'])
   expect([
-    childNameTowards('/', '/a/b'),
-    childNameTowards('/a', '/a/b/c'),
-    childNameTowards('/a/b', '/a/b'),
-    childNameTowards('/a', '/ab'),
+    childNameOnPathTo('/', '/a/b'),
+    childNameOnPathTo('/a', '/a/b/c'),
+    childNameOnPathTo('/a/b', '/a/b'),
+    childNameOnPathTo('/a', '/ab'),
   ]).toEqual(['a', 'b', '', ''])
 })
 
 test('collapsing a node collapses its descendants, but not its siblings', () => {
-  let branches: Branches = new Map()
+  let branches: ExpandedNodes = new Map()
   for (const path of ['/', '/a', '/a/b', '/ab']) branches = withChildrenPage(branches, reply(path, []), '', true)
   expect([...collapseBranch(branches, '/a').keys()]).toEqual(['/', '/ab'])
   expect([...collapseBranch(branches, '/').keys()]).toEqual([])
 })
 
 test('indentation grows with each level, but is bounded', () => {
-  const steps = Array.from({ length: 200 }, (_, index) => indentOf(index + 1))
+  const steps = Array.from({ length: 200 }, (_, index) => treeRowIndent(index + 1))
   expect(steps.slice(0, 4)).toEqual([0, 1, 2, 3])
   expect(steps.every((each, index) => index === 0 || each > (steps[index - 1] ?? 0))).toBe(true)
   expect(Math.max(...steps)).toBeLessThan(12)
 })
 
 test('the ancestors of a path start at the root', () => {
-  expect([pathsTo('/'), pathsTo('/a/b')]).toEqual([['/'], ['/', '/a', '/a/b']])
+  expect([pathsFromRoot('/'), pathsFromRoot('/a/b')]).toEqual([['/'], ['/', '/a', '/a/b']])
 })
 
 test('thousands of expanded levels do not overflow the stack', () => {
   const branch = { total: 1, children: [child('a')], hasMore: false, filter: '', onWay: null }
   const branches = new Map(Array.from({ length: 8000 }, (_, level) => ['/a'.repeat(level) || '/', branch]))
-  expect(rowsOf(branches).at(-1)).toMatchObject({ level: 8001, isOpen: false })
+  expect(visibleTreeRows(branches).at(-1)).toMatchObject({ level: 8001, isOpen: false })
 })

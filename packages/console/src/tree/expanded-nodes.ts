@@ -2,7 +2,7 @@
 
 import type { ChildrenReply, ChildView } from '@tskeeper/server/internal/admin/console/api'
 
-export interface Branch {
+export interface ExpandedNode {
   readonly total: number
   readonly children: readonly ChildView[]
   readonly hasMore: boolean
@@ -12,7 +12,7 @@ export interface Branch {
   readonly onWay: ChildView | null
 }
 
-export type Branches = ReadonlyMap<string, Branch>
+export type ExpandedNodes = ReadonlyMap<string, ExpandedNode>
 
 export type TreeRow =
   | {
@@ -35,23 +35,23 @@ export function parentPath(path: string): string {
 }
 
 /** Returns the path and its ancestors: `/`, `/a` and `/a/b` for `/a/b`. */
-export function pathsTo(path: string): string[] {
+export function pathsFromRoot(path: string): string[] {
   const names = path.split('/').filter(Boolean)
   return ['/', ...names.map((_, index) => `/${names.slice(0, index + 1).join('/')}`)]
 }
 
 /** The name of the child of `path` that is `selected` or an ancestor of it. Empty if there is none. */
-export function childNameTowards(path: string, selected: string): string {
+export function childNameOnPathTo(path: string, selected: string): string {
   const start = path === '/' ? path : `${path}/`
   return selected.startsWith(start) ? (selected.slice(start.length).split('/')[0] ?? '') : ''
 }
 
 /** Whether the child with this name is loaded. */
-export function hasChild(branch: Branch | undefined, name: string): boolean {
+export function isChildLoaded(branch: ExpandedNode | undefined, name: string): boolean {
   return branch !== undefined && (branch.onWay?.name === name || branch.children.some((child) => child.name === name))
 }
 
-export function rowsOf(branches: Branches): TreeRow[] {
+export function visibleTreeRows(branches: ExpandedNodes): TreeRow[] {
   const rows: TreeRow[] = []
   const nodeRow = (path: string, name: string, level: number, child: ChildView | null): TreeRow => {
     return { kind: 'node', path, name, level, child, isOpen: branches.has(path) }
@@ -74,7 +74,7 @@ export function rowsOf(branches: Branches): TreeRow[] {
 }
 
 /** The indentation of a row, in steps. Deep levels add less and less, to leave room for the names. */
-export function indentOf(level: number): number {
+export function treeRowIndent(level: number): number {
   const steps = level - 1
   return steps <= FULL_STEPS ? steps : FULL_STEPS + FURTHER_STEPS_MAX * (1 - FULL_STEPS / steps)
 }
@@ -83,13 +83,13 @@ const FULL_STEPS = 6
 const FURTHER_STEPS_MAX = 4
 
 /** Adds a page of children. The first page replaces the loaded children; later pages are appended. */
-export function withChildrenPage(branches: Branches, reply: ChildrenReply, filter: string, isFirst: boolean): Branches {
+export function withChildrenPage(branches: ExpandedNodes, reply: ChildrenReply, filter: string, isFirst: boolean): ExpandedNodes {
   const { path, total, children, hasMore, wanted: onWay } = reply
   const before = isFirst ? [] : (branches.get(path)?.children ?? [])
   return new Map(branches).set(path, { total, children: [...before, ...children], hasMore, filter, onWay })
 }
 
 /** Collapses a node and its descendants. */
-export function collapseBranch(branches: Branches, path: string): Branches {
+export function collapseBranch(branches: ExpandedNodes, path: string): ExpandedNodes {
   return new Map([...branches].filter(([open]) => open !== path && !open.startsWith(path === '/' ? '/' : `${path}/`)))
 }
