@@ -6,7 +6,7 @@
 // lose their logs and go on with the rest, as after an operator has accepted that. Uncommitted writes, old copies of a server's own
 // disk, other histories, `initialize` files, weights and reconfigurations are not modelled.
 //
-// With DAMAGE, disks lose transactions instead, and `judgeDisk` gives its verdict. If the record was settled, any number of disks
+// With DAMAGE, disks lose transactions instead, and `checkDiskForDataLoss` gives its verdict. If the record was settled, any number of disks
 // may be incomplete. Otherwise its floor may lag, and the voters that have not healed are a minority. Damage above the floor is
 // outside the promise.
 //

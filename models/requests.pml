@@ -96,7 +96,7 @@ hidden mtype type;
 #define memberOf(r) connections[requests[r].connection].server
 #define waitsAt(r, m) (requests[r].isWaiting && memberOf(r) == m)
 #define writeWaitsAt(r, m) (waitsAt(r, m) && requests[r].kind == WRITE)
-#define looksLike(r, s) (isMoving(requests[r].connection) == isMoving(requests[s].connection) && requests[r].xid == requests[s].xid)
+#define txnMatchesRequest(r, s) (isMoving(requests[r].connection) == isMoving(requests[s].connection) && requests[r].xid == requests[s].xid)
 #define available(m) (m == OBSERVER -> applied[MASTER] : committed)
 
 // --- queues and connections --------------------------------------------------------------------
@@ -222,12 +222,12 @@ inline applyWrite(m) {
   found = NOBODY;
   for (i : 0 .. REQUESTS - 1) {
     if
-    :: found == NOBODY && writeWaitsAt(i, m) && (!requests[i].isDoubted || looksLike(i, id)) -> found = i
+    :: found == NOBODY && writeWaitsAt(i, m) && (!requests[i].isDoubted || txnMatchesRequest(i, id)) -> found = i
     :: else
     fi
   }
   if
-  :: found == NOBODY || !looksLike(found, id)
+  :: found == NOBODY || !txnMatchesRequest(found, id)
 #ifndef WITHOUT_UNSENT_IS_UNANSWERED
   :: found != NOBODY && !requests[found].isSent
 #endif

@@ -17,10 +17,10 @@ function safety(subject: string): string {
 const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'core/src/election': {
     'disk-status': [PEERS, SETTINGS],
-    'disk-verdict': [PEERS, 'a standalone server with damage'],
+    'data-loss-check': [PEERS, 'a standalone server with damage'],
     electorate: [INPUT],
     'fast-leader-election': [VIEWS, LATE, INPUT, SIZES],
-    'foreign-voters': ["an ensemble that reaches an outsider's epoch"],
+    'foreign-disk-voters': ["an ensemble that reaches an outsider's epoch"],
   },
   'core/src/member': {
     'member-lifecycle': [SETTINGS, LATE, 'violated invariants'],

@@ -7,7 +7,7 @@
  */
 
 export { assert, Ring, SeededRandom } from '@tskeeper/protocol/basics'
-export { isAllowed } from './acl/acl-check.ts'
+export { isAllowedByAcl } from './acl/acl-check.ts'
 export { type AclScheme, AclSchemes } from './acl/acl-scheme.ts'
 export { type AclList, AclTable, isPlaceholderAcl, OPEN_ACL_ID } from './acl/acl-table.ts'
 export { addIdentity, hasScheme, type Identity, superIdentity, whoAmI } from './acl/auth-id.ts'
@@ -33,9 +33,9 @@ export { RecentChanges } from './database/recent-changes.ts'
 export {
   EphemeralChecksums,
   endRestoredSessions,
+  restoreDependsOnLiveSessions,
   SESSION_CLOSE_POLICIES,
   type SessionClosePolicy,
-  sharesSessions,
 } from './database/restored-sessions.ts'
 export type {
   SnapshotAclList,
@@ -44,33 +44,33 @@ export type {
   SnapshotSource,
   SnapshotTarget,
 } from './database/snapshot-io.ts'
-export { isPristine, markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
+export { isNeverUsedTree, markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
 export { WriteOutcomes } from './database/write-outcomes.ts'
+export {
+  applyDiskRecordChange,
+  checkDiskForDataLoss,
+  type DiskDataLoss,
+  type DiskIntegrityRecord,
+  type DiskLoadFindings,
+  type DiskVerdict,
+  EMPTY_DISK_INTEGRITY_RECORD,
+  type EpochFileContent,
+  type Epochs,
+  type ForeignDiskUseEvidence,
+  type LastDiskUser,
+  mergeDiskRecordCopies,
+  type RecordChange,
+  recoverEpochs,
+} from './election/data-loss-check.ts'
 export {
   AckEpochZxidSentinel,
   ackEpochFieldsOf,
-  type DiskAdmission,
+  type ElectionDiskFindings,
   epochAfterLogLoss,
   knowsOfLostData,
   mayLead,
   mayVote,
 } from './election/disk-status.ts'
-export {
-  applyDiskRecordChange,
-  type DiskFindings,
-  type DiskLoss,
-  type DiskRecord,
-  type DiskUsageEvidence,
-  type DiskVerdict,
-  EMPTY_DISK_RECORD,
-  type EpochFileContent,
-  type Epochs,
-  effectiveDiskRecord,
-  judgeDisk,
-  judgeEpochs,
-  type LastDiskUser,
-  type RecordChange,
-} from './election/disk-verdict.ts'
 export { DiskVotingPolicy } from './election/disk-voting-policy.ts'
 export type { ElectionEffects, ElectionParticipation } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
@@ -80,15 +80,15 @@ export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy, writeSl
 export { nearestExistingPath } from './lib/nearest-path.ts'
 export { NodeSet } from './lib/node-set.ts'
 export type { MemoryLayoutChange } from './lib/page-memory.ts'
-export { finishSteps, type Steps, YIELD_TO_EVENT_LOOP } from './lib/stepwise-work.ts'
+export { runRemainingSteps, type Steps, YIELD_TO_EVENT_LOOP } from './lib/stepwise-work.ts'
 export { EpochSkip } from './member/epoch-skip.ts'
-export type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member/member-effects.ts'
+export type { DataConflict, MemberEffects, MemberRuntimeState, ServingStartTask } from './member/member-effects.ts'
 export { MemberLifecycle } from './member/member-lifecycle.ts'
-export { ConfigError, INTEGER_MAX, INTEGER_MIN, parseBoundedInteger } from './membership/config-error.ts'
+export { ConfigError, JAVA_INTEGER_MAX, JAVA_INTEGER_MIN, parseBoundedInteger } from './membership/config-error.ts'
 export { bracketedHost, expandIpv6, isAnyAddress, isIpv4, remoteAddressText } from './membership/ip-literal.ts'
 export {
   MemberReplacements,
-  mayPredateReplacement,
+  mayMembershipPredateReplacement,
   parseReplacement,
   type Replacement,
   replacementPath,
@@ -104,9 +104,9 @@ export {
 } from './membership/membership.ts'
 export { makeQuorumVerifier, type QuorumVerifier } from './membership/quorum-verifier.ts'
 export {
-  ADOPTED_EPOCH_MAX,
-  epochToExceed,
-  isPeerPort,
+  collidesWithPeerPort,
+  epochToExceedForReconfig,
+  IMPORTED_EPOCH_MAX,
   LeaderReconfigValidator,
   type ReconfigValidator,
 } from './membership/reconfig.ts'
@@ -126,7 +126,7 @@ export * as NodeField from './nodes/node-fields.ts'
 export { SEQUENCE_MAX, type SequenceCounter } from './nodes/sequence-counters.ts'
 export {
   defaultTimeoutLimits,
-  localOwner,
+  LOCAL_SESSION_OWNER,
   negotiateTimeout,
   Session,
   type SessionOwner,
@@ -134,20 +134,20 @@ export {
 } from './session/session.ts'
 export { SessionIdSource, type SessionIdsInUse } from './session/session-id.ts'
 export { type SessionIdleTime, SessionIdleTimes } from './session/session-idle-times.ts'
-export { passwordMatches, SESSION_PASSWORD_LENGTH, sessionPassword } from './session/session-password.ts'
-export { SessionCheck, SessionTracker } from './session/session-tracker.ts'
+export { passwordMatches, SESSION_PASSWORD_LENGTH, writeSessionPassword } from './session/session-password.ts'
+export { SessionCheckResult, SessionTracker } from './session/session-tracker.ts'
+export { CrossThreadTreeReader } from './tree/cross-thread-tree-reader.ts'
 export { DataTree } from './tree/data-tree.ts'
 export type { LongRead } from './tree/long-read-tracker.ts'
 export { NewNode } from './tree/new-node.ts'
-export { ephemeralsOwnedBy, type NodeRange, nodesBelow, PointInTimeWalk } from './tree/point-in-time-walk.ts'
-export { NODES_PER_CHANGE, NODES_PER_SLICE } from './tree/read-operations.ts'
-export type { TreeCursor } from './tree/tree-access.ts'
-export { TreeReader } from './tree/tree-reader.ts'
+export { ephemeralsOwnedBy, type NodeWalkRange, nodesBelow, PointInTimeWalk } from './tree/point-in-time-walk.ts'
+export { CHANGE_COST_IN_NODE_VISITS, NODE_VISITS_PER_TIME_SLICE } from './tree/read-operations.ts'
+export type { TreeChangeListener } from './tree/tree-interfaces.ts'
 export { TreeWalk } from './tree/tree-walk.ts'
 export type { MemoryHeadroom, Requester, TooLongTransaction } from './txn/change-preparer.ts'
-export { KEEPER_CLIENT_IDENTITY, KeeperPreparer } from './txn/keeper/keeper-preparer.ts'
+export { ClickHouseKeeperPreparer, KEEPER_EXTENSIONS_IDENTITY } from './txn/keeper/keeper-preparer.ts'
 export { countMultiOps, estimateMultiOps, firstEphemeralOpIndex, requestedOpsOf, skipMultiOp } from './txn/multi-layout.ts'
-export { Preparer } from './txn/preparer.ts'
+export { TransactionPreparer } from './txn/preparer.ts'
 export { DeferredEvents } from './watch/deferred-events.ts'
 export { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watch/watcher.ts'
 export {
@@ -155,50 +155,50 @@ export {
   type ArchiveLeaderVerdict,
   judgeLeaderForArchive,
   judgeSnapshotForArchive,
-  type TreeOrigin,
-  treeOriginOf,
-} from './zab/archive.ts'
+  type TreeHistoryMarkers,
+  treeHistoryMarkersOf,
+} from './zab/archive-observer.ts'
 export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
-export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
 export { EpochAckDiskTracker } from './zab/epoch-ack-disk-tracker.ts'
 export { FastHeartbeats } from './zab/fast-heartbeats.ts'
 export {
-  fingerprintOf,
+  type FingerprintLookupResult,
   hasRefusedTruncation,
-  type JoinContext,
+  type LeaderJoinAttempt,
   type LearnerHistory,
-  type LocalFingerprint,
   type LocalHistoryView,
   lastHeldZxidUpTo,
   mayDifferInRootAcl,
+  transactionFingerprint,
 } from './zab/history-comparison.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
 export { FAST_HEARTBEAT_INTERVAL_MS, LeaderLiveness } from './zab/leader-liveness.ts'
 export { LeaderTransfer } from './zab/leader-transfer.ts'
+export { LeadershipConfirmationRounds } from './zab/leadership-confirmation-rounds.ts'
 export { Learner } from './zab/learner.ts'
-export type { ConfigEffects, LearnerEffects, SessionRevalidation } from './zab/learner-effects.ts'
-export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
+export type { LearnerEffects, LearnerReconfigEffects, SessionRevalidation } from './zab/learner-effects.ts'
+export { LearnerSync, type LearnerSyncKind, type LearnerSyncSink } from './zab/learner-sync.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
 export { ReachableVoters } from './zab/reachable-voters.ts'
 export { EMPTY_DISK_WAIT_MS, ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
 export {
-  epochToSkip,
   isZxidLostByRestore,
+  lastEpochSkippedByRestore,
   planRestore,
   type RestoreRequest,
   SKIPPED_EPOCHS,
   skippedEpochsProblem,
-} from './zab/restore-mark.ts'
+} from './zab/restore-epoch-rules.ts'
 export {
-  type ConnectionEffects,
   FAILOVER_CLOSE_REASONS,
   type FailoverCloseReason,
   hasSessionMoved,
   LEADERLESS_TIMEOUT_MS,
   type LeaderTerm,
+  type RetainedConnectionEffects,
   RetainedConnections,
 } from './zab/retained-connections.ts'
 export { ServerJoinTimes } from './zab/server-join-times.ts'

@@ -1,6 +1,6 @@
 // A script for a raw connection: a test chooses the requests one by one, and reads the list of their replies.
 
-import { sessionPassword } from '@tskeeper/core'
+import { writeSessionPassword } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeCreateRequest, writeReconfigRequest } from '@tskeeper/protocol/server'
 import { RawConnection } from '../src/workload/raw-connection.ts'
 import type { Machine } from '../src/world/machine.ts'
@@ -35,7 +35,7 @@ export class RawClient {
     timeoutMs = TIMEOUT_MS,
   ) {
     const password = new Uint8Array(16)
-    if (sessionId !== 0n) sessionPassword(sessionId, password)
+    if (sessionId !== 0n) writeSessionPassword(sessionId, password)
     const fail = (error: unknown) => network.world.fail(error)
     this.connection = new RawConnection(
       { network, machine, sessionTimeoutMs: timeoutMs, onViolation: fail },

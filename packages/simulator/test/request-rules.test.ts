@@ -1,7 +1,7 @@
 // The counterexamples of `models/requests.pml`, on the real servers. Each test runs with its rule, and then with the rule switched
 // off. The tests of the other rules are in `failover.test.ts` and `peers/observer-master.test.ts`.
 
-import { SessionCheck, SessionTracker, UnansweredRequests } from '@tskeeper/core'
+import { SessionCheckResult, SessionTracker, UnansweredRequests } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { ForwardedRequests, Handshake, ProposingPipeline } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
@@ -84,7 +84,7 @@ async function raceOfWrites() {
 
 test('a leader refuses a late write from the member that the session has left (rule owner-only)', async () => {
   expect(await raceOfWrites()).toEqual({ isOldWritten: false, answers: ['/new'] })
-  plant(SessionTracker, 'check', () => () => SessionCheck.OK)
+  plant(SessionTracker, 'check', () => () => SessionCheckResult.OK)
   expect(await raceOfWrites()).toEqual({ isOldWritten: true, answers: ['/old'] })
 })
 

@@ -67,7 +67,7 @@ export async function fillUnknownMemberStatuses(
   return { ...forecast, members: forecast.members.map((member) => selfReports.find(({ id }) => id === member.id) ?? member) }
 }
 
-/** Whether the queried server and its leader treat a backup from another cluster as `restore-mark.ts` describes. */
+/** Whether the queried server and its leader treat a backup from another cluster as `restore-epoch-rules.ts` describes. */
 export function skipsEpochsOnRestore({ skips_epochs, members, leader_id }: RestoreStatus): boolean {
   return skips_epochs === true && !/^tskeeper 0\.[0-5]\./.test(members.find(({ id }) => id === leader_id)?.software ?? '')
 }

@@ -13,7 +13,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { SnapshotFormat } from '@tskeeper/storage/snapshot/snapshot-format'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { TreeChanges } from '../../../core/src/database/tree-changes.ts'
+import { TreeMutator } from '../../../core/src/database/tree-mutator.ts'
 import { beginBackup, beginSnapshot, SeededRandom } from '../../../core/src/index.ts'
 import { logBytes } from '../../../history/test/sample-directory.ts'
 import { writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
@@ -136,7 +136,7 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     history.apply({ type: Op.create, txn: history.creation('/planted') })
     const zxid = history.apply({ type: Op.setACL, txn: { path: '/planted', acl: OPEN_ACL, version: 1 } })
     history.grow(2)
-    const bug = vi.spyOn(TreeChanges.prototype, 'setAcl').mockReturnValue(0)
+    const bug = vi.spyOn(TreeMutator.prototype, 'setAcl').mockReturnValue(0)
     onTestFinished(() => bug.mockRestore())
     const { code, mismatches, replayed } = await history.verify()
     expect([code, replayed.count]).toEqual([1, history.logs.flat().length])
@@ -149,8 +149,8 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     history.write = () =>
       void history.apply({ type: Op.setData, txn: { path: '/hot', data: null, version: history.logs.flat().length } })
     history.grow(2)
-    const setData = Reflect.get(TreeChanges.prototype, 'setData')
-    const bug = vi.spyOn(TreeChanges.prototype, 'setData').mockImplementation(function (this: TreeChanges, ...args) {
+    const setData = Reflect.get(TreeMutator.prototype, 'setData')
+    const bug = vi.spyOn(TreeMutator.prototype, 'setData').mockImplementation(function (this: TreeMutator, ...args) {
       args[5] += 1
       return setData.apply(this, args)
     })

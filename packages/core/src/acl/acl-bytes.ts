@@ -14,7 +14,7 @@ const OPEN_ACL_WORDS = Int32Array.from({ length: OPEN_ACL_BYTES.length >> 2 }, (
 const OPEN_ACL_LAST_WORD = openAclView.getInt32(OPEN_ACL_BYTES.length - 4)
 
 /** The minimum size of an encoded ACL entry: the permissions and two empty strings. */
-export const ACL_BYTES_MIN = 12
+export const ACL_ENTRY_BYTES_MIN = 12
 
 /** Skips the open ACL if it comes next in `input`. Otherwise reads nothing and returns false. */
 export function skipOpenAcl(input: ByteReader): boolean {
@@ -31,7 +31,7 @@ export function skipOpenAcl(input: ByteReader): boolean {
 
 /** Reads a vector of ACL entries. Returns null for a null vector. */
 export function readAclList(input: ByteReader): AclList | null {
-  const count = input.readCount(ACL_BYTES_MIN)
+  const count = input.readCount(ACL_ENTRY_BYTES_MIN)
   if (count < 0) return null
   const list: Acl[] = []
   for (let i = 0; i < count; i++) list.push(readAcl(input))
@@ -39,7 +39,7 @@ export function readAclList(input: ByteReader): AclList | null {
 }
 
 /** Reads an ACL from a transaction, adds a reference to it in the table, and returns its id. */
-export function readAclId(input: ByteReader, acls: AclTable): number {
+export function readAndInternAcl(input: ByteReader, acls: AclTable): number {
   return skipOpenAcl(input) ? OPEN_ACL_ID : acls.idFor(readAclList(input))
 }
 

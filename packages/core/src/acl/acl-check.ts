@@ -8,7 +8,7 @@ import { hasScheme, type Identity } from './auth-id.ts'
  *
  * Hot paths skip this call for nodes whose ACL id is `OPEN_ACL_ID`.
  */
-export function isAllowed(
+export function isAllowedByAcl(
   list: AclList,
   wantedPerms: number,
   identities: readonly Identity[],

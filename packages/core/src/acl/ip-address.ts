@@ -2,13 +2,13 @@
 // "::".
 
 /** The 16-bit groups of an address, most significant first: two for IPv4, eight for IPv6. */
-export type IpGroups = readonly number[]
+export type ParsedIpAddress = readonly number[]
 
-export const IPV4_GROUPS = 2
-export const IPV6_GROUPS = 8
+export const IPV4_GROUP_COUNT = 2
+export const IPV6_GROUP_COUNT = 8
 
 /** Parses an IPv4 or IPv6 address. Returns null if the text is neither. */
-export function parseIpAddress(text: string): IpGroups | null {
+export function parseIpAddress(text: string): ParsedIpAddress | null {
   return text.includes(':') ? parseIpv6(text) : parseIpv4(text)
 }
 
@@ -20,12 +20,12 @@ export function canonicalIpText(address: string): string {
   const zone = address.indexOf('%')
   const groups = parseIpAddress(zone < 0 ? address : address.slice(0, zone))
   if (groups === null) return address
-  if (groups.length === IPV4_GROUPS) return ipv4Text(groups)
-  if (isIpv4Mapped(groups)) return ipv4Text(groups.slice(IPV6_GROUPS - IPV4_GROUPS))
+  if (groups.length === IPV4_GROUP_COUNT) return ipv4Text(groups)
+  if (isIpv4Mapped(groups)) return ipv4Text(groups.slice(IPV6_GROUP_COUNT - IPV4_GROUP_COUNT))
   return groups.map((group) => group.toString(16)).join(':')
 }
 
-function parseIpv4(text: string): IpGroups | null {
+function parseIpv4(text: string): ParsedIpAddress | null {
   const parts = text.split('.')
   if (parts.length !== 4) return null
   const bytes: number[] = []
@@ -39,7 +39,7 @@ function parseIpv4(text: string): IpGroups | null {
   return [first * 256 + second, third * 256 + fourth]
 }
 
-export function parseIpv6(text: string): IpGroups | null {
+export function parseIpv6(text: string): ParsedIpAddress | null {
   const halves = text.split('::')
   if (halves.length > 2) return null
   const [headText = '', tailText = ''] = halves
@@ -47,7 +47,7 @@ export function parseIpv6(text: string): IpGroups | null {
   const head = parseGroups(headText, !isShortened)
   const tail = parseGroups(tailText, true)
   if (head === null || tail === null) return null
-  const missing = IPV6_GROUPS - head.length - tail.length
+  const missing = IPV6_GROUP_COUNT - head.length - tail.length
   if (isShortened) return missing < 1 ? null : [...head, ...new Array<number>(missing).fill(0), ...tail]
   return missing === 0 ? head : null
 }
@@ -70,11 +70,11 @@ function parseGroups(text: string, mayEndInIpv4: boolean): number[] | null {
 }
 
 /** Whether the address is in ::ffff:0:0/96. */
-function isIpv4Mapped(groups: IpGroups): boolean {
+function isIpv4Mapped(groups: ParsedIpAddress): boolean {
   return groups[5] === 0xffff && groups.slice(0, 5).every((group) => group === 0)
 }
 
-function ipv4Text(groups: IpGroups): string {
+function ipv4Text(groups: ParsedIpAddress): string {
   return groups.map((group) => `${group >>> 8}.${group & 255}`).join('.')
 }
 

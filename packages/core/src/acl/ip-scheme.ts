@@ -1,5 +1,5 @@
 import type { AclScheme } from './acl-scheme.ts'
-import { IPV4_GROUPS, type IpGroups, parseIpAddress } from './ip-address.ts'
+import { IPV4_GROUP_COUNT, type ParsedIpAddress, parseIpAddress } from './ip-address.ts'
 
 /**
  * The client's address. An ACL id is an address, or a network written as "address/bits". IPv4 and IPv6 never match each other.
@@ -24,7 +24,7 @@ export const ipScheme: AclScheme = {
 }
 
 interface Network {
-  readonly groups: IpGroups
+  readonly groups: ParsedIpAddress
   /** The prefix length. */
   readonly bits: number
 }
@@ -33,7 +33,7 @@ function parseNetwork(text: string): Network | null {
   const slash = text.indexOf('/')
   const groups = parseIpAddress(slash < 0 ? text : text.slice(0, slash))
   if (groups === null) return null
-  const bitsMax = groups.length === IPV4_GROUPS ? 32 : 128
+  const bitsMax = groups.length === IPV4_GROUP_COUNT ? 32 : 128
   if (slash < 0) return { groups, bits: bitsMax }
   const bitsText = text.slice(slash + 1)
   if (!BITS.test(bitsText)) return null
@@ -41,7 +41,7 @@ function parseNetwork(text: string): Network | null {
   return bits > bitsMax ? null : { groups, bits }
 }
 
-function contains(network: Network, address: IpGroups): boolean {
+function contains(network: Network, address: ParsedIpAddress): boolean {
   if (address.length !== network.groups.length) return false
   let bits = network.bits
   for (let index = 0; bits > 0; index++, bits -= 16) {
@@ -71,7 +71,7 @@ function indexNetworks(permsById: ReadonlyMap<string, number>): (identityId: str
 }
 
 /** A key that is equal for all addresses of one network. */
-function prefixOf(groups: IpGroups, bits: number): string {
+function prefixOf(groups: ParsedIpAddress, bits: number): string {
   return String.fromCharCode(bits, ...groups.map((group, index) => group >>> Math.min(Math.max(16 * (index + 1) - bits, 0), 16)))
 }
 

@@ -8,8 +8,8 @@ import { ByteWriter } from '@tskeeper/protocol/server'
 import { DATA_LENGTH, PARENT } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
 import { nodesBelow, PointInTimeWalk } from '../tree/point-in-time-walk.ts'
-import type { TreeCursor } from '../tree/tree-access.ts'
-import { NODE_FIXED_BYTES, writeNode } from './snapshot-cursor.ts'
+import type { TreeChangeListener } from '../tree/tree-interfaces.ts'
+import { NODE_FIXED_BYTES, writeSnapshotNode } from './snapshot-cursor.ts'
 
 /** The estimated heap overhead of one copy. */
 const COPY_OVERHEAD_BYTES = 256
@@ -26,13 +26,13 @@ export class BackupAbortedError extends Error {
  * Called for each copy. Returns null to allow it, or the reason why there is no memory for it. `totalBytes` is the size of all
  * copies so far.
  */
-export type CopyMemoryCheck = (bytes: number, totalBytes: number) => string | null
+export type BackupMemoryCheck = (bytes: number, totalBytes: number) => string | null
 
-export class BackupCursor implements TreeCursor {
+export class BackupCursor implements TreeChangeListener {
   private readonly tree: DataTree
   /** See `SnapshotStart`. */
   private readonly placeholderId: number
-  private readonly allowance: CopyMemoryCheck
+  private readonly allowance: BackupMemoryCheck
   private readonly walk: PointInTimeWalk
   /** Copies of the nodes that changed before they were written, by node number. */
   private readonly changed: Map<number, Uint8Array> = new Map()
@@ -49,7 +49,7 @@ export class BackupCursor implements TreeCursor {
   private failure: BackupAbortedError | null = null
 
   /** Must not be called while a transaction is half applied. */
-  constructor(tree: DataTree, placeholderId: number, allowance: CopyMemoryCheck) {
+  constructor(tree: DataTree, placeholderId: number, allowance: BackupMemoryCheck) {
     this.tree = tree
     this.placeholderId = placeholderId
     this.allowance = allowance
@@ -102,7 +102,7 @@ export class BackupCursor implements TreeCursor {
     const parent = tree.nodes.getInt(node, PARENT)
     while (open.length > 1 && open.at(-1) !== parent) this.leaveSubtree()
     open.push(node)
-    if (ready.isEmpty && !this.changed.has(node)) writeNode(tree, node, this.placeholderId, out)
+    if (ready.isEmpty && !this.changed.has(node)) writeSnapshotNode(tree, node, this.placeholderId, out)
     else ready.push(this.takeCopy(node))
   }
 
@@ -135,7 +135,7 @@ export class BackupCursor implements TreeCursor {
   private copyOf(node: number): Uint8Array {
     const { nodes } = this.tree
     const out = new ByteWriter(NODE_FIXED_BYTES + nodes.pathLength(node) + nodes.getInt(node, DATA_LENGTH))
-    writeNode(this.tree, node, this.placeholderId, out)
+    writeSnapshotNode(this.tree, node, this.placeholderId, out)
     const bytes = out.bytes.length + COPY_OVERHEAD_BYTES
     this.copiedBytes += bytes
     const shortage = this.allowance(bytes, this.copiedBytes)

@@ -9,12 +9,12 @@ import {
   Op,
   ttlOwner,
 } from '@tskeeper/protocol/server'
-import { readAclId } from '../acl/acl-bytes.ts'
+import { readAndInternAcl } from '../acl/acl-bytes.ts'
 import type { AclTable } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import { KIND_CONTAINER, KIND_EPHEMERAL, KIND_PERSISTENT, KIND_TTL } from '../nodes/node-fields.ts'
 import { NewNode } from '../tree/new-node.ts'
-import type { TreeChanges } from './tree-changes.ts'
+import type { TreeMutator } from './tree-mutator.ts'
 
 export class ChangeApplier {
   /** The node that the last change created or modified, or 0. */
@@ -22,7 +22,7 @@ export class ChangeApplier {
   /** The transaction's offset in the reader's bytes. The session id is at that offset. */
   transactionStart = 0
   readonly reader: ByteReader
-  private readonly changes: TreeChanges
+  private readonly changes: TreeMutator
   private readonly acls: AclTable
   private readonly areExtendedTypesEnabled: boolean
   /** Offset of the last created path in the reader's bytes. A check op also sets it, since `createIfNotExists` may be logged as one. */
@@ -30,7 +30,7 @@ export class ChangeApplier {
   private pathLength = 0
   private readonly newNode = new NewNode()
 
-  constructor(reader: ByteReader, changes: TreeChanges, acls: AclTable, areExtendedTypesEnabled: boolean) {
+  constructor(reader: ByteReader, changes: TreeMutator, acls: AclTable, areExtendedTypesEnabled: boolean) {
     this.reader = reader
     this.changes = changes
     this.acls = acls
@@ -72,7 +72,7 @@ export class ChangeApplier {
     newNode.pathStart = reader.sliceStart
     newNode.dataLength = reader.readSlice()
     newNode.dataStart = reader.sliceStart
-    newNode.aclId = readAclId(reader, this.acls)
+    newNode.aclId = readAndInternAcl(reader, this.acls)
     newNode.zxid = zxid
     newNode.timeMs = timeMs
     newNode.kind = kind
@@ -118,7 +118,7 @@ export class ChangeApplier {
     const { reader, changes } = this
     const length = Math.max(reader.readSlice(), 0)
     const start = reader.sliceStart
-    const aclId = readAclId(reader, this.acls)
+    const aclId = readAndInternAcl(reader, this.acls)
     const code = changes.setAcl(reader, start, length, aclId, reader.readInt())
     this.node = changes.changed
     return code

@@ -11,7 +11,7 @@ import {
   ownerKind,
 } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID, PLACEHOLDER_ACL } from '../acl/acl-table.ts'
-import { isCompact } from '../nodes/compact-node-table.ts'
+import { isCompactNode } from '../nodes/compact-node-table.ts'
 import {
   AVERSION,
   CHILD_COUNT,
@@ -29,7 +29,7 @@ import {
 } from '../nodes/node-fields.ts'
 import { SiblingOrder } from '../nodes/sibling-order.ts'
 import { NewNode } from '../tree/new-node.ts'
-import { BackupCursor, type CopyMemoryCheck } from './backup-cursor.ts'
+import { BackupCursor, type BackupMemoryCheck } from './backup-cursor.ts'
 import type { Database } from './database.ts'
 import { SnapshotCursor } from './snapshot-cursor.ts'
 import type { SnapshotAclList, SnapshotDigest, SnapshotSession, SnapshotSource, SnapshotTarget } from './snapshot-io.ts'
@@ -54,7 +54,7 @@ export function beginSnapshot(
 }
 
 /** Begins a backup: an exact snapshot of the current state, which needs no log. Later changes do not appear in it. */
-export function beginBackup(database: Database, allowance: CopyMemoryCheck = () => null): SnapshotSource {
+export function beginBackup(database: Database, allowance: BackupMemoryCheck = () => null): SnapshotSource {
   assert(database.unfinished === null, 'a backup must not begin while a transaction is half applied')
   const digest = digestOf(database)
   const placeholderId = database.acls.lastId + 1
@@ -151,7 +151,7 @@ export class DatabaseRestorer implements SnapshotTarget {
     if (node.pathLength > 0) this.order.place(restored, czxid)
     if (node.aclId === MISSING_ACL_ID) this.database.restoredWithoutAcl.push(tree.path(restored))
     // A compact node already has its whole Stat.
-    if (isCompact(restored)) return
+    if (isCompactNode(restored)) return
     const { nodes } = tree
     nodes.setNumber(restored, CZXID, czxid)
     nodes.setNumber(restored, MZXID, mzxid)

@@ -3,12 +3,12 @@ import type { DataTree } from '../tree/data-tree.ts'
 import type { WatchTable } from '../watch/watch-table.ts'
 import type { MultiApplier } from './multi-applier.ts'
 import type { RecentChanges } from './recent-changes.ts'
-import type { TreeChanges } from './tree-changes.ts'
+import type { TreeMutator } from './tree-mutator.ts'
 
 /** The members of `Database` that its helpers use while a transaction is applied. They are documented there. */
 export interface DatabaseState {
   readonly tree: DataTree
-  readonly changes: TreeChanges
+  readonly changes: TreeMutator
   readonly recent: RecentChanges
   readonly watches: WatchTable
   readonly sessions: Map<bigint, number>

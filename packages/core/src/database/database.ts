@@ -14,7 +14,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { AclTable, MISSING_ACL_ID, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
-import { finishSteps, type Steps } from '../lib/stepwise-work.ts'
+import { runRemainingSteps, type Steps } from '../lib/stepwise-work.ts'
 import type { ChangeHints } from '../nodes/change-hints.ts'
 import { type Crc32, portableCrc32 } from '../nodes/node-digest.ts'
 import { ACL_ID, AVERSION, MTIME, MZXID, PZXID } from '../nodes/node-fields.ts'
@@ -27,8 +27,8 @@ import type { DatabaseState } from './database-state.ts'
 import { isLongTransaction, LongTransaction } from './long-transaction.ts'
 import { MultiApplier } from './multi-applier.ts'
 import { RecentChanges } from './recent-changes.ts'
-import { endSession } from './session-end.ts'
-import { TreeChanges } from './tree-changes.ts'
+import { applyCloseSession } from './session-end.ts'
+import { TreeMutator } from './tree-mutator.ts'
 import { WriteOutcomes } from './write-outcomes.ts'
 
 export interface DatabaseOptions {
@@ -77,7 +77,7 @@ const TWO_TO_32 = 4294967296
 
 export class Database implements DatabaseState {
   readonly tree: DataTree
-  readonly changes: TreeChanges
+  readonly changes: TreeMutator
   readonly recent: RecentChanges
   readonly outcomes: WriteOutcomes = new WriteOutcomes(this)
   readonly acls: AclTable = new AclTable()
@@ -142,7 +142,7 @@ export class Database implements DatabaseState {
       isShared: options.isShared ?? false,
     })
     this.recent = new RecentChanges(this.tree, options.recentBytesMax ?? 0)
-    this.changes = new TreeChanges(this.tree, this.watches, this.recent)
+    this.changes = new TreeMutator(this.tree, this.watches, this.recent)
     this.applier = new ChangeApplier(this.reader, this.changes, this.acls, options.areExtendedTypesEnabled)
     this.multi = new MultiApplier(this.applier, this.tree.nodes)
   }
@@ -158,7 +158,7 @@ export class Database implements DatabaseState {
 
   /**
    * The zxid at which an operator restored this tree from a backup, or 0. It is the pzxid of `/zookeeper/config`, and is later than
-   * `lastZxid` while epochs remain to be skipped: see `restore-mark.ts`.
+   * `lastZxid` while epochs remain to be skipped: see `restore-epoch-rules.ts`.
    */
   get restoredAt(): number {
     const node = this.find(CONFIG_PATH)
@@ -363,7 +363,7 @@ export class Database implements DatabaseState {
         this.sessions.set(this.sessionId, reader.readInt())
         return ErrorCode.OK
       case Op.closeSession:
-        finishSteps(endSession(this, reader, Number.POSITIVE_INFINITY))
+        runRemainingSteps(applyCloseSession(this, reader, Number.POSITIVE_INFINITY))
         return ErrorCode.OK
       case Op.multi:
         // A failed multi has no hints. If there are hints, the search for a failed op can be skipped.

@@ -9,12 +9,12 @@ import type { ByteArea } from '../lib/byte-area.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { type Steps, YIELD_TO_EVENT_LOOP } from '../lib/stepwise-work.ts'
 import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
-import { type DataTree, parentLengthOf } from '../tree/data-tree.ts'
-import { NODES_PER_CHANGE } from '../tree/read-operations.ts'
-import { isBelowReserved } from '../tree/reserved-paths.ts'
+import { type DataTree, parentPathLength } from '../tree/data-tree.ts'
+import { CHANGE_COST_IN_NODE_VISITS } from '../tree/read-operations.ts'
+import { isBelowZookeeperNode } from '../tree/reserved-paths.ts'
 import type { Watcher } from '../watch/watcher.ts'
 import type { DatabaseState } from './database-state.ts'
-import { endSession } from './session-end.ts'
+import { applyCloseSession } from './session-end.ts'
 
 /** The number of steps in one slice of `DataTree.sliceNodes` nodes. */
 const STEPS_PER_SLICE = 8
@@ -34,11 +34,11 @@ export function ephemeralCountOf(tree: DataTree, sessionId: bigint): number {
 
 /** Whether this many changes take too long for one turn of the event loop. */
 export function isLongTransaction(tree: DataTree, changeCount: number): boolean {
-  return changeCount * NODES_PER_CHANGE > SHORT_SLICES_MAX * tree.sliceNodes
+  return changeCount * CHANGE_COST_IN_NODE_VISITS > SHORT_SLICES_MAX * tree.sliceNodes
 }
 
 export function changesPerStep(tree: DataTree): number {
-  return Math.ceil(tree.sliceNodes / STEPS_PER_SLICE / NODES_PER_CHANGE)
+  return Math.ceil(tree.sliceNodes / STEPS_PER_SLICE / CHANGE_COST_IN_NODE_VISITS)
 }
 
 export class LongTransaction {
@@ -63,7 +63,7 @@ export class LongTransaction {
   touches({ bytes, view }: ByteArea, start: number, length: number): boolean {
     if (!this.isChanging) return false
     // Paths below /zookeeper always count as touched, because any change may alter a quota's usage node.
-    return isBelowReserved(bytes, start, length) || this.touched.first(this.tree.readers.hashOf(view, start, length)) !== 0
+    return isBelowZookeeperNode(bytes, start, length) || this.touched.first(this.tree.readers.hashOf(view, start, length)) !== 0
   }
 
   /**
@@ -106,7 +106,7 @@ export class LongTransaction {
       if (type === Op.check) continue
       this.touch(tree.readers.hashOf(view, sliceStart, pathLength))
       if (type === Op.setData) continue
-      this.touch(tree.readers.hashOf(view, sliceStart, Math.max(parentLengthOf(view, sliceStart, pathLength), 0)))
+      this.touch(tree.readers.hashOf(view, sliceStart, Math.max(parentPathLength(view, sliceStart, pathLength), 0)))
     }
     reader.position = begin
     this.isChanging = true
@@ -118,7 +118,7 @@ export class LongTransaction {
     // starts meanwhile.
     while (tree.readers.count > 0 && !(yield YIELD_TO_EVENT_LOOP));
     yield* this.collectOwnedPaths(database.sessionId)
-    yield* endSession(database, this.reader, changesPerStep(tree))
+    yield* applyCloseSession(database, this.reader, changesPerStep(tree))
     return ErrorCode.OK
   }
 

@@ -4,11 +4,11 @@
 import { type ByteWriter, EventType, REPLY_HEADER_SIZE, RESUMPTION_BYTES_MAX, utf8Bytes } from '@tskeeper/protocol/server'
 import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, byteAreaOf, hasSameBytes, writeSlice } from '../lib/byte-area.ts'
-import { hashEnd, hashStep } from '../lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../lib/path-hash.ts'
 import { ACL_ID, CZXID, MZXID } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import type { Database } from './database.ts'
-import { ChangeField, type ChangePage } from './recent-changes-page.ts'
+import { ChangeRecordOffset, type RecentChangesPage } from './recent-changes-page.ts'
 
 /** Once the reply has this size, further events omit their node's value, to leave space for the remaining events. */
 const VALUE_BYTES_MAX = RESUMPTION_BYTES_MAX / 2
@@ -74,7 +74,7 @@ export class MissedEvents {
 
   private add(path: string, isRecursive: boolean): void {
     const { bytes, view } = byteAreaOf(utf8Bytes(path))
-    const hash = hashEnd(hashStep(this.database.options.hashSeed, view, 0, bytes.length))
+    const hash = finalizePathHash(updatePathHash(this.database.options.hashSeed, view, 0, bytes.length))
     this.byHash.set(hash, [...(this.byHash.get(hash) ?? []), { bytes, view, isRecursive }])
   }
 
@@ -88,18 +88,18 @@ export class MissedEvents {
   }
 
   /** Returns false if the reply has become too long, or must not be sent. */
-  private writePage(page: ChangePage): boolean {
+  private writePage(page: RecentChangesPage): boolean {
     this.pageCount++
     const { view, position: end } = page.records
-    for (let at = 0; at < end; at += view.getInt32(at + ChangeField.LENGTH))
-      if (view.getFloat64(at + ChangeField.ZXID) > this.watches.since && !page.isOutcome(at)) this.writeChange(page, at)
+    for (let at = 0; at < end; at += view.getInt32(at + ChangeRecordOffset.LENGTH))
+      if (view.getFloat64(at + ChangeRecordOffset.ZXID) > this.watches.since && !page.isOutcome(at)) this.writeChange(page, at)
     return !this.isWithdrawn && REPLY_HEADER_SIZE + this.out.position - this.begin <= RESUMPTION_BYTES_MAX
   }
 
   /** The same events as `WatchTable` sends: one for the node, then one for the children of its parent. */
-  private writeChange(page: ChangePage, at: number): void {
+  private writeChange(page: RecentChangesPage, at: number): void {
     const { view } = page.records
-    const length = view.getInt32(at + ChangeField.PATH_LENGTH)
+    const length = view.getInt32(at + ChangeRecordOffset.PATH_LENGTH)
     const found = { isNodeWatched: false, isTreeWatched: false, watchedParentLength: 0, hash: 0, parentHash: 0 }
     page.eachPrefix(at, this.database.options.hashSeed, (hash, prefixLength) => {
       found.parentHash = found.hash
@@ -108,14 +108,15 @@ export class MissedEvents {
       const paths = this.byHash.get(hash)
       if (paths === undefined) return
       for (const path of paths) {
-        if (path.bytes.length !== prefixLength || !hasSameBytes(path.view, 0, view, at + ChangeField.PATH, prefixLength)) continue
+        if (path.bytes.length !== prefixLength || !hasSameBytes(path.view, 0, view, at + ChangeRecordOffset.PATH, prefixLength))
+          continue
         if (path.isRecursive) found.isTreeWatched = true
         else if (prefixLength === length) found.isNodeWatched = true
         else found.watchedParentLength = prefixLength
       }
     })
-    const type = view.getInt32(at + ChangeField.TYPE)
-    if (!this.mayRead(page, view.getInt32(at + ChangeField.ACL_ID))) {
+    const type = view.getInt32(at + ChangeRecordOffset.TYPE)
+    if (!this.mayRead(page, view.getInt32(at + ChangeRecordOffset.ACL_ID))) {
       // A deletion carries the node's last ACL.
       if (type === EventType.nodeDeleted && this.written.has(found.hash)) this.isWithdrawn = true
       if (found.isNodeWatched && this.isValueReadableNow(page, at, length)) this.isWithdrawn = true
@@ -124,52 +125,52 @@ export class MissedEvents {
       this.writeEvent(page, at, type, length, found.isNodeWatched && this.mayHaveValue(page, at, length))
     }
     if (found.watchedParentLength === 0 || type === EventType.nodeDataChanged) return
-    if (!this.mayRead(page, view.getInt32(at + ChangeField.PARENT_ACL_ID))) return
+    if (!this.mayRead(page, view.getInt32(at + ChangeRecordOffset.PARENT_ACL_ID))) return
     this.written.add(found.parentHash)
     this.writeEvent(page, at, EventType.nodeChildrenChanged, found.watchedParentLength, false)
   }
 
-  private writeEvent(page: ChangePage, at: number, type: number, pathLength: number, hasValue: boolean): void {
+  private writeEvent(page: RecentChangesPage, at: number, type: number, pathLength: number, hasValue: boolean): void {
     const { records } = page
     const { tree } = this.database
-    const node = tree.find(records.view, at + ChangeField.PATH, pathLength)
+    const node = tree.find(records.view, at + ChangeRecordOffset.PATH, pathLength)
     if (node !== 0 && !this.mayRead(page, tree.nodes.getInt(node, ACL_ID))) this.isWithdrawn = true
     const { out } = this
     out.writeInt(type)
-    out.writeNumber(records.view.getFloat64(at + ChangeField.ZXID))
+    out.writeNumber(records.view.getFloat64(at + ChangeRecordOffset.ZXID))
     out.writeInt(pathLength)
-    writeSlice(out, records, at + ChangeField.PATH, pathLength)
+    writeSlice(out, records, at + ChangeRecordOffset.PATH, pathLength)
     out.writeBoolean(hasValue)
-    const valueAt = ChangeField.PATH + pathLength
-    if (hasValue) writeSlice(out, records, at + valueAt, records.view.getInt32(at + ChangeField.LENGTH) - valueAt)
+    const valueAt = ChangeRecordOffset.PATH + pathLength
+    if (hasValue) writeSlice(out, records, at + valueAt, records.view.getInt32(at + ChangeRecordOffset.LENGTH) - valueAt)
   }
 
   /** Whether this change wrote the node's present value, and the client may now read it. */
-  private isValueReadableNow(page: ChangePage, at: number, pathLength: number): boolean {
+  private isValueReadableNow(page: RecentChangesPage, at: number, pathLength: number): boolean {
     const { view } = page.records
     const { tree } = this.database
-    const node = tree.find(view, at + ChangeField.PATH, pathLength)
-    if (node === 0 || tree.nodes.getNumber(node, MZXID) !== view.getFloat64(at + ChangeField.ZXID)) return false
+    const node = tree.find(view, at + ChangeRecordOffset.PATH, pathLength)
+    if (node === 0 || tree.nodes.getNumber(node, MZXID) !== view.getFloat64(at + ChangeRecordOffset.ZXID)) return false
     return this.mayRead(page, tree.nodes.getInt(node, ACL_ID))
   }
 
-  private mayHaveValue(page: ChangePage, at: number, pathLength: number): boolean {
+  private mayHaveValue(page: RecentChangesPage, at: number, pathLength: number): boolean {
     const { view } = page.records
-    if (view.getInt32(at + ChangeField.LENGTH) === ChangeField.PATH + pathLength) return false
+    if (view.getInt32(at + ChangeRecordOffset.LENGTH) === ChangeRecordOffset.PATH + pathLength) return false
     if (this.out.position - this.begin > VALUE_BYTES_MAX) return false
     // For a deleted node, check the ACL of the nearest existing ancestor. A node created after the change is a different node.
     const { tree } = this.database
-    const zxid = view.getFloat64(at + ChangeField.ZXID)
+    const zxid = view.getFloat64(at + ChangeRecordOffset.ZXID)
     for (let length = pathLength; ; length--) {
-      if (length > 0 && length < pathLength && view.getUint8(at + ChangeField.PATH + length) !== SLASH) continue
-      const node = tree.find(view, at + ChangeField.PATH, length)
+      if (length > 0 && length < pathLength && view.getUint8(at + ChangeRecordOffset.PATH + length) !== SLASH) continue
+      const node = tree.find(view, at + ChangeRecordOffset.PATH, length)
       if (node === 0) continue
       if (!this.mayRead(page, tree.nodes.getInt(node, ACL_ID))) return false
       if (length <= 1 || tree.nodes.getNumber(node, CZXID) <= zxid) return true
     }
   }
 
-  private mayRead(page: ChangePage, aclId: number): boolean {
+  private mayRead(page: RecentChangesPage, aclId: number): boolean {
     if (aclId === OPEN_ACL_ID) return true
     const verdict = this.verdicts.get(aclId) ?? this.watches.mayRead(page.acls.get(aclId) ?? this.database.acls.list(aclId))
     this.verdicts.set(aclId, verdict)

@@ -3,16 +3,24 @@
 //    0 int length of the record    4 int EventType    8 double zxid    16 int ACL id    20 int ACL id of the parent
 //   24 string path | buffer data, Stat (unless the node was deleted, or its data is too long)
 //
-// A record of the type `WRITE_OUTCOME_TYPE` has the result of a write instead: see write-outcomes.ts.
+// A record of the type `WRITE_OUTCOME_RECORD_TYPE` has the result of a write instead: see write-outcomes.ts.
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
-import { hashEnd, hashStep } from '../lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../lib/path-hash.ts'
 
-export const ChangeField = { LENGTH: 0, TYPE: 4, ZXID: 8, ACL_ID: 16, PARENT_ACL_ID: 20, PATH_LENGTH: 24, PATH: 28 } as const
+export const ChangeRecordOffset = {
+  LENGTH: 0,
+  TYPE: 4,
+  ZXID: 8,
+  ACL_ID: 16,
+  PARENT_ACL_ID: 20,
+  PATH_LENGTH: 24,
+  PATH: 28,
+} as const
 
 /** The record type of a write's result. It differs from every `EventType`. */
-export const WRITE_OUTCOME_TYPE = -2
+export const WRITE_OUTCOME_RECORD_TYPE = -2
 
 /** The size of a page, which is enough for a record with the longest path. */
 export const CHANGE_PAGE_BYTES: number = 128 * 1024
@@ -22,7 +30,7 @@ const ACL_ENTRY_BYTES = 100
 const FILTER_BITS = 1 << 16
 const SLASH = 0x2f
 
-export class ChangePage {
+export class RecentChangesPage {
   readonly records: ByteWriter = new ByteWriter(CHANGE_PAGE_BYTES)
   /** The ACLs that the records refer to, except the open one. The ACL table may drop them when their nodes are deleted. */
   readonly acls: Map<number, AclList> = new Map()
@@ -47,7 +55,7 @@ export class ChangePage {
   }
 
   isOutcome(at: number): boolean {
-    return this.records.view.getInt32(at + ChangeField.TYPE) === WRITE_OUTCOME_TYPE
+    return this.records.view.getInt32(at + ChangeRecordOffset.TYPE) === WRITE_OUTCOME_RECORD_TYPE
   }
 
   keepAcl(id: number, list: AclList): void {
@@ -66,15 +74,15 @@ export class ChangePage {
   /** Calls `visit` with the hash and length of each prefix of the record's path, from the root down to the node itself. */
   eachPrefix(at: number, seed: number, visit: (hash: number, length: number) => void): void {
     const { bytes, view } = this.records
-    const start = at + ChangeField.PATH
-    const length = view.getInt32(at + ChangeField.PATH_LENGTH)
+    const start = at + ChangeRecordOffset.PATH
+    const length = view.getInt32(at + ChangeRecordOffset.PATH_LENGTH)
     let state = seed
     let hashed = 0
     for (let end = 1; end <= length; end++) {
       if (end > 1 && end < length && bytes[start + end] !== SLASH) continue
-      state = hashStep(state, view, start + hashed, start + end)
+      state = updatePathHash(state, view, start + hashed, start + end)
       hashed = end
-      visit(hashEnd(state), end)
+      visit(finalizePathHash(state), end)
     }
   }
 

@@ -12,7 +12,7 @@ import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, copyBytes } from '../lib/byte-area.ts'
 import { ACL_ID, DATA_LENGTH, PARENT, STAT_BYTES } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { CHANGE_PAGE_BYTES, ChangeField, ChangePage } from './recent-changes-page.ts'
+import { CHANGE_PAGE_BYTES, ChangeRecordOffset, RecentChangesPage } from './recent-changes-page.ts'
 
 /** Longer data is not recorded, because a few such writes would evict everything else. */
 const DATA_BYTES_MAX = 16 * 1024
@@ -21,7 +21,7 @@ const OWNED_COUNT_MAX = 5_000
 
 export class RecentChanges {
   /** The pages of records, oldest first. */
-  readonly pages: ChangePage[] = []
+  readonly pages: RecentChangesPage[] = []
   readonly pageCountMax: number
   /** The pages contain the result of every tracked write after this zxid. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
@@ -35,7 +35,7 @@ export class RecentChanges {
   private requesters: Set<bigint> | null = null
   private isRecording: boolean
   private readonly tree: DataTree
-  private newest: ChangePage | null = null
+  private newest: RecentChangesPage | null = null
 
   constructor(tree: DataTree, bytesMax: number) {
     this.tree = tree
@@ -117,7 +117,7 @@ export class RecentChanges {
     const { nodes, acls } = this.tree
     const dataLength = nodes.getInt(node, DATA_LENGTH)
     const hasValue = type !== EventType.nodeDeleted && dataLength <= DATA_BYTES_MAX
-    const size = ChangeField.PATH + length + (hasValue ? 4 + dataLength + STAT_BYTES : 0)
+    const size = ChangeRecordOffset.PATH + length + (hasValue ? 4 + dataLength + STAT_BYTES : 0)
     const page = this.pageWithSpace(size)
     const aclId = nodes.getInt(node, ACL_ID)
     const parentAclId = type === EventType.nodeDataChanged ? OPEN_ACL_ID : nodes.getInt(nodes.getInt(node, PARENT), ACL_ID)
@@ -125,14 +125,14 @@ export class RecentChanges {
     if (parentAclId !== OPEN_ACL_ID) page.keepAcl(parentAclId, acls.list(parentAclId))
     const out = page.records
     const { view, position: at } = out
-    view.setInt32(at + ChangeField.LENGTH, size)
-    view.setInt32(at + ChangeField.TYPE, type)
-    view.setFloat64(at + ChangeField.ZXID, zxid)
-    view.setInt32(at + ChangeField.ACL_ID, aclId)
-    view.setInt32(at + ChangeField.PARENT_ACL_ID, parentAclId)
-    view.setInt32(at + ChangeField.PATH_LENGTH, length)
-    copyBytes(path, start, out, at + ChangeField.PATH, length)
-    out.position = at + ChangeField.PATH + length
+    view.setInt32(at + ChangeRecordOffset.LENGTH, size)
+    view.setInt32(at + ChangeRecordOffset.TYPE, type)
+    view.setFloat64(at + ChangeRecordOffset.ZXID, zxid)
+    view.setInt32(at + ChangeRecordOffset.ACL_ID, aclId)
+    view.setInt32(at + ChangeRecordOffset.PARENT_ACL_ID, parentAclId)
+    view.setInt32(at + ChangeRecordOffset.PATH_LENGTH, length)
+    copyBytes(path, start, out, at + ChangeRecordOffset.PATH, length)
+    out.position = at + ChangeRecordOffset.PATH + length
     if (zxid > page.lastZxid) page.lastZxid = zxid
     if (!hasValue) return
     nodes.writeData(node, out)
@@ -140,10 +140,10 @@ export class RecentChanges {
   }
 
   /** The page for a new record of `size` bytes. If the buffer is full, its oldest page is reused. */
-  pageWithSpace(size: number): ChangePage {
+  pageWithSpace(size: number): RecentChangesPage {
     const { newest, pages } = this
     if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
-    const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new ChangePage()
+    const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new RecentChangesPage()
     this.forgetChangesUpTo(page.lastZxid)
     if (page.lastOutcomeZxid > this.outcomesAfter) this.outcomesAfter = page.lastOutcomeZxid
     page.clear()

@@ -51,7 +51,7 @@ function hashOf(text: string, factor: number): number {
 }
 
 /** Whether the outcome of `endRestoredSessions` depends on further writes to `present`. */
-export function sharesSessions(backup: Database, present: Database, policy: SessionClosePolicy): boolean {
+export function restoreDependsOnLiveSessions(backup: Database, present: Database, policy: SessionClosePolicy): boolean {
   return policy === 'changed' && [...backup.sessions.keys()].some((id) => present.sessions.has(id))
 }
 
@@ -66,7 +66,7 @@ export function* endRestoredSessions(
   zxid: number,
 ): Steps<number> {
   let ended = policy === 'all' ? [...backup.sessions.keys()] : []
-  if (sharesSessions(backup, present, policy)) {
+  if (restoreDependsOnLiveSessions(backup, present, policy)) {
     const [then, now] = [yield* EphemeralChecksums.of(backup), yield* EphemeralChecksums.of(present)]
     ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
   }

@@ -9,7 +9,7 @@ import type { DatabaseState } from './database-state.ts'
  * It deletes the paths that the transaction lists and all nodes that the session owns. The two sets differ only if the list is missing, or
  * if a fuzzy snapshot contains parts of later transactions.
  */
-export function* endSession(database: DatabaseState, reader: ByteReader, changesPerStep: number): Steps {
+export function* applyCloseSession(database: DatabaseState, reader: ByteReader, changesPerStep: number): Steps {
   const { sessionId, appliedZxid } = database
   yield* deleteListedOthers(database, reader, changesPerStep)
   const deletion = database.changes.beginOwnedDeletion(sessionId, appliedZxid)

@@ -6,8 +6,8 @@
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID } from '../acl/acl-table.ts'
-import { copyLong } from '../lib/byte-area.ts'
-import { isCompact } from '../nodes/compact-node-table.ts'
+import { copyInt64 } from '../lib/byte-area.ts'
+import { isCompactNode } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -95,12 +95,12 @@ export class SnapshotCursor {
   private write(node: number, out: ByteWriter): void {
     const dataLength = this.tree.nodes.getInt(node, DATA_LENGTH)
     if (dataLength > this.dataBytesMax) this.onLongData(this.tree.path(node), dataLength)
-    writeNode(this.tree, node, this.start.placeholderId, out)
+    writeSnapshotNode(this.tree, node, this.start.placeholderId, out)
   }
 }
 
 /** Appends a node in snapshot format. */
-export function writeNode({ nodes }: DataTree, node: number, placeholderId: number, out: ByteWriter): void {
+export function writeSnapshotNode({ nodes }: DataTree, node: number, placeholderId: number, out: ByteWriter): void {
   const pathLength = nodes.pathLength(node)
   const dataLength = nodes.getInt(node, DATA_LENGTH)
   out.ensure(NODE_FIXED_BYTES + pathLength + dataLength)
@@ -112,7 +112,7 @@ export function writeNode({ nodes }: DataTree, node: number, placeholderId: numb
   out.position += dataLength
   const aclId = nodes.getInt(node, ACL_ID)
   out.writeNumber(aclId === MISSING_ACL_ID ? placeholderId : Math.min(aclId, placeholderId))
-  if (isCompact(node)) writePlainStat(nodes.getNumber(node, CZXID), nodes.getNumber(node, CTIME), out)
+  if (isCompactNode(node)) writePlainStat(nodes.getNumber(node, CZXID), nodes.getNumber(node, CTIME), out)
   else writeRecordStat(nodes.page(node), nodes.offset(node), out)
 }
 
@@ -132,14 +132,14 @@ const PLAIN_ZERO_WORDS = 5
 function writeRecordStat(page: DataView, at: number, out: ByteWriter): void {
   const { view } = out
   const to = out.position
-  copyLong(page, at + CZXID, view, to)
-  copyLong(page, at + MZXID, view, to + 8)
-  copyLong(page, at + CTIME, view, to + 16)
-  copyLong(page, at + MTIME, view, to + 24)
+  copyInt64(page, at + CZXID, view, to)
+  copyInt64(page, at + MZXID, view, to + 8)
+  copyInt64(page, at + CTIME, view, to + 16)
+  copyInt64(page, at + MTIME, view, to + 24)
   view.setInt32(to + 32, page.getInt32(at + VERSION))
   view.setInt32(to + 36, page.getInt32(at + PERSISTED_CVERSION))
   view.setInt32(to + 40, page.getInt32(at + AVERSION))
-  copyLong(page, at + STORED_OWNER, view, to + 44)
-  copyLong(page, at + PZXID, view, to + 52)
+  copyInt64(page, at + STORED_OWNER, view, to + 44)
+  copyInt64(page, at + PZXID, view, to + 52)
   out.position = to + 60
 }

@@ -1,4 +1,4 @@
-// What a restore records in the tree. `zab/restore-mark.ts` has the rules that follow from it.
+// What a restore records in the tree. `zab/restore-epoch-rules.ts` has the rules that follow from it.
 //
 // The mark is stored in the Stat of `/zookeeper/config`, which has no children and is excluded from the digest. Every snapshot
 // therefore preserves it, even one that Apache's server writes.
@@ -45,7 +45,7 @@ export function markRestored(database: Database, { zxid, backupZxid, endsSession
  * Whether the tree has never been restored, and has never held clients' data. The last zxid cannot tell, because servers commit
  * transactions of their own. The root's pzxid outlasts the deletion of its children.
  */
-export function isPristine({ restoredAt, tree: { nodes, root } }: Database): boolean {
+export function isNeverUsedTree({ restoredAt, tree: { nodes, root } }: Database): boolean {
   return restoredAt === 0 && nodes.getNumber(root, PZXID) === 0 && nodes.getNumber(root, MZXID) === 0
 }
 

@@ -8,7 +8,12 @@ import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protoco
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import type { DatabaseState } from './database-state.ts'
-import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, WRITE_OUTCOME_TYPE } from './recent-changes-page.ts'
+import {
+  CHANGE_PAGE_BYTES,
+  ChangeRecordOffset,
+  type RecentChangesPage,
+  WRITE_OUTCOME_RECORD_TYPE,
+} from './recent-changes-page.ts'
 
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
@@ -60,9 +65,9 @@ export class WriteOutcomes {
     const page = database.recent.pageWithSpace(size)
     const out = page.records
     const { view, position: at } = out
-    view.setInt32(at + ChangeField.LENGTH, size)
-    view.setInt32(at + ChangeField.TYPE, WRITE_OUTCOME_TYPE)
-    view.setFloat64(at + ChangeField.ZXID, database.appliedZxid)
+    view.setInt32(at + ChangeRecordOffset.LENGTH, size)
+    view.setInt32(at + ChangeRecordOffset.TYPE, WRITE_OUTCOME_RECORD_TYPE)
+    view.setFloat64(at + ChangeRecordOffset.ZXID, database.appliedZxid)
     view.setInt32(at + OutcomeField.SESSION, txn.getInt32(start))
     view.setInt32(at + OutcomeField.SESSION + 4, txn.getInt32(start + 4))
     view.setInt32(at + OutcomeField.XID, txnCxid(txn, start))
@@ -102,14 +107,14 @@ export class WriteOutcomes {
   }
 }
 
-function keepAcl(page: ChangePage, id: number, list: AclList): void {
+function keepAcl(page: RecentChangesPage, id: number, list: AclList): void {
   page.keepAcl(id, list)
   page.records.writeInt(id)
 }
 
 /** Writes the session's outcomes after `since` that are in this page. Returns false if there are none. */
 function writeOutcomes(
-  page: ChangePage,
+  page: RecentChangesPage,
   sessionId: bigint,
   since: number,
   mayKnow: (acl: AclList) => boolean,
@@ -124,8 +129,8 @@ function writeOutcomes(
     return verdicts.get(id) === true
   }
   for (let at = 0, end = 0; at < records.position; at = end) {
-    end = at + view.getInt32(at + ChangeField.LENGTH)
-    if (!page.isOutcome(at) || view.getFloat64(at + ChangeField.ZXID) <= since) continue
+    end = at + view.getInt32(at + ChangeRecordOffset.LENGTH)
+    if (!page.isOutcome(at) || view.getFloat64(at + ChangeRecordOffset.ZXID) <= since) continue
     if (view.getBigInt64(at + OutcomeField.SESSION) !== sessionId) continue
     out.writeInt(view.getInt32(at + OutcomeField.XID))
     out.writeInt(view.getInt32(at + OutcomeField.CODE))

@@ -3,7 +3,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import { type DiskClaim, EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
-import type { DiskVerdict } from './disk-verdict.ts'
+import type { DiskVerdict } from './data-loss-check.ts'
 
 /**
  * How far a member trusts its data, apart from what the files show. Serving under a leader makes it `trusted`.
@@ -44,7 +44,7 @@ export function diskTrustOf(isCounted: boolean, hasLostData: boolean): DiskTrust
 }
 
 /** The trust level after an operator's approval, or after being outvoted. */
-export function withTrust(trust: DiskTrust, isCounted: boolean): DiskTrust {
+export function updatedDiskTrust(trust: DiskTrust, isCounted: boolean): DiskTrust {
   return diskTrustOf(isCounted, trust === 'emptied' || trust === 'awaiting')
 }
 
@@ -62,26 +62,26 @@ export function mayServeReadOnly(disk: DiskStatus): boolean {
 
 /** Whether the member knows that it has lost data. If so, it must not help to start an empty history. */
 export function knowsOfLostData(disk: DiskStatus): boolean {
-  return withTrust(disk.trust, true) === 'emptied' || disk.kind === 'incomplete'
+  return updatedDiskTrust(disk.trust, true) === 'emptied' || disk.kind === 'incomplete'
 }
 
 /** Whether the disk has data, but no reliable record of the epochs and transactions that this member has acknowledged. */
-export function hasUnknownAcks(disk: DiskVerdict): boolean {
+export function mayHaveForgottenAcks(disk: DiskVerdict): boolean {
   return disk.kind === 'incomplete' ? disk.claim === null : disk.kind !== 'whole'
 }
 
 /** The position that an incomplete disk had reached before it lost transactions, or null if that is unknown. */
-export function diskClaimOf(disk: DiskStatus): DiskClaim | null {
+export function positionBeforeDataLoss(disk: DiskStatus): DiskClaim | null {
   return disk.kind === 'incomplete' ? disk.claim : null
 }
 
-export interface DiskPosition {
+export interface ZxidAndEpoch {
   readonly lastZxid: number
   readonly currentEpoch: number
 }
 
 /** The zxid and epoch to vote with. A disk that has lost transactions votes like a new one. */
-export function voteOf(disk: DiskStatus, held: DiskPosition): DiskPosition {
+export function votedZxidAndEpoch(disk: DiskStatus, held: ZxidAndEpoch): ZxidAndEpoch {
   const vote = disk.kind === 'incomplete' ? { lastZxid: VoteZxidSentinel.incomplete, currentEpoch: 0 } : held
   return mayVote(disk) ? vote : { ...vote, lastZxid: VoteZxidSentinel.abstains }
 }
@@ -95,14 +95,14 @@ export function epochAfterLogLoss(lastZxid: number): number {
 }
 
 /** What the last election has shown about this member's disk. */
-export interface DiskAdmission {
+export interface ElectionDiskFindings {
   /** False if this member's disk is new, and the elected leader may lack writes that its previous disk had. */
   readonly supportsWinner: boolean
   readonly hasHeardAllVoters: boolean
 }
 
 /** A learner's situation when it answers LEADERINFO. */
-export interface LeaderInfoContext extends DiskPosition, DiskAdmission {
+export interface LeaderInfoContext extends ZxidAndEpoch, ElectionDiskFindings {
   /** The learner had accepted the leader's epoch before. */
   readonly isRepeated: boolean
   /** False for Apache's leaders, which count every disk. The learner must then decide whether a copied disk counts. */
@@ -113,7 +113,7 @@ export interface LeaderInfoContext extends DiskPosition, DiskAdmission {
 }
 
 /** The fields of ACKEPOCH that depend on the disk. */
-export interface AckEpochFields extends DiskPosition {
+export interface AckEpochFields extends ZxidAndEpoch {
   readonly isFromElsewhere: boolean
   readonly claim: DiskClaim | undefined
 }
@@ -121,15 +121,15 @@ export interface AckEpochFields extends DiskPosition {
 export function ackEpochFieldsOf(disk: DiskStatus, greeting: LeaderInfoContext): AckEpochFields {
   const { lastZxid, currentEpoch, supportsWinner, comparesHistories, hasHeardAllVoters } = greeting
   const isIncomplete = disk.kind === 'incomplete'
-  const isCounted = mayVote(disk) && supportsWinner && (!hasUnknownAcks(disk) || comparesHistories || hasHeardAllVoters)
+  const isCounted = mayVote(disk) && supportsWinner && (!mayHaveForgottenAcks(disk) || comparesHistories || hasHeardAllVoters)
   const wantsRoot = disk.kind === 'whole' && lastZxid === 0 && greeting.mayKeepOtherRoot
   const heldZxid = isIncomplete || greeting.wantsReplacement ? AckEpochZxidSentinel.wantsReplacement : lastZxid
   return {
     lastZxid: !isCounted ? AckEpochZxidSentinel.uncounted : wantsRoot ? AckEpochZxidSentinel.wantsRoot : heldZxid,
     // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
-    currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : voteOf(disk, greeting).currentEpoch,
+    currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : votedZxidAndEpoch(disk, greeting).currentEpoch,
     // Earlier releases recognise a new disk only by the zxid 0, and treat a disk with this flag in the same way.
     isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
-    claim: diskClaimOf(disk) ?? undefined,
+    claim: positionBeforeDataLoss(disk) ?? undefined,
   }
 }

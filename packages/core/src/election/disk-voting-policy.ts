@@ -1,8 +1,8 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { diskClaimOf, hasUnknownAcks, knowsOfLostData, VoteZxidSentinel } from './disk-status.ts'
-import { coversDiskClaim } from './disk-verdict.ts'
+import { coversLostTransactions } from './data-loss-check.ts'
+import { knowsOfLostData, mayHaveForgottenAcks, positionBeforeDataLoss, VoteZxidSentinel } from './disk-status.ts'
 import type { ElectionParticipation } from './election-effects.ts'
 import { type CastVote, isBetterVote, type Vote } from './vote.ts'
 
@@ -56,8 +56,8 @@ export class DiskVotingPolicy {
   ) {
     this.serverId = options.serverId
     this.hasOracle = options.hasOracle
-    this.claim = diskClaimOf(disk)
-    this.isCopy = hasUnknownAcks(disk) && !isApproved
+    this.claim = positionBeforeDataLoss(disk)
+    this.isCopy = mayHaveForgottenAcks(disk) && !isApproved
     this.isNew = isNewDiskVote(selfVote) && [0, VoteZxidSentinel.incomplete].includes(selfVote.zxid) && !isApproved
     // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
     // leader is silent or excluded.
@@ -136,7 +136,7 @@ export class DiskVotingPolicy {
     // Rule new-disk-supports-best. A former voter cannot win, so its id must not rule out a candidate with the same history.
     if (best !== null && isAhead(verifier.voters.has(best.leader) ? best : { ...best, leader: vote.leader }, vote)) return false
     // Rule claim-is-met: the candidate must have everything that this incomplete disk once had.
-    const isMet = claim === null || coversDiskClaim(vote.peerEpoch, vote.zxid, claim)
+    const isMet = claim === null || coversLostTransactions(vote.peerEpoch, vote.zxid, claim)
     // Rule new-disk-waits: a new disk votes only after it has heard from enough voters.
     if (isMet && (claim?.isExact === true || this.missing(verifier).length === 0)) return true
     // Refuse the candidate: with an oracle this server may have led alone, so the other voter may lack its writes.

@@ -27,12 +27,12 @@ import { assert, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
 import { otherVoterOf } from '../membership/two-voter-oracle.ts'
 import { BallotBox } from './ballot-box.ts'
-import { type DiskAdmission, INTACT_DISK, VoteZxidSentinel } from './disk-status.ts'
+import { type ElectionDiskFindings, INTACT_DISK, VoteZxidSentinel } from './disk-status.ts'
 import { DiskVotingPolicy, isNewDiskVote } from './disk-voting-policy.ts'
 import type { ElectionEffects, ElectionOptions, ElectionParticipation } from './election-effects.ts'
 import { type ElectionConfiguration, Electorate } from './electorate.ts'
 import { ExcludedCandidates } from './excluded-candidates.ts'
-import { ForeignVoters } from './foreign-voters.ts'
+import { ForeignDiskVoters } from './foreign-disk-voters.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
 import { type CastVote, type CurrentVote, type Vote, votesAgree } from './vote.ts'
 import { VoterContactTracker } from './voter-contact-tracker.ts'
@@ -110,7 +110,7 @@ export class FastLeaderElection {
   private finalizedByMs = Number.POSITIVE_INFINITY
   private isElectorOnly = false
   private disk: DiskVotingPolicy
-  private readonly outsiders: ForeignVoters
+  private readonly outsiders: ForeignDiskVoters
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
   /** The last notification of a leader about itself since this server began to serve. */
@@ -136,7 +136,7 @@ export class FastLeaderElection {
     this.electorate = new Electorate(options, options.isMultiAddressEnabled)
     // Start with a policy that allows every vote. Restrictions apply only from `lookForLeader` on.
     this.disk = new DiskVotingPolicy(this.outcome, this.outcome, { ...DEFAULT_PARTICIPATION, isApproved: true }, options)
-    this.outsiders = new ForeignVoters(options.quorumProofMs)
+    this.outsiders = new ForeignDiskVoters(options.quorumProofMs)
   }
 
   get state(): PeerState {
@@ -183,7 +183,7 @@ export class FastLeaderElection {
     return [...this.peers.newDisks].filter((id) => this.peers.isHeard(id))
   }
 
-  get admission(): DiskAdmission {
+  get admission(): ElectionDiskFindings {
     return { supportsWinner: this.maySupport(this.outcome), hasHeardAllVoters: this.silentVoters.length === 0 }
   }
 
@@ -429,8 +429,8 @@ export class FastLeaderElection {
    * itself once the oracle has allowed that for `timeoutMs`, if the other voter was silent throughout.
    */
   consultOracle(isAllowed: boolean, timeoutMs: number, nowMs: number): void {
-    const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== VoteZxidSentinel.abstains && this.partner() !== null
-    if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), timeoutMs, nowMs)) return
+    const canLeadAlone = this.phase !== 'idle' && this.initialVote.zxid !== VoteZxidSentinel.abstains && this.partner() !== null
+    if (!this.partnerAbsence.consult(isAllowed && canLeadAlone && this.maySupport(this.initialVote), timeoutMs, nowMs)) return
     this.decide({ ...this.initialVote, round: this.roundNumber }, new Set([this.serverId]))
   }
 

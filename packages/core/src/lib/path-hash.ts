@@ -5,7 +5,7 @@
  * Continues a hash over the bytes [start, end). The initial state is the seed. Loads four bytes at a time, but hashes them one by
  * one.
  */
-export function hashStep(state: number, view: DataView, start: number, end: number): number {
+export function updatePathHash(state: number, view: DataView, start: number, end: number): number {
   let hash = state
   let i = start
   for (const stop = end - 3; i < stop; i += 4) {
@@ -24,7 +24,7 @@ function mix(hash: number, byte: number): number {
 }
 
 /** Finalizes a hash state into a signed 32-bit integer, in which every bit depends on every input byte. */
-export function hashEnd(state: number): number {
+export function finalizePathHash(state: number): number {
   let hash = state
   hash = Math.imul(hash ^ (hash >>> 16), 0x7feb352d)
   hash = Math.imul(hash ^ (hash >>> 15), 0x846ca68b)

@@ -10,7 +10,7 @@ const PAGE_SHIFT = 12
 const PAGE_RECORDS = 1 << PAGE_SHIFT
 const RECORD_MASK = PAGE_RECORDS - 1
 
-export interface RecordKind {
+export interface RecordPageLayout {
   readonly part: 'nodes' | 'compact'
   readonly recordBytes: number
   /** The first record number, a multiple of `PAGE_RECORDS`. Number 0 is never allocated. */
@@ -38,7 +38,7 @@ export class RecordPages {
   readonly views: DataView[] = []
   /** The same pages in words, for moving whole records. */
   readonly words: Int32Array[] = []
-  private readonly kind: RecordKind
+  private readonly kind: RecordPageLayout
   private readonly memory: PageMemory
   private readonly slabs: SlabStore
   private readonly pages: (Page | null)[] = []
@@ -48,7 +48,7 @@ export class RecordPages {
   /** The minimum number of bytes freed by emptying a sparse page. The slab store counts them as a hole. */
   private readonly sparseBytes: number
 
-  constructor(kind: RecordKind, memory: PageMemory, slabs: SlabStore) {
+  constructor(kind: RecordPageLayout, memory: PageMemory, slabs: SlabStore) {
     this.kind = kind
     this.memory = memory
     this.slabs = slabs

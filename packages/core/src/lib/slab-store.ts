@@ -240,7 +240,7 @@ export class SlabStore {
     return CHUNK_BYTES / 4
   }
 
-  // --- evacuating: see tree/compaction.ts --------------------------------------------------------
+  // --- evacuating: see tree/memory-compaction.ts --------------------------------------------------------
 
   /** Marks `bytes` of a block or page as unused, or as used again if negative. */
   addHoles(ref: SlabRef, bytes: number): void {

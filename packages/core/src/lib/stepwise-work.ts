@@ -8,7 +8,7 @@ export const YIELD_TO_EVENT_LOOP: unique symbol = Symbol('others first')
 export type Steps<Result = void> = Generator<typeof YIELD_TO_EVENT_LOOP | undefined, Result, boolean>
 
 /** Runs all remaining steps now. */
-export function finishSteps<Result>(steps: Steps<Result>): Result {
+export function runRemainingSteps<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next(true)
     if (step.done === true) return step.value

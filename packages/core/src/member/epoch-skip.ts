@@ -1,25 +1,25 @@
-// Takes an ensemble past the epochs that a restore skips: see `restore-mark.ts`. The leader that finds the restored data committed
+// Takes an ensemble past the epochs that a restore skips: see `restore-epoch-rules.ts`. The leader that finds the restored data committed
 // resigns, wins the next election, and begins an epoch after the skipped ones. If another member wins, that one does the same.
 // A higher accepted epoch that a voter reports late is exceeded in the same way.
 
 import { epochEnd } from '@tskeeper/protocol/basics'
-import { epochToSkip } from '../zab/restore-mark.ts'
-import type { MemberShellInfo } from './member-effects.ts'
+import { lastEpochSkippedByRestore } from '../zab/restore-epoch-rules.ts'
+import type { MemberRuntimeState } from './member-effects.ts'
 
 export class EpochSkip {
-  private readonly info: MemberShellInfo
+  private readonly info: MemberRuntimeState
   /** The restore that this server has seen committed as the leader of `epoch`. */
   private committed: { readonly restoredAt: number; readonly epoch: number } | null = null
   private heardEpoch = 0
 
-  constructor(info: MemberShellInfo) {
+  constructor(info: MemberRuntimeState) {
     this.info = info
   }
 
   /** Call when a quorum has this leader's history. Returns true if the leader must resign instead of serving. */
   begins(epoch: number): boolean {
     const mark = this.info.restore
-    this.committed = epochToSkip(mark, epoch) === null ? null : { restoredAt: mark.zxid, epoch }
+    this.committed = lastEpochSkippedByRestore(mark, epoch) === null ? null : { restoredAt: mark.zxid, epoch }
     return this.committed !== null
   }
 
@@ -33,7 +33,7 @@ export class EpochSkip {
     const accepted = Math.max(this.info.epochs.accepted, this.heardEpoch)
     const mark = this.info.restore
     // Rule skip-after-commit: epochs are skipped only after a quorum has stored the restored data.
-    return (mark.zxid === this.committed?.restoredAt ? epochToSkip(mark, accepted) : null) ?? accepted
+    return (mark.zxid === this.committed?.restoredAt ? lastEpochSkippedByRestore(mark, accepted) : null) ?? accepted
   }
 
   /** The zxid to vote with. No server has more of an epoch than its leader, so the leader may claim the whole epoch. */

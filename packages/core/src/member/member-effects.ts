@@ -1,6 +1,6 @@
 import type { PeerState } from '@tskeeper/protocol/server'
 import type { RestoreMark } from '../database/stored-restore-mark.ts'
-import type { DiskVerdict } from '../election/disk-verdict.ts'
+import type { DiskVerdict } from '../election/data-loss-check.ts'
 import type { ElectionParticipation } from '../election/election-effects.ts'
 import type { ElectionConfiguration } from '../election/electorate.ts'
 import type { FastLeaderElection } from '../election/fast-leader-election.ts'
@@ -25,7 +25,7 @@ export type DataConflict =
   | { readonly kind: 'replaced'; readonly reason: string }
 
 /** The state that the lifecycle reads from its shell (the server code that does the I/O). */
-export interface MemberShellInfo {
+export interface MemberRuntimeState {
   readonly election: RunningElection
   readonly configuration: ElectionConfiguration
   readonly verdict: DiskVerdict

@@ -9,7 +9,6 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import {
-  type DiskPosition,
   type DiskStatus,
   type DiskTrust,
   diskTrustOf,
@@ -17,15 +16,16 @@ import {
   mayLead,
   mayServeReadOnly,
   mayVote,
-  voteOf,
-  withTrust,
+  updatedDiskTrust,
+  votedZxidAndEpoch,
+  type ZxidAndEpoch,
 } from '../election/disk-status.ts'
-import { SLOW_SYNC_MS } from '../zab/leader-transfer.ts'
-import { noEffects } from '../zab/no-op-effects.ts'
+import { SLOW_FSYNC_MS } from '../zab/leader-transfer.ts'
+import { createNoOpEffects } from '../zab/no-op-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { type BackoffRandom, ElectionBackoff, type ElectionBackoffSettings } from './election-backoff.ts'
 import { EpochSkip } from './epoch-skip.ts'
-import type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member-effects.ts'
+import type { DataConflict, MemberEffects, MemberRuntimeState, ServingStartTask } from './member-effects.ts'
 
 /** How long a follower with a slow disk delays its vote. It exceeds the time that a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
@@ -75,7 +75,7 @@ export class MemberLifecycle {
   /** The last epoch in which this process has served; 0 before the first. */
   servedEpoch = 0
   private readonly options: MemberOptions
-  private readonly info: MemberShellInfo
+  private readonly info: MemberRuntimeState
   private effects: MemberEffects
   private state: Phase = { name: 'starting' }
   private trust: DiskTrust
@@ -89,7 +89,7 @@ export class MemberLifecycle {
   /** The leader that a quorum has abandoned since the last election. */
   private abandonedLeaderId: number | null = null
 
-  constructor(options: MemberOptions, info: MemberShellInfo, effects: MemberEffects) {
+  constructor(options: MemberOptions, info: MemberRuntimeState, effects: MemberEffects) {
     const { config, random, found } = options
     this.options = options
     this.info = info
@@ -113,8 +113,8 @@ export class MemberLifecycle {
     return { ...this.info.verdict, trust: this.trust }
   }
 
-  get vote(): DiskPosition {
-    return voteOf(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.info.epochs.current })
+  get vote(): ZxidAndEpoch {
+    return votedZxidAndEpoch(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.info.epochs.current })
   }
 
   /** Whether a learner must replace its files, whatever its leader sends. */
@@ -134,7 +134,7 @@ export class MemberLifecycle {
   /** Stops all further effects, including those of the current input. The shell ends a running role. */
   stop(): void {
     this.state = { name: 'stopping' }
-    this.effects = noEffects({})
+    this.effects = createNoOpEffects({})
   }
 
   /** Returns false if the member stops, which is final. */
@@ -193,7 +193,7 @@ export class MemberLifecycle {
       this.forgetEpoch('loss')
     } else if (mayVote(disk)) election.approveNewDisk()
     else {
-      this.trust = withTrust(this.trust, true)
+      this.trust = updatedDiskTrust(this.trust, true)
       this.standForElection()
     }
     return true
@@ -281,7 +281,7 @@ export class MemberLifecycle {
   /** This server's data conflicts with the ensemble's. The role ends next. */
   dataConflictFound(data: DataConflict): void {
     if (data.kind === 'outside') this.backoff.excluded(data.leaderEpoch)
-    if (data.kind === 'outvoted') this.trust = withTrust(this.trust, false)
+    if (data.kind === 'outvoted') this.trust = updatedDiskTrust(this.trust, false)
     if (data.kind === 'replaced' && this.state.name === 'role') this.state.term.conflict = data.reason
     if (data.kind !== 'contradicted' || this.backoff.contradicted()) this.effects.reportConflict(data)
   }
@@ -363,7 +363,7 @@ export class MemberLifecycle {
 
   /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
   private votesLate(term: Term): boolean {
-    if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_SYNC_MS || !this.backoff.hasJustServed) return false
+    if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_FSYNC_MS || !this.backoff.hasJustServed) return false
     const { committed } = this.info.configuration
     return committed.containsQuorum(
       new Set([...committed.voters].filter((id) => id !== this.options.serverId && id !== this.leaderId)),

@@ -12,19 +12,19 @@ export class ConfigError extends Error {
 const DECIMAL = /^[+-]?\d+$/
 
 /** Smallest and largest value of a 32-bit integer, the type of nearly all settings. */
-export const INTEGER_MIN: number = -(2 ** 31)
-export const INTEGER_MAX: number = 2 ** 31 - 1
+export const JAVA_INTEGER_MIN: number = -(2 ** 31)
+export const JAVA_INTEGER_MAX: number = 2 ** 31 - 1
 
 /**
  * Parses a decimal integer with an optional sign, within the limits. Otherwise throws a `ConfigError` that ends with `remedy`.
  */
 export function parseBoundedInteger(text: string, minimum: number, maximum: number, remedy: string): number {
   const value = DECIMAL.test(text) ? Number(text) : Number.NaN
-  if (!(value >= minimum && value <= maximum)) throw new ConfigError(numberFormatMessage(text), remedy)
+  if (!(value >= minimum && value <= maximum)) throw new ConfigError(numberFormatExceptionMessage(text), remedy)
   return value
 }
 
 /** The message of Java's NumberFormatException, which operators recognise. */
-export function numberFormatMessage(text: string): string {
+export function numberFormatExceptionMessage(text: string): string {
   return `For input string: "${text}"`
 }

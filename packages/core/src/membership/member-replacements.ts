@@ -112,7 +112,7 @@ export function replacedDiskRejection(
  * Whether a successor must ignore a list that a voter offers, because it may be from before the replacement. The successor's own list
  * has no version yet. With the offered one it would take the old machine's address, and be refused in its place.
  */
-export function mayPredateReplacement(serverId: number, local: Membership, offered: Membership): boolean {
+export function mayMembershipPredateReplacement(serverId: number, local: Membership, offered: Membership): boolean {
   const [localLine, offeredLine] = [local.members.get(serverId), offered.members.get(serverId)]
   return (
     local.version === 0 && localLine !== undefined && offeredLine !== undefined && !hasSameQuorumAddresses(localLine, offeredLine)

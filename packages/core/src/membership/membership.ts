@@ -1,7 +1,7 @@
 // The membership of an ensemble: the `server.N`, `group.N` and `weight.N` lines of a configuration, and its version.
 // `/zookeeper/config` holds its canonical text.
 
-import { ConfigError, numberFormatMessage, parseBoundedInteger } from './config-error.ts'
+import { ConfigError, numberFormatExceptionMessage, parseBoundedInteger } from './config-error.ts'
 import { formatServerLine, type Member, parseServerLine } from './server-line.ts'
 
 /** The members of an ensemble and how their votes count. */
@@ -72,7 +72,7 @@ export function parseMembershipText(text: string, isMultiAddressEnabled: boolean
 export function parseMembershipVersion(text: string): number {
   const version = /^[0-9a-fA-F]+$/.test(text) ? Number.parseInt(text, 16) : Number.NaN
   if (Number.isSafeInteger(version)) return version
-  throw new ConfigError(numberFormatMessage(text), 'a version is a zxid in hexadecimal digits, as in version=100000003')
+  throw new ConfigError(numberFormatExceptionMessage(text), 'a version is a zxid in hexadecimal digits, as in version=100000003')
 }
 
 /** The canonical text: one line for each member, then groups, weights and the version, without a final newline. */

@@ -73,7 +73,7 @@ export class LeaderReconfigValidator implements ReconfigValidator {
 }
 
 /** The latest epoch that a backup or a file can impose, so that neither can use up the range of epochs. */
-export const ADOPTED_EPOCH_MAX: number = 2 ** 20
+export const IMPORTED_EPOCH_MAX: number = 2 ** 20
 
 /**
  * The version of the members is a zxid, and their file can outlive the data and the epochs. Returns the epoch that the ensemble
@@ -82,9 +82,9 @@ export const ADOPTED_EPOCH_MAX: number = 2 ** 20
  * Only an operator's request may skip epochs. Members that have lost their data must begin with the first epoch, because a disk
  * that has survived stays outside only while its epoch is later than theirs.
  */
-export function epochToExceed(lastSeen: QuorumVerifier, zxid: number): number | null {
+export function epochToExceedForReconfig(lastSeen: QuorumVerifier, zxid: number): number | null {
   const epoch = epochOf(lastSeen.version)
-  return zxid <= lastSeen.version && epoch <= ADOPTED_EPOCH_MAX ? epoch : null
+  return zxid <= lastSeen.version && epoch <= IMPORTED_EPOCH_MAX ? epoch : null
 }
 
 function planReconfig(
@@ -96,7 +96,7 @@ function planReconfig(
 ): ReconfigPlan {
   if (lastSeen.version !== state.committed.version) return refusal(ErrorCode.RECONFIG_IN_PROGRESS)
   if (request.curConfigId !== -1 && request.curConfigId !== lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
-  // Members ignore a version that is not newer than their own. See `epochToExceed`.
+  // Members ignore a version that is not newer than their own. See `epochToExceedForReconfig`.
   if (zxid <= lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
   if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)
@@ -107,7 +107,7 @@ function planReconfig(
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
   // The voters with usable addresses must form a quorum. Otherwise the ensemble stops, and cannot correct its member list.
   const sound = [...membership.members.values()].filter(
-    (each) => !isPeerPort(each.client, each) && !isPeerPort(each.secureClient, each),
+    (each) => !collidesWithPeerPort(each.client, each) && !collidesWithPeerPort(each.secureClient, each),
   )
   if (sound.length < membership.members.size && !next.containsQuorum(new Set(sound.map(({ id }) => id))))
     return refusal(ErrorCode.BAD_ARGUMENTS)
@@ -184,7 +184,7 @@ function parseId(text: string): number {
 }
 
 /** Whether a client address collides with the member's election or quorum port. An observer never opens its quorum port. */
-export function isPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
+export function collidesWithPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
   if (address === null) return false
   const ipOf = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host)
   return addresses.some(

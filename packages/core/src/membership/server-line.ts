@@ -7,7 +7,7 @@
 // Spaces inside the parts are errors. An IPv6 host is written in brackets. The canonical form has the role once, after the last address,
 // and always includes the client host.
 
-import { ConfigError, INTEGER_MAX, INTEGER_MIN, numberFormatMessage } from './config-error.ts'
+import { ConfigError, JAVA_INTEGER_MAX, JAVA_INTEGER_MIN, numberFormatExceptionMessage } from './config-error.ts'
 import { bracketedHost } from './ip-literal.ts'
 
 /** Whether a member votes. */
@@ -144,10 +144,10 @@ function splitHostAndPorts(line: string, text: string): string[] {
 
 function parsePort(host: string, text: string): number {
   const port = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
-  if (!(port >= INTEGER_MIN && port <= INTEGER_MAX)) {
+  if (!(port >= JAVA_INTEGER_MIN && port <= JAVA_INTEGER_MAX)) {
     throw new ConfigError(
       `Address unresolved: ${host}:${text}`,
-      `${numberFormatMessage(text)} is where a port should be, a number from 1 to 65535`,
+      `${numberFormatExceptionMessage(text)} is where a port should be, a number from 1 to 65535`,
     )
   }
   if (port < 0 || port > 65535) throw new ConfigError(`port out of range:${port}`, 'a port is a number from 1 to 65535')

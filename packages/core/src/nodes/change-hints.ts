@@ -77,7 +77,7 @@ export class ChangeHints {
 const NO_HINTS = new ChangeHints()
 
 /** Steps through the hints of the transaction that is being applied. */
-export class HintCursor {
+export class ChangeHintCursor {
   private hints: ChangeHints = NO_HINTS
   private next = 0
   private end = 0

@@ -11,7 +11,7 @@
 
 import { assert, numberAt, setNumberAt } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { type ByteArea, copyBytes, copyInWords, copyLong, hasSameBytes } from '../lib/byte-area.ts'
+import { type ByteArea, copyBytes, copyInt64, copyInWords, hasSameBytes } from '../lib/byte-area.ts'
 import type { PageMemory } from '../lib/page-memory.ts'
 import { RecordPages } from '../lib/record-pages.ts'
 import type { SlabStore } from '../lib/slab-store.ts'
@@ -64,12 +64,12 @@ const CONTENT_BYTES_MAX = 512
 /** Node numbers from here on belong to compact records. That leaves a billion numbers for each kind of record. */
 const FIRST_COMPACT = 0x40000000
 
-export function isCompact(node: number): boolean {
+export function isCompactNode(node: number): boolean {
   return node >= FIRST_COMPACT
 }
 
 /** Whether a node with these lengths can be compact. `dataLength` is -1 for null data. */
-export function fitsCompact(nameLength: number, dataLength: number): boolean {
+export function fitsCompactRecord(nameLength: number, dataLength: number): boolean {
   return nameLength > 0 && nameLength <= NAME_BYTES_MAX && nameLength + dataLength <= CONTENT_BYTES_MAX
 }
 
@@ -210,25 +210,25 @@ export class CompactNodeTable {
     const page = this.page(node)
     const at = this.offset(node)
     const { view, position } = out
-    copyLong(page, at + ZXID, view, position + CZXID)
-    copyLong(page, at + ZXID, view, position + MZXID)
-    copyLong(page, at + TIME, view, position + CTIME)
-    copyLong(page, at + TIME, view, position + MTIME)
+    copyInt64(page, at + ZXID, view, position + CZXID)
+    copyInt64(page, at + ZXID, view, position + MZXID)
+    copyInt64(page, at + TIME, view, position + CTIME)
+    copyInt64(page, at + TIME, view, position + MTIME)
     for (let i = VERSION; i < DATA_LENGTH; i += 4) view.setInt32(position + i, 0)
     view.setInt32(position + DATA_LENGTH, page.getUint16(at + DATA_BYTES))
     view.setInt32(position + CHILD_COUNT, 0)
-    copyLong(page, at + ZXID, view, position + PZXID)
+    copyInt64(page, at + ZXID, view, position + PZXID)
   }
 
   /** Fills the zeroed full record at `toAt`, except for its path, links, checksums and data reference. */
   expand(node: number, to: DataView, toAt: number): void {
     const page = this.page(node)
     const at = this.offset(node)
-    copyLong(page, at + ZXID, to, toAt + CZXID)
-    copyLong(page, at + ZXID, to, toAt + MZXID)
-    copyLong(page, at + ZXID, to, toAt + PZXID)
-    copyLong(page, at + TIME, to, toAt + CTIME)
-    copyLong(page, at + TIME, to, toAt + MTIME)
+    copyInt64(page, at + ZXID, to, toAt + CZXID)
+    copyInt64(page, at + ZXID, to, toAt + MZXID)
+    copyInt64(page, at + ZXID, to, toAt + PZXID)
+    copyInt64(page, at + TIME, to, toAt + CTIME)
+    copyInt64(page, at + TIME, to, toAt + MTIME)
     to.setInt32(toAt + ACL_ID, page.getInt32(at + ACL))
     to.setInt32(toAt + DATA_LENGTH, page.getUint16(at + DATA_BYTES))
     to.setUint8(toAt + FLAGS, page.getUint8(at + RETAINED_FLAGS))

@@ -1,5 +1,5 @@
 import type { ByteArea } from '../lib/byte-area.ts'
-import type { HintCursor } from './change-hints.ts'
+import type { ChangeHintCursor } from './change-hints.ts'
 import type { Crc32 } from './node-digest.ts'
 import { CONTENT_CRC, DATA_LENGTH, PATH_CRC, PATH_REF } from './node-fields.ts'
 import type { NodeTable } from './node-table.ts'
@@ -12,10 +12,10 @@ export class NodeChecksums {
   /** False if digests are disabled. */
   readonly isEnabled: boolean
   private readonly nodes: NodeTable
-  private readonly hint: HintCursor
+  private readonly hint: ChangeHintCursor
   private readonly crc32: Crc32
 
-  constructor(isEnabled: boolean, nodes: NodeTable, hint: HintCursor, crc32: Crc32) {
+  constructor(isEnabled: boolean, nodes: NodeTable, hint: ChangeHintCursor, crc32: Crc32) {
     this.isEnabled = isEnabled
     this.nodes = nodes
     this.hint = hint

@@ -27,7 +27,7 @@ export type Crc32 = (source: ByteArea, start: number, end: number, seed: number)
 export const portableCrc32: Crc32 = ({ view }, start, end, seed) => crc32OfView(view, start, end, seed)
 
 /** Computes the unsigned 32-bit digest of the record at `at`. Its content CRC must be up to date. */
-export function recordDigest(page: DataView, at: number): number {
+export function computeRecordDigest(page: DataView, at: number): number {
   let crc = ~page.getInt32(at + CONTENT_CRC)
   crc = twoWords(crc, page, at + CZXID)
   crc = twoWords(crc, page, at + MZXID)
@@ -42,7 +42,7 @@ export function recordDigest(page: DataView, at: number): number {
 
 /** Recomputes the digest of the record at `at`, and updates the tree digest `sum`. */
 export function refreshRecordDigest(page: DataView, at: number, sum: TreeDigest): void {
-  replaceRecordDigest(page, at, recordDigest(page, at), sum)
+  replaceRecordDigest(page, at, computeRecordDigest(page, at), sum)
 }
 
 /** Stores an already computed digest in the record, and updates the tree digest `sum`. */

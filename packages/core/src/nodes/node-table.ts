@@ -3,12 +3,12 @@
 
 import { assert, numberAt, setNumberAt } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { type ByteArea, byteAreaOf, copyBytes, copyInWords, copyLong, hasSameBytes } from '../lib/byte-area.ts'
+import { type ByteArea, byteAreaOf, copyBytes, copyInt64, copyInWords, hasSameBytes } from '../lib/byte-area.ts'
 import type { MemoryLayoutChange, MemoryLayoutListener } from '../lib/page-memory.ts'
 import { PageMemory } from '../lib/page-memory.ts'
 import { RecordPages } from '../lib/record-pages.ts'
 import { SlabStore } from '../lib/slab-store.ts'
-import { CompactNodeTable, fitsCompact, isCompact } from './compact-node-table.ts'
+import { CompactNodeTable, fitsCompactRecord, isCompactNode } from './compact-node-table.ts'
 import {
   CHILD_COUNT,
   CTIME,
@@ -109,7 +109,7 @@ export class NodeTable {
    */
   hasFree(pathLength: number, nameLength: number, dataLength: number, waitingCount = 0): boolean {
     const { slabs, compact, records } = this
-    if (fitsCompact(nameLength, dataLength)) return compact.records.hasFree && slabs.hasFree(nameLength + dataLength)
+    if (fitsCompactRecord(nameLength, dataLength)) return compact.records.hasFree && slabs.hasFree(nameLength + dataLength)
     return records.hasFree && slabs.hasFree(pathLength) && slabs.hasFree(dataLength, waitingCount)
   }
 
@@ -139,7 +139,7 @@ export class NodeTable {
 
   /** Frees the record, its path and its data. The record no longer matches any path. */
   free(node: number): void {
-    if (isCompact(node)) {
+    if (isCompactNode(node)) {
       this.compact.free(node)
       return
     }
@@ -201,13 +201,13 @@ export class NodeTable {
   }
 
   getInt(node: number, field: number): number {
-    if (isCompact(node)) return this.compact.getInt(node, field)
+    if (isCompactNode(node)) return this.compact.getInt(node, field)
     return this.page(node).getInt32(this.offset(node) + field)
   }
 
   /** For a compact node, only the ACL, the links, the hash and the digest can be set. */
   setInt(node: number, field: number, value: number): void {
-    if (isCompact(node)) {
+    if (isCompactNode(node)) {
       this.compact.setInt(node, field, value)
       return
     }
@@ -215,13 +215,13 @@ export class NodeTable {
   }
 
   getUint(node: number, field: number): number {
-    if (isCompact(node)) return this.compact.getInt(node, field) >>> 0
+    if (isCompactNode(node)) return this.compact.getInt(node, field) >>> 0
     return this.page(node).getUint32(this.offset(node) + field)
   }
 
   /** Reads a zxid or time field. */
   getNumber(node: number, field: number): number {
-    if (isCompact(node)) return this.compact.getNumber(node, field)
+    if (isCompactNode(node)) return this.compact.getNumber(node, field)
     return numberAt(this.page(node), this.offset(node) + field)
   }
 
@@ -231,7 +231,7 @@ export class NodeTable {
 
   getLong(node: number, field: number): bigint {
     // The only bigint fields are the owners, and a compact node has no owner.
-    if (isCompact(node)) return 0n
+    if (isCompactNode(node)) return 0n
     return this.page(node).getBigInt64(this.offset(node) + field)
   }
 
@@ -241,7 +241,7 @@ export class NodeTable {
 
   /** Appends the data as a length-prefixed buffer, with length -1 for null. */
   writeData(node: number, out: ByteWriter): void {
-    if (isCompact(node)) {
+    if (isCompactNode(node)) {
       this.writeCompactData(node, out)
       return
     }
@@ -263,17 +263,17 @@ export class NodeTable {
   /** Appends the Stat as clients see it: 68 bytes. */
   writeStat(node: number, out: ByteWriter): void {
     out.ensure(STAT_BYTES)
-    if (isCompact(node)) this.compact.writeStat(node, out)
+    if (isCompactNode(node)) this.compact.writeStat(node, out)
     else copyInWords(this.page(node), this.offset(node), out.view, out.position, STAT_BYTES)
     out.position += STAT_BYTES
   }
 
   kind(node: number): number {
-    return isCompact(node) ? KIND_PERSISTENT : this.page(node).getUint8(this.offset(node) + KIND)
+    return isCompactNode(node) ? KIND_PERSISTENT : this.page(node).getUint8(this.offset(node) + KIND)
   }
 
   hasFlag(node: number, flag: number): boolean {
-    if (isCompact(node)) return (this.compact.flags(node) & flag) !== 0
+    if (isCompactNode(node)) return (this.compact.flags(node) & flag) !== 0
     return (this.page(node).getUint8(this.offset(node) + FLAGS) & flag) !== 0
   }
 
@@ -292,12 +292,12 @@ export class NodeTable {
   }
 
   pathLength(node: number): number {
-    if (isCompact(node)) return this.pathLength(this.compact.getInt(node, PARENT)) + 1 + this.compact.nameLength(node)
+    if (isCompactNode(node)) return this.pathLength(this.compact.getInt(node, PARENT)) + 1 + this.compact.nameLength(node)
     return this.page(node).getUint16(this.offset(node) + PATH_LENGTH)
   }
 
   hasPath(node: number, path: DataView, start: number, length: number): boolean {
-    if (isCompact(node)) return this.hasCompactPath(node, path, start, length)
+    if (isCompactNode(node)) return this.hasCompactPath(node, path, start, length)
     const page = this.page(node)
     const at = this.offset(node)
     if (page.getUint16(at + PATH_LENGTH) !== length) return false
@@ -323,10 +323,10 @@ export class NodeTable {
     const page = this.page(node)
     const at = this.offset(node)
     setNumberAt(page, at + CZXID, zxid)
-    copyLong(page, at + CZXID, page, at + MZXID)
-    copyLong(page, at + CZXID, page, at + PZXID)
+    copyInt64(page, at + CZXID, page, at + MZXID)
+    copyInt64(page, at + CZXID, page, at + PZXID)
     setNumberAt(page, at + CTIME, timeMs)
-    copyLong(page, at + CTIME, page, at + MTIME)
+    copyInt64(page, at + CTIME, page, at + MTIME)
   }
 
   /** Sets the version, mzxid and mtime of a full record after a setData. */
@@ -359,9 +359,9 @@ export class NodeTable {
 
   /** Copies the path to `target` at `at`. The caller ensures space for `pathLength(node)` bytes. */
   copyPath(node: number, target: ByteArea, at: number): void {
-    const own = isCompact(node) ? this.compact.nameLength(node) : this.pathLength(node)
+    const own = isCompactNode(node) ? this.compact.nameLength(node) : this.pathLength(node)
     const ref = this.nameRef(node)
-    if (!isCompact(node)) {
+    if (!isCompactNode(node)) {
       copyBytes(this.slabs.chunk(ref), this.slabs.offset(ref), target, at, own)
       return
     }
@@ -404,18 +404,18 @@ export class NodeTable {
 
   /** The memory that holds the node's data, beginning at `dataOffset(node)`. The data must not be empty. */
   dataChunk(node: number): ByteArea {
-    return this.slabs.chunk(isCompact(node) ? this.nameRef(node) : this.page(node).getUint32(this.offset(node) + DATA_REF))
+    return this.slabs.chunk(isCompactNode(node) ? this.nameRef(node) : this.page(node).getUint32(this.offset(node) + DATA_REF))
   }
 
   dataOffset(node: number): number {
-    if (isCompact(node)) return this.slabs.offset(this.nameRef(node)) + this.compact.nameLength(node)
+    if (isCompactNode(node)) return this.slabs.offset(this.nameRef(node)) + this.compact.nameLength(node)
     return this.slabs.offset(this.page(node).getUint32(this.offset(node) + DATA_REF))
   }
 
   /** Appends a child's name as a string. `prefixLength` is the length of the parent's path plus the slash. */
   writeName(node: number, prefixLength: number, out: ByteWriter): void {
     const ref = this.nameRef(node)
-    const skipped = isCompact(node) ? 0 : prefixLength
+    const skipped = isCompactNode(node) ? 0 : prefixLength
     const length = this.nameLength(node, prefixLength)
     out.writeInt(length)
     out.ensure(length)
@@ -427,12 +427,12 @@ export class NodeTable {
   nameLength(node: number, prefixLength: number): number {
     // An I/O thread may read a record that has been reused for a shorter path. A negative length would move the writer back into
     // earlier replies.
-    return Math.max(isCompact(node) ? this.compact.nameLength(node) : this.pathLength(node) - prefixLength, 0)
+    return Math.max(isCompactNode(node) ? this.compact.nameLength(node) : this.pathLength(node) - prefixLength, 0)
   }
 
   /** The block that starts with a compact node's name, or with a full record's path. */
   private nameRef(node: number): number {
-    if (isCompact(node)) return this.compact.contentRef(node)
+    if (isCompactNode(node)) return this.compact.contentRef(node)
     return this.page(node).getUint32(this.offset(node) + PATH_REF)
   }
 
@@ -443,7 +443,7 @@ export class NodeTable {
    * caller.
    */
   expand(node: number, to: number): void {
-    assert(isCompact(node), 'the node to expand must be compact')
+    assert(isCompactNode(node), 'the node to expand must be compact')
     this.compact.expand(node, this.page(to), this.offset(to))
     const length = this.pathLength(node)
     const ref = this.slabs.allocate(length)

@@ -17,7 +17,7 @@ const INCREMENT = 0xb
 const HALF = 0x1000000
 
 /** Writes the 16 bytes of the password of session `id` into `out[offset...]`. */
-export function sessionPassword(id: bigint, out: Uint8Array, offset = 0): void {
+export function writeSessionPassword(id: bigint, out: Uint8Array, offset = 0): void {
   const seed = Number(BigInt.asUintN(48, id ^ SEED_MASK))
   let high = Math.floor(seed / HALF)
   let low = seed % HALF
@@ -39,7 +39,7 @@ export function sessionPassword(id: bigint, out: Uint8Array, offset = 0): void {
 /** Checks the password of session `id` in constant time. Id 0 means "no session yet" and has no password. */
 export function passwordMatches(id: bigint, bytes: Uint8Array | null): boolean {
   if (id === 0n || bytes === null || bytes.length !== SESSION_PASSWORD_LENGTH) return false
-  sessionPassword(id, expected)
+  writeSessionPassword(id, expected)
   let difference = 0
   for (let index = 0; index < SESSION_PASSWORD_LENGTH; index++) difference |= (bytes[index] ?? 0) ^ (expected[index] ?? 0)
   return difference === 0

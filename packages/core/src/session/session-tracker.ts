@@ -16,14 +16,14 @@ import type { SessionIdleTime } from './session-idle-times.ts'
 import { SessionMap } from './session-map.ts'
 
 /** The result of checking a request's session. Values other than OK are the protocol's error codes. */
-export const SessionCheck = {
+export const SessionCheckResult = {
   OK: 0,
   /** The session is not tracked here. The leader of an ensemble answers EXPIRED instead. */
   UNKNOWN: -12,
   EXPIRED: -112,
   MOVED: -118,
 } as const
-export type SessionCheck = (typeof SessionCheck)[keyof typeof SessionCheck]
+export type SessionCheckResult = (typeof SessionCheckResult)[keyof typeof SessionCheckResult]
 
 /** The sessions that expire at the same time, for display. */
 export interface ExpiringSessions<Attachment extends object = object> {
@@ -139,13 +139,13 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /** Checks whether `owner` may send requests for the session (the rule `owner-only`). A session without an owner gets this one. */
-  check(session: Session<Attachment>, owner: SessionOwner): SessionCheck {
-    if (!session.isTracked) return SessionCheck.UNKNOWN
-    if (session.isClosing) return SessionCheck.EXPIRED
-    if (session.owner === owner) return SessionCheck.OK
-    if (session.owner !== null) return SessionCheck.MOVED
+  check(session: Session<Attachment>, owner: SessionOwner): SessionCheckResult {
+    if (!session.isTracked) return SessionCheckResult.UNKNOWN
+    if (session.isClosing) return SessionCheckResult.EXPIRED
+    if (session.owner === owner) return SessionCheckResult.OK
+    if (session.owner !== null) return SessionCheckResult.MOVED
     session.owner = owner
-    return SessionCheck.OK
+    return SessionCheckResult.OK
   }
 
   /** A closing session cannot be touched, resumed or expired. It stays tracked until `remove`. */

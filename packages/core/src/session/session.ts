@@ -1,11 +1,11 @@
 /**
- * The source from which a session's writes are accepted: `localOwner` for this server's own clients, or a learner's link on a
+ * The source from which a session's writes are accepted: `LOCAL_SESSION_OWNER` for this server's own clients, or a learner's link on a
  * leader. Owners are compared by identity.
  */
 export type SessionOwner = object
 
 /** The owner of the sessions whose clients are connected to this server. */
-export const localOwner: SessionOwner = Object.freeze({ owner: 'local' })
+export const LOCAL_SESSION_OWNER: SessionOwner = Object.freeze({ owner: 'local' })
 
 /**
  * A client session. The connection holds a reference to it, so requests need no lookup by id. `Attachment` is the server's data

@@ -1,4 +1,4 @@
-// The tree of znodes. It finds, inserts and removes nodes, and maintains the counts, indexes and digest. database/tree-changes.ts
+// The tree of znodes. It finds, inserts and removes nodes, and maintains the counts, indexes and digest. database/tree-mutator.ts
 // implements transactions on top of it. Paths are passed as byte ranges of a network buffer or log entry, so the hot path creates
 // no strings.
 
@@ -9,13 +9,13 @@ import { type ByteArea, byteAreaOf, newByteArea } from '../lib/byte-area.ts'
 import { NodeSet } from '../lib/node-set.ts'
 import type { MemoryLayoutListener } from '../lib/page-memory.ts'
 import { PageMemory } from '../lib/page-memory.ts'
-import { hashEnd, hashStep } from '../lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
-import { HintCursor } from '../nodes/change-hints.ts'
-import { fitsCompact, isCompact } from '../nodes/compact-node-table.ts'
+import { ChangeHintCursor } from '../nodes/change-hints.ts'
+import { fitsCompactRecord, isCompactNode } from '../nodes/compact-node-table.ts'
 import { EphemeralTable } from '../nodes/ephemeral-table.ts'
 import { NodeChecksums } from '../nodes/node-checksums.ts'
-import { type Crc32, recordDigest, replaceRecordDigest } from '../nodes/node-digest.ts'
+import { type Crc32, computeRecordDigest, replaceRecordDigest } from '../nodes/node-digest.ts'
 import {
   ACL_ID,
   CHILD_COUNT,
@@ -41,13 +41,13 @@ import { linkChild, nextInPreorder, replaceChild, unlinkChild } from '../nodes/n
 import { NodeTable } from '../nodes/node-table.ts'
 import { SequenceCounters } from '../nodes/sequence-counters.ts'
 import { TreeDigest } from '../nodes/tree-digest.ts'
-import { Compaction } from './compaction.ts'
 import { LongReadTracker } from './long-read-tracker.ts'
+import { TreeMemoryCompaction } from './memory-compaction.ts'
 import type { NewNode } from './new-node.ts'
 import { QuotaTable } from './quota-table.ts'
-import { findNode, NODES_PER_SLICE, writeChildNames } from './read-operations.ts'
-import { isBelowReserved } from './reserved-paths.ts'
-import type { TreeAccess, TreeCursor } from './tree-access.ts'
+import { findNode, NODE_VISITS_PER_TIME_SLICE, writeChildNames } from './read-operations.ts'
+import { isBelowZookeeperNode } from './reserved-paths.ts'
+import type { TreeAccess, TreeChangeListener } from './tree-interfaces.ts'
 
 export interface TreeOptions {
   /** Seed of the path hashes, from the runtime's random numbers. */
@@ -63,13 +63,13 @@ const SLASH = 0x2f
 
 export class DataTree implements TreeAccess {
   /** Work on more nodes than this is done in slices. */
-  sliceNodes: number = NODES_PER_SLICE
+  sliceNodes: number = NODE_VISITS_PER_TIME_SLICE
   readonly nodes: NodeTable
   readonly acls: AclTable
   readonly quotas: QuotaTable
   readonly digest: TreeDigest = new TreeDigest()
   /** The preparer's hints for the transaction that is being applied. */
-  readonly hint: HintCursor = new HintCursor()
+  readonly hint: ChangeHintCursor = new ChangeHintCursor()
   readonly checksums: NodeChecksums
   private readonly index: PathIndex
   private readonly memory: PageMemory
@@ -91,10 +91,10 @@ export class DataTree implements TreeAccess {
   /** The parent of the node that `restore` has inserted last. */
   private restoredParent = 0
   private pathArea: ByteArea = newByteArea(0)
-  private readonly cursors: Set<TreeCursor> = new Set()
+  private readonly cursors: Set<TreeChangeListener> = new Set()
   readonly readers: LongReadTracker = new LongReadTracker(this)
   readonly sequences: SequenceCounters
-  readonly compaction: Compaction
+  readonly compaction: TreeMemoryCompaction
 
   // The results of `locate`.
   hash = 0
@@ -112,7 +112,7 @@ export class DataTree implements TreeAccess {
     this.quotas = new QuotaTable(this)
     this.root = this.nodes.allocate()
     this.sequences = new SequenceCounters(this.nodes, (node) => this.path(node))
-    this.compaction = new Compaction(this.nodes, (node) => this.renumber(node))
+    this.compaction = new TreeMemoryCompaction(this.nodes, (node) => this.renumber(node))
     this.nodes.setInt(this.root, ACL_ID, OPEN_ACL_ID)
     this.nodes.setFlag(this.root, FLAG_IN_DIGEST, true)
     this.nodeCount = 1
@@ -135,16 +135,16 @@ export class DataTree implements TreeAccess {
 
   /** The hash of any path except the root's. */
   hashOf(path: DataView, start: number, length: number): number {
-    return hashEnd(hashStep(this.seed, path, start, start + length))
+    return finalizePathHash(updatePathHash(this.seed, path, start, start + length))
   }
 
   /** Splits the path at its last slash, and sets `hash`, `parentHash` and `parentLength`. */
   locate(path: DataView, start: number, length: number): void {
-    this.parentLength = parentLengthOf(path, start, length)
+    this.parentLength = parentPathLength(path, start, length)
     const slash = start + this.parentLength
-    const parentState = hashStep(this.seed, path, start, slash)
-    this.parentHash = hashEnd(parentState)
-    this.hash = hashEnd(hashStep(parentState, path, slash, start + length))
+    const parentState = updatePathHash(this.seed, path, start, slash)
+    this.parentHash = finalizePathHash(parentState)
+    this.hash = finalizePathHash(updatePathHash(parentState, path, slash, start + length))
   }
 
   /** The parent of the path that was last passed to `locate`, or 0. */
@@ -171,7 +171,7 @@ export class DataTree implements TreeAccess {
     hint.advance()
     const parent = hint.treeNode
     if (parent !== 0) {
-      const length = parentLengthOf(path, pathStart, pathLength)
+      const length = parentPathLength(path, pathStart, pathLength)
       if (length === 0 ? parent === this.root : this.isInTree(parent) && this.nodes.hasPath(parent, path, pathStart, length)) {
         this.hash = hint.hash
         this.parentLength = length
@@ -278,11 +278,11 @@ export class DataTree implements TreeAccess {
 
   // --- changing --------------------------------------------------------------------------------
 
-  addCursor(cursor: TreeCursor): void {
+  addCursor(cursor: TreeChangeListener): void {
     this.cursors.add(cursor)
   }
 
-  removeCursor(cursor: TreeCursor): void {
+  removeCursor(cursor: TreeChangeListener): void {
     this.cursors.delete(cursor)
   }
 
@@ -302,7 +302,7 @@ export class DataTree implements TreeAccess {
 
   /** Recomputes the digests of the node and the tree after the node has changed. A compact node's digest is set on insertion. */
   refreshDigest(node: number): void {
-    if (this.hasOwnDigest(node)) this.setDigest(node, recordDigest(this.nodes.page(node), this.nodes.offset(node)))
+    if (this.hasOwnDigest(node)) this.setDigest(node, computeRecordDigest(this.nodes.page(node), this.nodes.offset(node)))
   }
 
   /** Like `refreshDigest` for the target of the current change, using the hint's digest if there is one. */
@@ -318,7 +318,7 @@ export class DataTree implements TreeAccess {
   }
 
   private hasOwnDigest(node: number): boolean {
-    return this.checksums.isEnabled && !isCompact(node) && this.nodes.hasFlag(node, FLAG_IN_DIGEST)
+    return this.checksums.isEnabled && !isCompactNode(node) && this.nodes.hasFlag(node, FLAG_IN_DIGEST)
   }
 
   private setDigest(node: number, digest: number): void {
@@ -348,8 +348,8 @@ export class DataTree implements TreeAccess {
 
   private isCompactible(node: NewNode): boolean {
     if (!node.hasPlainStat || node.kind !== KIND_PERSISTENT) return false
-    if (!fitsCompact(node.pathLength - 1 - this.parentLength, node.dataLength)) return false
-    return !isBelowReserved(node.source.bytes, node.pathStart, node.pathLength)
+    if (!fitsCompactRecord(node.pathLength - 1 - this.parentLength, node.dataLength)) return false
+    return !isBelowZookeeperNode(node.source.bytes, node.pathStart, node.pathLength)
   }
 
   private insertCompact(node: NewNode): number {
@@ -375,7 +375,7 @@ export class DataTree implements TreeAccess {
     nodes.setData(created, node.source, node.dataStart, node.dataLength)
     nodes.setCreated(created, node.zxid, node.timeMs)
     this.setOwner(created, node.kind, node.owner)
-    if (!isBelowReserved(node.source.bytes, node.pathStart, node.pathLength)) {
+    if (!isBelowZookeeperNode(node.source.bytes, node.pathStart, node.pathLength)) {
       nodes.setFlag(created, FLAG_IN_DIGEST, true)
       this.checksums.setPathCrc(created)
       this.checksums.refreshContentCrc(created, node.source, node.dataStart, node.dataLength)
@@ -409,7 +409,7 @@ export class DataTree implements TreeAccess {
    * Without `keepsData` the data is not copied, because the caller replaces it.
    */
   expand(node: number, keepsData = true): number {
-    if (!isCompact(node)) return node
+    if (!isCompactNode(node)) return node
     const { nodes } = this
     const full = nodes.allocate()
     nodes.expand(node, full)
@@ -520,7 +520,7 @@ export class DataTree implements TreeAccess {
 }
 
 /** The length of the path before its last slash. */
-export function parentLengthOf(path: DataView, start: number, length: number): number {
+export function parentPathLength(path: DataView, start: number, length: number): number {
   let slash = start + length - 1
   while (slash > start && path.getUint8(slash) !== SLASH) slash--
   return slash - start

@@ -2,7 +2,7 @@
 // so that a reader that still needs the path can read it first.
 
 import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
-import type { TreeAccess } from './tree-access.ts'
+import type { TreeAccess } from './tree-interfaces.ts'
 
 export interface LongRead {
   /** The reader needs the data or Stat of a path's children, so their changes are also announced as changes of that path. */

@@ -4,10 +4,10 @@
 import { NodeSet } from '../lib/node-set.ts'
 import { FIRST_CHILD, OWNER, PARENT } from '../nodes/node-fields.ts'
 import { nextAfterSubtree, nextInPreorder } from '../nodes/node-links.ts'
-import type { TreeAccess, TreeCursor } from './tree-access.ts'
+import type { TreeAccess, TreeChangeListener } from './tree-interfaces.ts'
 
 /** The set of nodes that a walk covers. */
-export interface NodeRange {
+export interface NodeWalkRange {
   /** Returns the next node, or 0 at the end. */
   take(): number
   has(node: number): boolean
@@ -17,17 +17,17 @@ export interface NodeRange {
   rewind(): void
 }
 
-export class PointInTimeWalk implements TreeCursor {
+export class PointInTimeWalk implements TreeChangeListener {
   private readonly tree: TreeAccess
-  private readonly range: NodeRange
+  private readonly range: NodeWalkRange
   private readonly meet: (node: number) => void
   private readonly done = new NodeSet()
 
-  /** `meet` is called once for each node, and must not change the tree. A walk that is abandoned must be closed. */
-  constructor(tree: TreeAccess, range: NodeRange, meet: (node: number) => void) {
+  /** `visit` is called once for each node, and must not change the tree. A walk that is abandoned must be closed. */
+  constructor(tree: TreeAccess, range: NodeWalkRange, visit: (node: number) => void) {
     this.tree = tree
     this.range = range
-    this.meet = meet
+    this.meet = visit
     tree.addCursor(this)
   }
 
@@ -77,7 +77,7 @@ export class PointInTimeWalk implements TreeCursor {
 }
 
 /** The children of a node, newest first. With `isDeep`, all descendants in preorder. */
-export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolean): NodeRange {
+export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolean): NodeWalkRange {
   let top = parent
   /** -1 before the first `take`. */
   let next = -1
@@ -104,7 +104,7 @@ export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolea
 }
 
 /** The ephemeral nodes of a session, the oldest first. */
-export function ephemeralsOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeRange {
+export function ephemeralsOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeWalkRange {
   // A copy, because changes to the tree may compact the original array.
   const owned = ephemerals.numbersOf(owner).slice()
   let position = 0

@@ -5,9 +5,9 @@
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { DATA_LENGTH, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { nextInPreorder } from '../nodes/node-links.ts'
-import { QuotaCount } from './quota-count.ts'
+import { QuotaUsageCounter } from './quota-usage-counter.ts'
 import { QUOTA_PATH } from './reserved-paths.ts'
-import type { TreeAccess } from './tree-access.ts'
+import type { TreeAccess } from './tree-interfaces.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
 const STATS_NAME = '/zookeeper_stats'
@@ -45,12 +45,12 @@ export interface QuotaViolation {
 }
 
 /** The result of a quota check: the client's error code, and the soft or hard limit that would be exceeded. */
-export interface QuotaCheck {
+export interface QuotaCheckResult {
   readonly code: number
   readonly excess: QuotaViolation | null
 }
 
-const WITHIN_QUOTA: QuotaCheck = { code: ErrorCode.OK, excess: null }
+const WITHIN_QUOTA: QuotaCheckResult = { code: ErrorCode.OK, excess: null }
 
 export class QuotaTable {
   private readonly tree: TreeAccess
@@ -61,7 +61,7 @@ export class QuotaTable {
    * The initial counts in progress, by path. Until a count completes, its stats node keeps its original text and the limits are
    * not enforced.
    */
-  private readonly counts: Map<string, QuotaCount> = new Map()
+  private readonly counts: Map<string, QuotaUsageCounter> = new Map()
   /** The parsed long texts by node. Every write below a quota reads its texts, and a client can make them a megabyte long. */
   private readonly longTexts: Map<number, { readonly mark: string; readonly pairs: Pairs }> = new Map()
   private readonly countWaiters: (() => void)[] = []
@@ -168,7 +168,7 @@ export class QuotaTable {
   /**
    * Checks whether a change at this path would exceed a quota. Only applied changes count towards the usage, not pending ones.
    */
-  check(path: string, addedBytes: number, addedNodes: number): QuotaCheck {
+  check(path: string, addedBytes: number, addedNodes: number): QuotaCheckResult {
     if (this.prefixes.size === 0) return WITHIN_QUOTA
     const prefix = this.deepestPrefix(path)
     if (prefix === null) return WITHIN_QUOTA
@@ -216,7 +216,7 @@ export class QuotaTable {
       this.recount(prefix)
       return
     }
-    counts.set(prefix, new QuotaCount(tree, top, stats))
+    counts.set(prefix, new QuotaUsageCounter(tree, top, stats))
     this.hasNewCount = true
   }
 
@@ -246,7 +246,7 @@ export class QuotaTable {
     this.hasNewCount = false
   }
 
-  private endCount(prefix: string, count: QuotaCount): void {
+  private endCount(prefix: string, count: QuotaUsageCounter): void {
     count.close()
     this.counts.delete(prefix)
     const stats = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
@@ -355,7 +355,7 @@ function excessOf(path: string, what: 'count' | 'bytes', soft: number, hard: num
  * Parses a limits node, such as `count=3,bytes=-1=;byteHardLimit=20;countHardLimit=3`. Clients write the extra "=" for
  * compatibility with old parsers. Malformed entries, which earlier releases could store, are ignored.
  */
-export function parseLimits(text: string): QuotaLimits {
+export function parseQuotaLimitsText(text: string): QuotaLimits {
   return limitsOf(parsePairs(text))
 }
 

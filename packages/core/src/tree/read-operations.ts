@@ -6,9 +6,9 @@ import { CHILD_COUNT, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 
 /** Visiting this many nodes takes about a millisecond. */
-export const NODES_PER_SLICE = 8192
+export const NODE_VISITS_PER_TIME_SLICE = 8192
 /** One change, read, watch or event costs about as much as visiting this many nodes. */
-export const NODES_PER_CHANGE = 8
+export const CHANGE_COST_IN_NODE_VISITS = 8
 
 /** Looks up a path whose hash is known. Returns 0 if there is no such node. */
 export function findNode(

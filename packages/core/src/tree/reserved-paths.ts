@@ -15,17 +15,17 @@ const RESERVED_PATHS = ['/', '/zookeeper', QUOTA_PATH, CONFIG_PATH]
 const RESERVED_PREFIX = '/zookeeper/'
 
 /** Whether the path is that of a node that cannot be deleted. */
-export function isReserved(bytes: Uint8Array, start: number, length: number): boolean {
+export function isUndeletablePath(bytes: Uint8Array, start: number, length: number): boolean {
   for (const path of RESERVED_PATHS) if (path.length === length && hasPrefix(bytes, start, length, path)) return true
   return false
 }
 
 /** Whether the path is below /zookeeper. Such nodes are excluded from the tree digest. */
-export function isBelowReserved(bytes: Uint8Array, start: number, length: number): boolean {
+export function isBelowZookeeperNode(bytes: Uint8Array, start: number, length: number): boolean {
   return hasPrefix(bytes, start, length, RESERVED_PREFIX)
 }
 
-export function isReplacementRecord(bytes: Uint8Array, start: number, length: number): boolean {
+export function isMemberReplacementPath(bytes: Uint8Array, start: number, length: number): boolean {
   return hasPrefix(bytes, start, length, REPLACED_MEMBER_PREFIX)
 }
 

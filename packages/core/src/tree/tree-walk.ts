@@ -4,9 +4,9 @@
 import { PARENT } from '../nodes/node-fields.ts'
 import { nextAfterSubtree, nextInPreorder } from '../nodes/node-links.ts'
 import type { DataTree } from './data-tree.ts'
-import type { TreeCursor } from './tree-access.ts'
+import type { TreeChangeListener } from './tree-interfaces.ts'
 
-export class TreeWalk implements TreeCursor {
+export class TreeWalk implements TreeChangeListener {
   /** The node that comes next; 0 at the end. */
   next: number
   protected readonly tree: DataTree

@@ -28,7 +28,7 @@ import {
   withoutTemporaryEntries,
 } from '@tskeeper/protocol/server'
 import { OPEN_ACL_BYTES, readAclList, skipOpenAcl, writeAclList } from '../acl/acl-bytes.ts'
-import { isAllowed } from '../acl/acl-check.ts'
+import { isAllowedByAcl } from '../acl/acl-check.ts'
 import type { AclSchemes } from '../acl/acl-scheme.ts'
 import { type AclList, aclHeapBytes, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import type { Identity } from '../acl/auth-id.ts'
@@ -38,7 +38,7 @@ import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
 import type { ReconfigValidator } from '../membership/reconfig.ts'
 import { ChangeHints } from '../nodes/change-hints.ts'
-import { isCompact } from '../nodes/compact-node-table.ts'
+import { isCompactNode } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -63,8 +63,8 @@ import {
 } from '../nodes/node-fields.ts'
 import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
 import { isValidQuotaWrite, type QuotaViolation, quotaHeapBytes, quotaTargetPathOf } from '../tree/quota-table.ts'
-import { CONFIG_PATH, isBelowReserved, isReplacementRecord, isReserved } from '../tree/reserved-paths.ts'
-import { PendingView } from './pending-view.ts'
+import { CONFIG_PATH, isBelowZookeeperNode, isMemberReplacementPath, isUndeletablePath } from '../tree/reserved-paths.ts'
+import { PendingTreeView } from './pending-view.ts'
 
 export interface PreparerOptions {
   readonly schemes: AclSchemes
@@ -83,7 +83,7 @@ export interface PreparerOptions {
   readonly reconfigAuthority?: ReconfigValidator
   /** Called when a request exceeds a soft or hard quota. */
   readonly onQuotaExcess: (excess: QuotaViolation) => void
-  /** Called when a request is refused because its transaction would exceed `Preparer.transactionBytesMax`. */
+  /** Called when a request is refused because its transaction would exceed `TransactionPreparer.transactionBytesMax`. */
   readonly onTooLong?: (refused: TooLongTransaction) => void
 }
 
@@ -119,7 +119,7 @@ const UNDERSCORE = 0x5f
 export const SERVER_REQUESTER: Requester = { sessionId: 0n, identities: [{ scheme: 'super', id: '' }] }
 
 export class ChangePreparer {
-  readonly view: PendingView
+  readonly view: PendingTreeView
   /** The hints of the current transaction, for applying it on this server. */
   readonly hints: ChangeHints = new ChangeHints()
   private readonly database: Database
@@ -149,7 +149,7 @@ export class ChangePreparer {
     this.database = database
     this.options = options
     this.inheriting = options.inheritingPaths?.length ? new AclInheritancePaths(options.inheritingPaths) : null
-    this.view = new PendingView(database.tree)
+    this.view = new PendingTreeView(database.tree)
   }
 
   /** Begins a transaction at `out.position`. */
@@ -256,7 +256,7 @@ export class ChangePreparer {
     if (!this.fits(out)) return ErrorCode.MARSHALLING_ERROR
 
     const node = this.view.create(tree.hash, path, start, length, this.zxid)
-    tree.nodes.setFlag(node, FLAG_IN_DIGEST, !isBelowReserved(path.bytes, start, length))
+    tree.nodes.setFlag(node, FLAG_IN_DIGEST, !isBelowZookeeperNode(path.bytes, start, length))
     this.initialise(node, type, isEphemeral, ttlMs, acl)
     this.setContentCrc(node, input, dataStart, dataLength)
     const treeNode = this.view.treeNodeOf(parent)
@@ -296,7 +296,7 @@ export class ChangePreparer {
 
   /** Whether the path records a replaced machine and the requester lacks the reconfig permission. Such a node can lock a voter out. */
   private isForOperators(bytes: Uint8Array, start: number, length: number): boolean {
-    if (!isReplacementRecord(bytes, start, length)) return false
+    if (!isMemberReplacementPath(bytes, start, length)) return false
     const config = this.database.tree.findPath(CONFIG_PATH)
     return config === 0 || !this.isAllowed(config, Perm.write)
   }
@@ -373,7 +373,7 @@ export class ChangePreparer {
     const version = input.readInt()
     const { bytes, view } = input
     const { tree } = this.database
-    if (!hasSlashAndNoNul(view, start, length) || isReserved(bytes, start, length)) return ErrorCode.BAD_ARGUMENTS
+    if (!hasSlashAndNoNul(view, start, length) || isUndeletablePath(bytes, start, length)) return ErrorCode.BAD_ARGUMENTS
     tree.locate(view, start, length)
     const parent = this.view.findParent(view, start)
     if (parent === 0) return ErrorCode.NO_NODE
@@ -395,7 +395,7 @@ export class ChangePreparer {
   /** Deletes an expired container or TTL node, unless it has children or its mzxid is no longer `mzxid`. */
   writeDeleteContainer(path: Uint8Array, mzxid: number, out: ByteWriter): number {
     const { tree } = this.database
-    if (isReserved(path, 0, path.length)) return ErrorCode.BAD_ARGUMENTS
+    if (isUndeletablePath(path, 0, path.length)) return ErrorCode.BAD_ARGUMENTS
     const { view } = byteAreaOf(path)
     tree.locate(view, 0, path.length)
     const parent = this.view.findParent(view, 0)
@@ -432,7 +432,7 @@ export class ChangePreparer {
     if (expected !== -1 && expected !== version) return ErrorCode.BAD_VERSION
     // The first change expands a compact node to a full record. That needs memory, unless shorter data frees more than the record
     // takes.
-    const needsMemory = isCompact(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
+    const needsMemory = isCompactNode(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
     if (needsMemory && !this.hasMemory(length, 0, size)) return NO_MEMORY
 
     const newVersion = versionAfter(version)
@@ -523,7 +523,13 @@ export class ChangePreparer {
   isAllowed(node: number, perms: number, requester: Requester = this.requester): boolean {
     const aclId = this.database.tree.nodes.getInt(node, ACL_ID)
     if (aclId === OPEN_ACL_ID) return true
-    return isAllowed(this.database.acls.list(aclId), perms, requester.identities, this.options.schemes, this.options.isAclSkipped)
+    return isAllowedByAcl(
+      this.database.acls.list(aclId),
+      perms,
+      requester.identities,
+      this.options.schemes,
+      this.options.isAclSkipped,
+    )
   }
 
   /**
@@ -546,7 +552,7 @@ export class ChangePreparer {
   }
 
   private hasMemoryForQuota(path: Uint8Array, start: number, length: number): boolean {
-    if (!isBelowReserved(path, start, length)) return true
+    if (!isBelowZookeeperNode(path, start, length)) return true
     const limited = quotaTargetPathOf(utf8Read(path, start, start + length))
     return limited === '' || this.hasHeap(quotaHeapBytes(limited))
   }
@@ -566,7 +572,7 @@ export class ChangePreparer {
 }
 
 function isMalformedQuota(path: Uint8Array, start: number, length: number, data: Uint8Array, at: number, size: number): boolean {
-  if (!isBelowReserved(path, start, length)) return false
+  if (!isBelowZookeeperNode(path, start, length)) return false
   return !isValidQuotaWrite(utf8Read(path, start, start + length), () => utf8Read(data, at, at + size))
 }
 

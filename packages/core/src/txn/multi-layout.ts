@@ -8,7 +8,7 @@ import {
   KeeperOp,
   Op,
 } from '@tskeeper/protocol/server'
-import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
+import { ACL_ENTRY_BYTES_MIN } from '../acl/acl-bytes.ts'
 import type { RequestedOp } from '../database/multi-applier.ts'
 import { STAT_BYTES } from '../nodes/node-fields.ts'
 
@@ -128,7 +128,7 @@ export function skipMultiOp(type: number, input: ByteReader): boolean {
 
 function skipCreate(input: ByteReader, hasTtl: boolean): boolean {
   input.readSlice()
-  const aclCount = input.readCount(ACL_BYTES_MIN)
+  const aclCount = input.readCount(ACL_ENTRY_BYTES_MIN)
   if (aclCount < 0) return false
   for (let i = 0; i < aclCount; i++) {
     input.readInt()

@@ -16,12 +16,12 @@ import { hasScheme } from '../acl/auth-id.ts'
 import type { RequestedOp } from '../database/multi-applier.ts'
 import type { Steps } from '../lib/stepwise-work.ts'
 import type { ChangePreparer } from './change-preparer.ts'
-import { KEEPER_CLIENT_IDENTITY, type KeeperPreparer } from './keeper/keeper-preparer.ts'
+import { type ClickHouseKeeperPreparer, KEEPER_EXTENSIONS_IDENTITY } from './keeper/keeper-preparer.ts'
 import { countMultiOps, isLoggedAsOtherType } from './multi-layout.ts'
 
 export class MultiPreparer {
   private readonly changes: ChangePreparer
-  private readonly keeper: KeeperPreparer
+  private readonly keeper: ClickHouseKeeperPreparer
   /** The ops of the last multi that are logged with another type, or null. */
   requestedOps: RequestedOp[] | null = null
 
@@ -33,9 +33,9 @@ export class MultiPreparer {
   private code: number = ErrorCode.OK
 
   private readonly mayUseKeeper = (): boolean =>
-    this.keeper.isEnabled && hasScheme(this.changes.requester.identities, KEEPER_CLIENT_IDENTITY.scheme)
+    this.keeper.isEnabled && hasScheme(this.changes.requester.identities, KEEPER_EXTENSIONS_IDENTITY.scheme)
 
-  constructor(changes: ChangePreparer, keeper: KeeperPreparer) {
+  constructor(changes: ChangePreparer, keeper: ClickHouseKeeperPreparer) {
     this.changes = changes
     this.keeper = keeper
   }

@@ -17,7 +17,7 @@
 import { assert } from '@tskeeper/protocol/basics'
 import type { ByteArea } from '../lib/byte-area.ts'
 import { PathIndex } from '../lib/path-index.ts'
-import { isCompact } from '../nodes/compact-node-table.ts'
+import { isCompactNode } from '../nodes/compact-node-table.ts'
 import { refreshRecordDigest } from '../nodes/node-digest.ts'
 import {
   ACL_ID,
@@ -45,7 +45,7 @@ const PENDING_ZXID = FIRST_CHILD
 /** The tree's record that a pending record is a copy of. */
 const ORIGIN = PARENT
 
-export class PendingView {
+export class PendingTreeView {
   readonly tree: DataTree
   readonly digest: TreeDigest = new TreeDigest()
   private readonly index = new PathIndex()
@@ -141,9 +141,9 @@ export class PendingView {
   }
 
   /**
-   * If `staysThere` is false, the node is being deleted and needs no new digest, so the copy of a compact node gets no checksums.
+   * If `isNodeKept` is false, the node is being deleted and needs no new digest, so the copy of a compact node gets no checksums.
    */
-  private recordOf(node: number, zxid: number, staysThere: boolean): number {
+  private recordOf(node: number, zxid: number, isNodeKept: boolean): number {
     const { nodes } = this.tree
     if (nodes.hasFlag(node, FLAG_PENDING)) {
       // A record that this transaction has already touched is already saved and queued.
@@ -152,7 +152,7 @@ export class PendingView {
       this.touch(node, zxid)
       return node
     }
-    const pending = isCompact(node) ? this.expandedCopy(node, staysThere) : this.borrowingCopy(node)
+    const pending = isCompactNode(node) ? this.expandedCopy(node, isNodeKept) : this.borrowingCopy(node)
     nodes.setInt(pending, ORIGIN, node)
     nodes.setInt(pending, DATA_REF, 0)
     this.tree.acls.addReference(nodes.getInt(pending, ACL_ID))
@@ -168,10 +168,10 @@ export class PendingView {
     return pending
   }
 
-  private expandedCopy(node: number, staysThere: boolean): number {
+  private expandedCopy(node: number, isNodeKept: boolean): number {
     const { nodes } = this.tree
     const pending = nodes.allocate()
-    if (staysThere) this.tree.copyExpanded(node, pending)
+    if (isNodeKept) this.tree.copyExpanded(node, pending)
     else nodes.expand(node, pending)
     return pending
   }

@@ -30,18 +30,18 @@ import { ChangeHints } from '../nodes/change-hints.ts'
 import { DATA_LENGTH, MTIME, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import { ChangePreparer, type PreparerOptions, type Requester, SERVER_REQUESTER } from './change-preparer.ts'
-import { KeeperPreparer } from './keeper/keeper-preparer.ts'
+import { ClickHouseKeeperPreparer } from './keeper/keeper-preparer.ts'
 import { MultiPreparer } from './multi-preparer.ts'
-import { PendingView } from './pending-view.ts'
+import { PendingTreeView } from './pending-view.ts'
 import { SessionEndPreparer } from './session-end-preparer.ts'
 
-export class Preparer {
-  readonly view: PendingView
+export class TransactionPreparer {
+  readonly view: PendingTreeView
   /** The hints of the last transaction, for applying it on this server. */
   readonly hints: ChangeHints
   private readonly changes: ChangePreparer
   private readonly multis: MultiPreparer
-  private readonly keeper: KeeperPreparer
+  private readonly keeper: ClickHouseKeeperPreparer
   private readonly sessionEnds: SessionEndPreparer
   private readonly database: Database
   private readonly options: PreparerOptions
@@ -55,7 +55,7 @@ export class Preparer {
     this.database = database
     this.options = options
     this.changes = new ChangePreparer(database, options)
-    this.keeper = new KeeperPreparer(this.changes, options.hasKeeperExtensions === true)
+    this.keeper = new ClickHouseKeeperPreparer(this.changes, options.hasKeeperExtensions === true)
     this.multis = new MultiPreparer(this.changes, this.keeper)
     this.view = this.changes.view
     this.sessionEnds = new SessionEndPreparer(this.view, options.isCloseSessionListed)

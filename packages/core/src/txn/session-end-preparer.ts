@@ -4,13 +4,13 @@ import type { ByteWriter } from '@tskeeper/protocol/server'
 import { changesPerStep } from '../database/long-transaction.ts'
 import type { Steps } from '../lib/stepwise-work.ts'
 import { DIGEST, FLAG_PENDING, PARENT, PATH_REF } from '../nodes/node-fields.ts'
-import type { PendingView } from './pending-view.ts'
+import type { PendingTreeView } from './pending-view.ts'
 
 export class SessionEndPreparer {
-  private readonly view: PendingView
+  private readonly view: PendingTreeView
   private readonly isListed: boolean
 
-  constructor(view: PendingView, isListed: boolean) {
+  constructor(view: PendingTreeView, isListed: boolean) {
     this.view = view
     this.isListed = isListed
   }

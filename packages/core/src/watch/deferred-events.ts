@@ -4,7 +4,7 @@
 // same sequence as if the events had fired at once, and a watch that is set later does not get them.
 
 import { type AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
-import { type WatcherEntry, type WatchList, WatchListIterator, type WatchStore } from './watch-store.ts'
+import { type WatcherEntry, WatchListIterator, type WatchListKind, type WatchStore } from './watch-store.ts'
 
 /** Beyond this queue length the oldest event is delivered at once, because catching up scans the whole queue. */
 const WAITING_MAX = 256
@@ -18,7 +18,7 @@ export interface DeferredEvent {
   readonly aclId: number
   /** The record of the watched path. It is freed or reused only after all watchers of the path have received this event. */
   readonly entry: number
-  readonly list: WatchList
+  readonly list: WatchListKind
   /** The one-time mode that the event removes. */
   readonly usedUp: number
   readonly audience: number

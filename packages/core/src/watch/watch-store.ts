@@ -10,22 +10,22 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { IntRecords } from '../lib/int-records.ts'
 import { PageMemory } from '../lib/page-memory.ts'
-import { hashEnd } from '../lib/path-hash.ts'
+import { finalizePathHash } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { SlotList } from '../lib/slot-list.ts'
-import { PATH_FIELD_COUNT, WatchedPaths } from './watched-paths.ts'
+import { WATCHED_PATH_FIELD_COUNT, WatchedPaths } from './watched-paths.ts'
 import { WATCH_RECURSIVE, type Watcher } from './watcher.ts'
 
-export const WatchList = { DATA: 0, CHILD: 1, RECURSIVE: 2 } as const
-export type WatchList = (typeof WatchList)[keyof typeof WatchList]
+export const WatchListKind = { DATA: 0, CHILD: 1, RECURSIVE: 2 } as const
+export type WatchListKind = (typeof WatchListKind)[keyof typeof WatchListKind]
 const LIST_COUNT = 3
 
 /** A watch stores its data modes in the low bits, and its child modes shifted left by this much. */
-export const CHILD_MODES_SHIFT = 3
-export const DATA_MODES_MASK = 7
-const CHILD_MODES = DATA_MODES_MASK << CHILD_MODES_SHIFT
+export const CHILD_WATCH_MODES_SHIFT = 3
+export const DATA_WATCH_MODES_MASK = 7
+const CHILD_MODES = DATA_WATCH_MODES_MASK << CHILD_WATCH_MODES_SHIFT
 /** The modes that put a watch into each list. */
-const LIST_MODES = [DATA_MODES_MASK, CHILD_MODES, WATCH_RECURSIVE] as const
+const LIST_MODES = [DATA_WATCH_MODES_MASK, CHILD_MODES, WATCH_RECURSIVE] as const
 
 // The fields of a watch.
 const ENTRY = 0
@@ -38,7 +38,7 @@ const NEXT = 4
 const PREVIOUS = NEXT + LIST_COUNT
 
 // The fields of a path.
-const WATCH_COUNT = PATH_FIELD_COUNT
+const WATCH_COUNT = WATCHED_PATH_FIELD_COUNT
 /** One of the path's watches is stored here instead of in the index. Most paths have only one watch. */
 const UNINDEXED = WATCH_COUNT + 1
 /** FIRST and LENGTH each have one field for each list. */
@@ -167,12 +167,12 @@ export class WatchStore {
     const entry = this.entryOf(watch)
     const holder = this.holderOf(watch)
     this.records.set(watch, MODES, modes)
-    const data = change(before, modes, DATA_MODES_MASK)
+    const data = change(before, modes, DATA_WATCH_MODES_MASK)
     const child = change(before, modes, CHILD_MODES)
     const recursive = change(before, modes, WATCH_RECURSIVE)
-    if (data !== 0 && this.relink(entry, watch, WatchList.DATA, data) === (data > 0 ? 1 : 0)) this.dataPathCount += data
-    if (child !== 0) this.relink(entry, watch, WatchList.CHILD, child)
-    if (recursive !== 0) this.relink(entry, watch, WatchList.RECURSIVE, recursive)
+    if (data !== 0 && this.relink(entry, watch, WatchListKind.DATA, data) === (data > 0 ? 1 : 0)) this.dataPathCount += data
+    if (child !== 0) this.relink(entry, watch, WatchListKind.CHILD, child)
+    if (recursive !== 0) this.relink(entry, watch, WatchListKind.RECURSIVE, recursive)
     this.recursiveCount += recursive
     if (!holder.hasLeft) this.count(holder, data, child)
     if (modes === 0) this.drop(entry, watch, holder)
@@ -207,45 +207,45 @@ export class WatchStore {
   }
 
   private hashOf(entry: number, holderId: number): number {
-    return hashEnd(this.paths.hash(entry) ^ Math.imul(holderId, 0x9e3779b1))
+    return finalizePathHash(this.paths.hash(entry) ^ Math.imul(holderId, 0x9e3779b1))
   }
 
   // --- the lists of a path ---------------------------------------------------------------------
 
   /** Returns 0 if the path has been removed. */
-  lengthOf(entry: number, list: WatchList): number {
+  lengthOf(entry: number, list: WatchListKind): number {
     return this.entries.get(entry, LENGTH + list)
   }
 
   /** Returns a copy of the list, which has at most one watch for each connection. */
-  listOf(entry: number, list: WatchList): number[] {
+  listOf(entry: number, list: WatchListKind): number[] {
     const watches: number[] = []
     for (let watch = this.entries.get(entry, FIRST + list); watch !== 0; watch = this.records.get(watch, NEXT + list))
       watches.push(watch)
     return watches
   }
 
-  firstIn(entry: number, list: WatchList): number {
+  firstIn(entry: number, list: WatchListKind): number {
     return this.entries.get(entry, FIRST + list)
   }
 
   /** Returns 0 at the end of the list. */
-  nextIn(watch: number, list: WatchList): number {
+  nextIn(watch: number, list: WatchListKind): number {
     return this.records.get(watch, NEXT + list)
   }
 
-  isIn(watch: number, list: WatchList): boolean {
+  isIn(watch: number, list: WatchListKind): boolean {
     return (this.modesOf(watch) & LIST_MODES[list]) !== 0
   }
 
   /** Links the watch into the list (`difference` 1) or unlinks it (-1). Returns the list's new length. */
-  private relink(entry: number, watch: number, list: WatchList, difference: number): number {
+  private relink(entry: number, watch: number, list: WatchListKind, difference: number): number {
     if (difference > 0) this.link(entry, watch, list)
     else this.unlink(entry, watch, list)
     return this.entries.add(entry, LENGTH + list, difference)
   }
 
-  private link(entry: number, watch: number, list: WatchList): void {
+  private link(entry: number, watch: number, list: WatchListKind): void {
     const { entries, records } = this
     const first = entries.get(entry, FIRST + list)
     const last = first === 0 ? watch : records.get(first, PREVIOUS + list)
@@ -258,7 +258,7 @@ export class WatchStore {
     }
   }
 
-  private unlink(entry: number, watch: number, list: WatchList): void {
+  private unlink(entry: number, watch: number, list: WatchListKind): void {
     const { entries, records } = this
     const first = entries.get(entry, FIRST + list)
     const next = records.get(watch, NEXT + list)
@@ -275,7 +275,7 @@ export class WatchStore {
  * connections.
  */
 export class WatchListIterator {
-  list: WatchList = WatchList.DATA
+  list: WatchListKind = WatchListKind.DATA
   nextWatch = 0
   private readonly watches: WatchStore
 
@@ -284,7 +284,7 @@ export class WatchListIterator {
     watches.walks.push(this)
   }
 
-  begin(entry: number, list: WatchList): void {
+  begin(entry: number, list: WatchListKind): void {
     this.list = list
     this.nextWatch = this.watches.firstIn(entry, list)
   }

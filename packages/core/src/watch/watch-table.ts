@@ -10,7 +10,14 @@ import type { ByteArea } from '../lib/byte-area.ts'
 import { DeferredEvents } from './deferred-events.ts'
 import { EventFrame } from './event-frame.ts'
 import { WatchListing } from './watch-listing.ts'
-import { CHILD_MODES_SHIFT, DATA_MODES_MASK, type WatcherEntry, WatchList, WatchListIterator, WatchStore } from './watch-store.ts'
+import {
+  CHILD_WATCH_MODES_SHIFT,
+  DATA_WATCH_MODES_MASK,
+  type WatcherEntry,
+  WatchListIterator,
+  WatchListKind,
+  WatchStore,
+} from './watch-store.ts'
 import type { WatchedPaths } from './watched-paths.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watcher.ts'
 
@@ -91,7 +98,7 @@ export class WatchTable {
   }
 
   addChild(watcher: Watcher, path: ByteArea, start: number, length: number, mode: number): void {
-    this.add(watcher, path, start, length, mode << CHILD_MODES_SHIFT)
+    this.add(watcher, path, start, length, mode << CHILD_WATCH_MODES_SHIFT)
   }
 
   private add(watcher: Watcher, path: ByteArea, start: number, length: number, modes: number): void {
@@ -110,17 +117,17 @@ export class WatchTable {
       path,
       start,
       length,
-      isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT | (WATCH_PERSISTENT << CHILD_MODES_SHIFT),
+      isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT | (WATCH_PERSISTENT << CHILD_WATCH_MODES_SHIFT),
     )
   }
 
   /** The modes of this watcher at exactly this path. */
   dataModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
-    return this.modesAt(watcher, path, start, length) & DATA_MODES_MASK
+    return this.modesAt(watcher, path, start, length) & DATA_WATCH_MODES_MASK
   }
 
   childModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
-    return this.modesAt(watcher, path, start, length) >> CHILD_MODES_SHIFT
+    return this.modesAt(watcher, path, start, length) >> CHILD_WATCH_MODES_SHIFT
   }
 
   private modesAt(watcher: Watcher, path: ByteArea, start: number, length: number): number {
@@ -140,7 +147,7 @@ export class WatchTable {
     const watch = this.watchAt(watcher, path, start, length)
     if (watch === 0) return false
     const modes = this.watches.modesOf(watch)
-    const left = modes & ~(dataModes | (childModes << CHILD_MODES_SHIFT))
+    const left = modes & ~(dataModes | (childModes << CHILD_WATCH_MODES_SHIFT))
     this.watches.setModes(watch, left)
     return left !== modes
   }
@@ -235,9 +242,9 @@ export class WatchTable {
   areChildrenWatched(path: ByteArea, start: number, length: number): boolean {
     if (this.paths.size === 0) return false
     const { watches, paths } = this
-    const isRecursive = (entry: number): boolean => watches.lengthOf(entry, WatchList.RECURSIVE) > 0
+    const isRecursive = (entry: number): boolean => watches.lengthOf(entry, WatchListKind.RECURSIVE) > 0
     const entry = paths.find(path, start, length)
-    if (entry !== 0 && (watches.lengthOf(entry, WatchList.CHILD) > 0 || isRecursive(entry))) return true
+    if (entry !== 0 && (watches.lengthOf(entry, WatchListKind.CHILD) > 0 || isRecursive(entry))) return true
     return watches.recursiveCount > 0 && paths.above(path, start, length).some(isRecursive)
   }
 
@@ -281,19 +288,19 @@ export class WatchTable {
 
   private fireData(path: ByteArea, start: number, length: number, aclId: number): void {
     if (this.watches.recursiveCount > 0)
-      for (const entry of this.paths.above(path, start, length)) this.fire(entry, WatchList.RECURSIVE, 0, aclId)
-    this.fire(this.paths.find(path, start, length), WatchList.DATA, WATCH_STANDARD, aclId)
+      for (const entry of this.paths.above(path, start, length)) this.fire(entry, WatchListKind.RECURSIVE, 0, aclId)
+    this.fire(this.paths.find(path, start, length), WatchListKind.DATA, WATCH_STANDARD, aclId)
   }
 
   private fireChild(path: ByteArea, start: number, length: number, aclId: number): void {
-    this.fire(this.paths.find(path, start, length), WatchList.CHILD, WATCH_STANDARD << CHILD_MODES_SHIFT, aclId)
+    this.fire(this.paths.find(path, start, length), WatchListKind.CHILD, WATCH_STANDARD << CHILD_WATCH_MODES_SHIFT, aclId)
   }
 
   /**
    * Notifies every watcher in one list of the path, and removes the one-time mode `usedUp`. `entry` is 0 if the path is not
    * watched.
    */
-  private fire(entry: number, list: WatchList, usedUp: number, aclId: number): void {
+  private fire(entry: number, list: WatchListKind, usedUp: number, aclId: number): void {
     if (entry === 0) return
     const { watches, walk, deferred } = this
     const audience = watches.lengthOf(entry, list)
@@ -312,14 +319,14 @@ export class WatchTable {
     }
   }
 
-  private defer(entry: number, list: WatchList, usedUp: number, aclId: number, audience: number): void {
+  private defer(entry: number, list: WatchListKind, usedUp: number, aclId: number, audience: number): void {
     const { frame, serial } = this
     const bytes = frame.encoded().slice(0, frame.length)
     this.deferred.add({ type: frame.type, serial, frame: bytes, aclId, entry, list, usedUp, audience, notifiedCount: 0 })
   }
 
   /** Delivers the watcher's deferred events first. Returns false if one of them used up this watch. */
-  private outlastsCatchingUp(watch: number, list: WatchList, holder: WatcherEntry): boolean {
+  private outlastsCatchingUp(watch: number, list: WatchListKind, holder: WatcherEntry): boolean {
     this.deferred.catchUp(holder)
     return this.watches.isIn(watch, list)
   }

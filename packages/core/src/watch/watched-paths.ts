@@ -4,7 +4,7 @@ import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { type ByteArea, byteAreaOf, hasSameBytes } from '../lib/byte-area.ts'
 import { IntRecords } from '../lib/int-records.ts'
 import type { PageMemory } from '../lib/page-memory.ts'
-import { hashEnd, hashStep } from '../lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { SlabStore } from '../lib/slab-store.ts'
 
@@ -13,7 +13,7 @@ const HASH = 0
 const REF = 1
 const LENGTH = 2
 /** The fields from this index on belong to `WatchStore`. */
-export const PATH_FIELD_COUNT = 3
+export const WATCHED_PATH_FIELD_COUNT = 3
 
 export class WatchedPaths {
   readonly records: IntRecords
@@ -48,7 +48,7 @@ export class WatchedPaths {
   }
 
   private hashOf(path: ByteArea, start: number, length: number): number {
-    return hashEnd(hashStep(this.seed, path.view, start, start + length))
+    return finalizePathHash(updatePathHash(this.seed, path.view, start, start + length))
   }
 
   private findHashed(hash: number, path: ByteArea, start: number, length: number): number {
@@ -83,14 +83,14 @@ export class WatchedPaths {
   above(path: ByteArea, start: number, length: number): readonly number[] {
     this.ancestors.length = 0
     if (length === 1) return this.ancestors
-    this.addAncestor(hashEnd(hashStep(this.seed, path.view, start, start + 1)), path, start, 1)
+    this.addAncestor(finalizePathHash(updatePathHash(this.seed, path.view, start, start + 1)), path, start, 1)
     let state = this.seed
     let from = start
     for (let at = start + 1; at < start + length; at++) {
       if (path.bytes[at] !== SLASH) continue
-      state = hashStep(state, path.view, from, at)
+      state = updatePathHash(state, path.view, from, at)
       from = at
-      this.addAncestor(hashEnd(state), path, start, at - start)
+      this.addAncestor(finalizePathHash(state), path, start, at - start)
     }
     return this.ancestors
   }

@@ -1,9 +1,9 @@
 import { assert, COUNTER_EXHAUSTED, counterOf, epochOf, epochStart, Ring } from '@tskeeper/protocol/basics'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { CommitTracker } from './commit-tracker.ts'
-import { ConfirmationRounds } from './confirmation-rounds.ts'
 import { designateLeader } from './designated-leader.ts'
 import type { LeaderConfigs, LeaderEffects } from './leader-effects.ts'
+import { LeadershipConfirmationRounds } from './leadership-confirmation-rounds.ts'
 import type { LearnerLinks } from './learner-links.ts'
 
 interface PendingSync<Link extends object> {
@@ -28,7 +28,7 @@ export class Broadcast<Link extends object> {
   private effects: LeaderEffects<Link>
   private readonly tracker: CommitTracker
   private readonly pendingSyncs = new Ring<PendingSync<Link>>()
-  private readonly rounds: ConfirmationRounds
+  private readonly rounds: LeadershipConfirmationRounds
   private isAllowedToCommit = true
 
   /** `sid` is this leader's server id. */
@@ -39,7 +39,7 @@ export class Broadcast<Link extends object> {
     this.learners = learners
     this.effects = effects
     this.tracker = new CommitTracker(epochStart(epoch), configs.committed)
-    this.rounds = new ConfirmationRounds(sid, configs)
+    this.rounds = new LeadershipConfirmationRounds(sid, configs)
   }
 
   get lastCommitted(): number {

@@ -7,7 +7,7 @@ const FIRST_SLAB_BYTES = 16 * 1024
 const EMPTY_SLABS_MAX = 16
 
 /** Memory that several entries share. */
-export interface WindowSlab {
+export interface CommittedWindowSlab {
   readonly bytes: Uint8Array
   /** Number of entries in the slab. */
   entryCount: number
@@ -17,15 +17,15 @@ export interface WindowSlab {
  * Stores the window's entries in a few large, reused slabs. A buffer for each batch would survive minor garbage collections, and
  * under load would cause many full collections each second.
  */
-export class WindowMemory {
-  private current: WindowSlab | null = null
+export class CommittedWindowMemory {
+  private current: CommittedWindowSlab | null = null
   private used = 0
-  private readonly empty: WindowSlab[] = []
+  private readonly empty: CommittedWindowSlab[] = []
   /** Where the last stored entry begins. */
   lastStart = 0
 
   /** Copies `bytes[start, end)` and returns the slab that contains the copy, from `lastStart` on. */
-  store(bytes: Uint8Array, start: number, end: number): WindowSlab {
+  store(bytes: Uint8Array, start: number, end: number): CommittedWindowSlab {
     const length = end - start
     const slab = length > SLAB_BYTES ? this.largeSlab(length) : this.slabFor(length)
     slab.bytes.set(bytes.subarray(start, end), this.lastStart)
@@ -34,19 +34,19 @@ export class WindowMemory {
   }
 
   /** The window drops one entry of the slab. Its bytes may be overwritten from now on. */
-  release(slab: WindowSlab): void {
+  release(slab: CommittedWindowSlab): void {
     slab.entryCount--
     if (slab.entryCount > 0) return
     if (slab === this.current) this.used = 0
     else if (slab.bytes.length === SLAB_BYTES && this.empty.length < EMPTY_SLABS_MAX) this.empty.push(slab)
   }
 
-  private largeSlab(length: number): WindowSlab {
+  private largeSlab(length: number): CommittedWindowSlab {
     this.lastStart = 0
     return newSlab(length)
   }
 
-  private slabFor(length: number): WindowSlab {
+  private slabFor(length: number): CommittedWindowSlab {
     let slab = this.current
     if (slab === null || this.used + length > slab.bytes.length) {
       slab = this.empty.pop() ?? newSlab(slab === null && length <= FIRST_SLAB_BYTES ? FIRST_SLAB_BYTES : SLAB_BYTES)
@@ -59,6 +59,6 @@ export class WindowMemory {
   }
 }
 
-function newSlab(length: number): WindowSlab {
+function newSlab(length: number): CommittedWindowSlab {
   return { bytes: new Uint8Array(length), entryCount: 0 }
 }

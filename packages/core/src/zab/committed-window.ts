@@ -1,5 +1,5 @@
 import { assert, isSuccessor } from '@tskeeper/protocol/basics'
-import { WindowMemory, type WindowSlab } from './committed-window-memory.ts'
+import { CommittedWindowMemory, type CommittedWindowSlab } from './committed-window-memory.ts'
 
 const CAPACITY_MIN = 1024
 
@@ -31,8 +31,8 @@ export class CommittedWindow {
   private readonly entriesMax: number
   private readonly bytesMax: number
   private zxids: number[]
-  private readonly memory = new WindowMemory()
-  private slabs: (WindowSlab | null)[]
+  private readonly memory = new CommittedWindowMemory()
+  private slabs: (CommittedWindowSlab | null)[]
   private starts: number[]
   private ends: number[]
   private mask: number
@@ -58,7 +58,7 @@ export class CommittedWindow {
     this.entriesMax = entriesMax
     this.bytesMax = bytesMax
     this.zxids = new Array<number>(CAPACITY_MIN).fill(0)
-    this.slabs = new Array<WindowSlab | null>(CAPACITY_MIN).fill(null)
+    this.slabs = new Array<CommittedWindowSlab | null>(CAPACITY_MIN).fill(null)
     this.starts = new Array<number>(CAPACITY_MIN).fill(0)
     this.ends = new Array<number>(CAPACITY_MIN).fill(0)
     this.mask = CAPACITY_MIN - 1
@@ -219,7 +219,7 @@ export class CommittedWindow {
 
   private grow(): void {
     this.zxids = this.unrolled(this.zxids, 0)
-    this.slabs = this.unrolled<WindowSlab | null>(this.slabs, null)
+    this.slabs = this.unrolled<CommittedWindowSlab | null>(this.slabs, null)
     this.starts = this.unrolled(this.starts, 0)
     this.ends = this.unrolled(this.ends, 0)
     this.mask = this.zxids.length - 1

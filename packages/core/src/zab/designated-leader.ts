@@ -13,7 +13,7 @@ export function designateLeader(
   changeZxid: number,
   ackedBy: (sid: number) => number,
 ): number {
-  if (staysReachable(leader, committed, next)) return leader
+  if (staysVoterAtSameAddress(leader, committed, next)) return leader
   let designated = leader
   let farthest = -1
   for (const sid of next.voters) {
@@ -26,7 +26,7 @@ export function designateLeader(
 }
 
 /** Returns true if the server votes in both configurations, at the same quorum addresses. */
-export function staysReachable(sid: number, one: QuorumVerifier, other: QuorumVerifier): boolean {
+export function staysVoterAtSameAddress(sid: number, one: QuorumVerifier, other: QuorumVerifier): boolean {
   if (!one.voters.has(sid) || !other.voters.has(sid)) return false
   const member = one.member(sid)
   const otherMember = other.member(sid)

@@ -1,5 +1,5 @@
-import { hasUnknownAcks } from '../election/disk-status.ts'
-import { coversDiskClaim } from '../election/disk-verdict.ts'
+import { coversLostTransactions } from '../election/data-loss-check.ts'
+import { mayHaveForgottenAcks } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { serverNames } from '../membership/server-names.ts'
 import type { AckEpochHistory } from './history-comparison.ts'
@@ -46,7 +46,7 @@ export class EpochAckDiskTracker {
   constructor(local: LocalHistoryInfo) {
     this.local = local
     // Rule copied-disk-is-new: this server may have accepted a later epoch with its previous disk.
-    if (hasUnknownAcks(local.disk)) this.record(local.sid, 'new')
+    if (mayHaveForgottenAcks(local.disk)) this.record(local.sid, 'new')
   }
 
   get hasHistory(): boolean {
@@ -83,14 +83,14 @@ export class EpochAckDiskTracker {
     if ((isNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
     if (history.claim === undefined) return
     // Rule claim-is-met: the leader must have everything that the incomplete disk once had.
-    const isMet = coversDiskClaim(local.currentEpoch, local.lastZxid, history.claim)
+    const isMet = coversLostTransactions(local.currentEpoch, local.lastZxid, history.claim)
     if (!isMet || !history.claim.isExact) this.record(sid, 'new')
     if (!isMet) this.record(sid, 'lacking')
   }
 
   /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */
   explain(missing: string): string {
-    if (hasUnknownAcks(this.local.disk))
+    if (mayHaveForgottenAcks(this.local.disk))
       return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
     if (this.with('new').size === 0) return missing
     return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`

@@ -24,7 +24,7 @@ export type HistoryRelation = 'same' | 'other' | 'unknown'
  * A server's own transaction with a zxid: its fingerprint, `absent` if there is none, or `unknown` if the server no longer has that part of
  * the history.
  */
-export type LocalFingerprint = number | 'absent' | 'unknown'
+export type FingerprintLookupResult = number | 'absent' | 'unknown'
 
 /**
  * The last transaction up to `zxid` that a server must have had, given some that it has held; 0 if none is known. An epoch has no
@@ -39,8 +39,8 @@ export function lastHeldZxidUpTo(zxid: number, heldZxids: readonly number[]): nu
 export interface LocalHistoryView {
   /** The cluster ID: see `HistoryFacts`. */
   readonly id: number
-  /** The transaction with this zxid, see `fingerprintOf`. */
-  transactionAt(zxid: number): LocalFingerprint
+  /** The transaction with this zxid, see `transactionFingerprint`. */
+  transactionAt(zxid: number): FingerprintLookupResult
 }
 
 /** What a leader or observer master must know about a learner's history in order to synchronise it. */
@@ -57,7 +57,7 @@ export interface LearnerHistory {
 }
 
 /** A leader, and the epoch of a learner's history when it joins that leader. */
-export interface JoinContext {
+export interface LeaderJoinAttempt {
   readonly leaderId: number
   readonly currentEpoch: number
 }
@@ -66,7 +66,7 @@ export interface JoinContext {
  * Whether the learner has already refused this leader's TRUNC. It then requests a snapshot, and keeps its files until that arrives. The
  * request hides whether the learner is ahead, so it is safe only with the leader that rejected the end of its history.
  */
-export function hasRefusedTruncation(now: JoinContext, refused: JoinContext | null): boolean {
+export function hasRefusedTruncation(now: LeaderJoinAttempt, refused: LeaderJoinAttempt | null): boolean {
   return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
 }
 
@@ -82,7 +82,7 @@ const FNV_OFFSET = 0x811c9dc5
 const FNV_PRIME = 0x01000193
 
 /** Fingerprint of the transaction whose header begins at `start`. */
-export function fingerprintOf(bytes: Uint8Array, start: number): number {
+export function transactionFingerprint(bytes: Uint8Array, start: number): number {
   let hash = FNV_OFFSET
   for (let at = start; at < start + TXN_HEADER_SIZE; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), FNV_PRIME)
   return hash | 0

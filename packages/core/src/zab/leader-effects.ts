@@ -3,7 +3,7 @@ import type { DiskStatus } from '../election/disk-status.ts'
 import type { MemberReplacements } from '../membership/member-replacements.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { LearnerHistory, LocalHistoryView } from './history-comparison.ts'
-import type { SyncKind } from './learner-sync.ts'
+import type { LearnerSyncKind } from './learner-sync.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
@@ -49,7 +49,7 @@ export interface LeaderEffects<Link extends object> {
   /** Precedes `resign` if a server that is ahead should lead instead. */
   yieldedLeadership?(): void
   /** For metrics: the number of running synchronisations of this kind has changed. */
-  synchronising(kind: SyncKind, count: number): void
+  synchronising(kind: LearnerSyncKind, count: number): void
   /** Sends NEWLEADER, with the text of `config` as data. */
   sendNewLeader(link: Link, zxid: number, config: QuorumVerifier): void
   /** Sends UPTODATE with the zxid -1. */

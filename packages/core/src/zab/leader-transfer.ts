@@ -20,7 +20,7 @@ import type { Leader } from './leader.ts'
 import type { BroadcastCheckpoint } from './replaced-disk-fence.ts'
 
 /** A disk sync of this duration counts as slow. On a new leader it delays a failover by two seconds or more. */
-export const SLOW_SYNC_MS = 1000
+export const SLOW_FSYNC_MS = 1000
 /** A successor that needs longer to answer and to sync the current proposals counts as behind. */
 const CHECK_MS = 1000
 /**
@@ -283,7 +283,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     if (this.obstacleTo(targetId) !== null || !committed.containsQuorum(remaining)) return null
     const candidates = ready.filter((sid) => committed.weightOf(sid) > 0 && (targetId === null || sid === targetId))
     const closing = this.votersAmong(this.links.filter((link) => this.effects.closesConnections(link)))
-    const slow = this.votersAmong(this.links.filter((link) => this.effects.lastAckMs(link) >= SLOW_SYNC_MS))
+    const slow = this.votersAmong(this.links.filter((link) => this.effects.lastAckMs(link) >= SLOW_FSYNC_MS))
     return candidates.length === 0 ? null : Math.max(...avoiding(slow, avoiding(closing, candidates)))
   }
 

@@ -12,7 +12,7 @@ import { FINALIZE_WAIT_MAX_MS } from '../election/fast-leader-election.ts'
 import { replacedDiskRejection } from '../membership/member-replacements.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
+import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { mayBeginEpochAlone } from '../membership/two-voter-oracle.ts'
 import { Broadcast } from './broadcast.ts'
@@ -22,12 +22,12 @@ import { type AckEpochHistory, type LearnerHistory, readLearnerHistory } from '.
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerPhase, LearnerState } from './learner-state.ts'
-import type { SyncKind } from './learner-sync.ts'
-import { noEffects } from './no-op-effects.ts'
+import type { LearnerSyncKind } from './learner-sync.ts'
+import { createNoOpEffects } from './no-op-effects.ts'
 import { packetReaderOf } from './packet-data.ts'
 import { ReachableVoters } from './reachable-voters.ts'
-import { type BroadcastCheckpoint, isFenceWaived, ReplacedDiskFence } from './replaced-disk-fence.ts'
-import { epochForForeignDisk } from './restore-mark.ts'
+import { type BroadcastCheckpoint, isReplacedDiskFenceWaived, ReplacedDiskFence } from './replaced-disk-fence.ts'
+import { epochForForeignDisk } from './restore-epoch-rules.ts'
 
 /**
  * The phases of a leader. It waits three times for a quorum: to report its epochs, to accept the new epoch, and to acknowledge
@@ -264,7 +264,11 @@ export class Leader<Link extends object> {
 
   /** The role has ended. All effects stop, including those of the current input, except that links are still closed and counted. */
   stop(): void {
-    this.effects = noEffects({ queryOracle: () => false, adoptedEpochOf: () => -1, localHistory: this.effects.localHistory })
+    this.effects = createNoOpEffects({
+      queryOracle: () => false,
+      adoptedEpochOf: () => -1,
+      localHistory: this.effects.localHistory,
+    })
     this.broadcast?.redirect(this.effects)
   }
 
@@ -321,7 +325,7 @@ export class Leader<Link extends object> {
   }
 
   /** The shell is about to send a synchronisation of this kind. Returns false if there are too many; then the leader has closed the link. */
-  beginSync(link: Link, kind: SyncKind): boolean {
+  beginSync(link: Link, kind: LearnerSyncKind): boolean {
     if (this.learners.takeSlot(link, kind)) return true
     const limit = this.learners.slotLimit(kind)
     this.close(link, `${limit} learners are being synchronised already: the observer must try again later`)
@@ -501,7 +505,7 @@ export class Leader<Link extends object> {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
         // The next epoch must not overtake a foreign disk's. An implausible epoch is ignored too, so an operator can remove it.
-        adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
+        adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= IMPORTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
   }
@@ -663,10 +667,10 @@ export class Leader<Link extends object> {
   /** Resigns if the quorum needs a server that is ahead. A follower whose ACKEPOCH is outstanding for over a tick may have failed. */
   private yieldLeadership(): void {
     const limitMs = Math.max(this.options.tickTimeMs, ACK_EPOCH_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
-    const inTouch = new Set([this.options.sid, ...this.quorum.acks])
+    const connectedSids = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, { sid, owesPackets, silentBeats }] of this.learners)
-      if (sid !== null && !(owesPackets && silentBeats * this.heartbeatMs > limitMs)) inTouch.add(sid)
-    if (!this.disks.mustYieldLeadership(this.quorum.verifiers, inTouch)) return
+      if (sid !== null && !(owesPackets && silentBeats * this.heartbeatMs > limitMs)) connectedSids.add(sid)
+    if (!this.disks.mustYieldLeadership(this.quorum.verifiers, connectedSids)) return
     this.effects.yieldedLeadership?.()
     this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
   }
@@ -765,9 +769,9 @@ export class Leader<Link extends object> {
     const { disks, fence } = this
     const present = new Set([this.options.sid, ...synced])
     // Once leading, ignore the operator's approval and the election's findings: they must not cover a disk that is lost months later.
-    if (this.state === 'leading') return isFenceWaived([this.configs.committed], new Set(fence.lostDisks()), present)
+    if (this.state === 'leading') return isReplacedDiskFenceWaived([this.configs.committed], new Set(fence.lostDisks()), present)
     const doubtful = new Set([...disks.with('new'), ...fence.lostDisks(disks.with('unbound'))])
-    return disks.areNewDisksApproved || isFenceWaived(this.voters.verifiers, doubtful, present)
+    return disks.areNewDisksApproved || isReplacedDiskFenceWaived(this.voters.verifiers, doubtful, present)
   }
 
   private beginSynchronisation(link: Link, learner: LearnerState): void {
@@ -913,8 +917,8 @@ export class Leader<Link extends object> {
     }
     const uncounted = this.state === 'promises' ? this.disks.votersWithLostEpochAck(this.quorum.verifiers, this.quorum.acks) : []
     // A follower with a slow disk may still send an ACKEPOCH that makes up for the lost one.
-    const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
-    if (uncounted.length > 0 && !isPromiseDue) {
+    const isAckEpochDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
+    if (uncounted.length > 0 && !isAckEpochDue) {
       this.resign(`the promise of ${serverNames(uncounted)} for epoch ${this.proposedEpoch} did not arrive: a later one begins`)
       return
     }

@@ -57,7 +57,7 @@ export interface LearnerEffects {
    * Returns the zxids at the end of the log that the tree lacks. They count as received and logged.
    */
   beginSync(): readonly number[]
-  readonly configs: ConfigEffects
+  readonly configs: LearnerReconfigEffects
 
   /** A transaction has arrived. The shell must copy it, because the bytes are valid only during the call. It is not logged yet. */
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void
@@ -101,7 +101,7 @@ export interface LearnerEffects {
 }
 
 /** The effects of a learner on the list of members. */
-export interface ConfigEffects {
+export interface LearnerReconfigEffects {
   /**
    * Stores the configuration text from NEWLEADER as the last seen configuration, durable on return if it is newer.
    * `activateLastSeen` may activate it later.

@@ -1,7 +1,7 @@
 import { assert } from '@tskeeper/protocol/basics'
 import type { LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerState } from './learner-state.ts'
-import type { SyncKind } from './learner-sync.ts'
+import type { LearnerSyncKind } from './learner-sync.ts'
 
 /** The effects about links, which `LeaderEffects` and `ObserverMasterEffects` have in common. */
 type LearnerLinksEffects<Link extends object> = Pick<LeaderEffects<Link>, 'synchronising' | 'closeLink'>
@@ -43,7 +43,7 @@ export class LearnerLinks<Link extends object> {
   }
 
   /** Takes a slot for a synchronisation of this kind. Followers always get one. Returns false if there is none left, or if the link is closed. */
-  takeSlot(link: Link, kind: SyncKind): boolean {
+  takeSlot(link: Link, kind: LearnerSyncKind): boolean {
     const learner = this.learners.get(link)
     if (learner === undefined) return false
     assert(learner.phase === 'syncing', 'a learner must be in the phase "syncing" to take a slot')
@@ -55,12 +55,12 @@ export class LearnerLinks<Link extends object> {
   }
 
   /** The maximum number of concurrent synchronisations of this kind, because sending snapshots and diffs loads the leader. */
-  slotLimit(kind: SyncKind): number {
+  slotLimit(kind: LearnerSyncKind): number {
     return kind === 'snap' ? this.limits.snapshotSyncsMax : this.limits.diffSyncsMax
   }
 
   /** All kinds without a snapshot share their slots. */
-  private slotsTaken(kind: SyncKind): number {
+  private slotsTaken(kind: LearnerSyncKind): number {
     return [...this.learners.values()].filter(({ slot }) => slot !== null && (slot === 'snap') === (kind === 'snap')).length
   }
 

@@ -1,5 +1,5 @@
 import type { LearnerHistory } from './history-comparison.ts'
-import type { SyncKind } from './learner-sync.ts'
+import type { LearnerSyncKind } from './learner-sync.ts'
 
 /**
  * The phases of a learner, as the leader sees them, in order:
@@ -49,7 +49,7 @@ export class LearnerState {
   /** The history that the learner reported in ACKEPOCH. */
   history: LearnerHistory = { zxid: 0, relation: 'unknown', knowsFingerprints: false }
   /** The kind of synchronisation for which the learner has a slot, or null. */
-  slot: SyncKind | null = null
+  slot: LearnerSyncKind | null = null
   /** The unacknowledged proposal whose age is measured (0 for none), and that age in heartbeats. */
   private watchedZxid = 0
   private watchedBeats = 0

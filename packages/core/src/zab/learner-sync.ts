@@ -7,12 +7,12 @@ const CHUNK_SHARE = 1 / 16
 const CHUNK_BYTES_MAX = 256 * 1024
 
 /** The kinds of synchronisation. */
-export type SyncKind = 'diff' | 'trunc' | 'snap'
+export type LearnerSyncKind = 'diff' | 'trunc' | 'snap'
 
 /** The receiver of a synchronisation's packets, in the order of the calls. */
-export interface SyncSink {
+export interface LearnerSyncSink {
   /** DIFF, TRUNC or SNAP with this zxid. After SNAP the bytes of the present snapshot follow. */
-  begin(kind: SyncKind, zxid: number): void
+  begin(kind: LearnerSyncKind, zxid: number): void
   /** The plan includes a transaction of this length. It is sent later, with `committed`. */
   planned(length: number): void
   /** PROPOSAL of `bytes[start, end)` and its COMMIT. Bytes that come from the log on disk are valid only during the call. */
@@ -24,7 +24,7 @@ export interface SyncSink {
 }
 
 /** The inputs, besides the window, that decide between DIFF, TRUNC and SNAP. */
-export interface SyncOptions {
+export interface LearnerSyncOptions {
   /** The last transaction of this server's history. The tree of a new leader may not have it yet. */
   readonly lastProcessed: number
   /** The first zxid of an epoch in which the tree has not changed yet. A learner with this zxid is also up to date. */
@@ -55,11 +55,11 @@ export interface SyncOptions {
  */
 export class LearnerSync {
   private readonly learnerZxid: number
-  private readonly sink: SyncSink
+  private readonly sink: LearnerSyncSink
   private readonly window: CommittedWindow
   private readonly appendedBytesAtStart: number
   private lastProcessed = 0
-  private begun: SyncKind | null = null
+  private begun: LearnerSyncKind | null = null
   /** Last zxid that the learner has or was sent. */
   private queued: number
   /** Last zxid that the learner has or will get according to the plan. */
@@ -75,7 +75,7 @@ export class LearnerSync {
   /** Bytes of the transactions that were sent since `beginPeriod`. */
   private periodBytes = 0
 
-  constructor(window: CommittedWindow, learnerZxid: number, sink: SyncSink) {
+  constructor(window: CommittedWindow, learnerZxid: number, sink: LearnerSyncSink) {
     this.window = window
     this.learnerZxid = learnerZxid
     this.sink = sink
@@ -85,7 +85,7 @@ export class LearnerSync {
   }
 
   /** The kind of synchronisation; null until it has begun. */
-  get kind(): SyncKind | null {
+  get kind(): LearnerSyncKind | null {
     return this.begun
   }
 
@@ -98,7 +98,7 @@ export class LearnerSync {
    * Plans with the transactions in memory. Returns `'log'` if the caller must offer the entries of the log on disk, beginning with the file
    * that may contain the learner's last transaction.
    */
-  start(options: SyncOptions): 'planned' | 'log' {
+  start(options: LearnerSyncOptions): 'planned' | 'log' {
     const { learnerZxid, window } = this
     this.lastProcessed = options.lastProcessed
     this.hasClients = options.hasClients === true
@@ -297,7 +297,7 @@ export class LearnerSync {
     return 'planned'
   }
 
-  private begin(kind: SyncKind, zxid: number): void {
+  private begin(kind: LearnerSyncKind, zxid: number): void {
     this.begun = kind
     this.sink.begin(kind, zxid)
   }

@@ -1,8 +1,8 @@
 import { assert, bareHexText, EPOCH_MAX, epochOf, epochStart, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, quorumPacketName, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 import type { LearnerEffects, LearnerOptions } from './learner-effects.ts'
-import { noEffects } from './no-op-effects.ts'
-import { configVersionIn, isReconfig, packetReaderOf, readFingerprint, readSid, zxidInHeader } from './packet-data.ts'
+import { createNoOpEffects } from './no-op-effects.ts'
+import { isReconfig, packetReaderOf, parseConfigVersion, readSid, readTruncFingerprint, zxidInHeader } from './packet-data.ts'
 import { ZxidQueue } from './zxid-queue.ts'
 
 /**
@@ -120,8 +120,8 @@ export class Learner {
 
   /** The role has ended. All effects stop, including those of the current input. */
   stop(): void {
-    this.effects = noEffects({
-      configs: noEffects({ activateProposed: () => true, activateLastSeen: () => true }),
+    this.effects = createNoOpEffects({
+      configs: createNoOpEffects({ activateProposed: () => true, activateLastSeen: () => true }),
       beginSync: () => [],
       isTreeObserved: () => true,
       backlogBytesMax: () => Number.POSITIVE_INFINITY,
@@ -239,7 +239,7 @@ export class Learner {
 
   private operation(type: number, zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (type === QuorumPacketType.diff) this.beginDiff()
-    else if (type === QuorumPacketType.trunc) this.beginTruncation(zxid, readFingerprint(bytes, start, end))
+    else if (type === QuorumPacketType.trunc) this.beginTruncation(zxid, readTruncFingerprint(bytes, start, end))
     else if (type === QuorumPacketType.snap) this.beginSnapshot(zxid)
     else
       this.leave(
@@ -360,7 +360,7 @@ export class Learner {
     }
     if (end - start > 1) {
       this.effects.configs.adoptLastSeen(bytes, start, end)
-      this.configVersion = configVersionIn(bytes, start, end)
+      this.configVersion = parseConfigVersion(bytes, start, end)
     }
     this.state = 'adopting'
     this.logCommitted()

@@ -8,6 +8,6 @@ type ReturnValues<Effects> = {
  * The effects of a stopped state machine, which do nothing. A failed disk write ends a role in the middle of an input. The state
  * machine still finishes that input, but its later effects rely on the write, so they must reach neither the disk nor a peer.
  */
-export function noEffects<Effects>(returnValues: NoInfer<ReturnValues<Effects>>): Effects {
+export function createNoOpEffects<Effects>(returnValues: NoInfer<ReturnValues<Effects>>): Effects {
   return new Proxy(returnValues, { get: (target, name) => Reflect.get(target, name) ?? ((): void => {}) }) as Effects
 }

@@ -4,7 +4,7 @@ import { type LearnerHistory, readLearnerHistory } from './history-comparison.ts
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
-import type { SyncKind } from './learner-sync.ts'
+import type { LearnerSyncKind } from './learner-sync.ts'
 import { packetReaderOf } from './packet-data.ts'
 
 /** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
@@ -84,7 +84,7 @@ export class ObserverMaster<Link extends object> {
   }
 
   /** The shell is about to send a synchronisation of this kind. Returns false if there are too many; then the link has been closed. */
-  beginSync(link: Link, kind: SyncKind): boolean {
+  beginSync(link: Link, kind: LearnerSyncKind): boolean {
     if (this.observers.takeSlot(link, kind)) return true
     const limit = this.observers.slotLimit(kind)
     this.close(link, `${limit} observers are being synchronised already: this observer must try again later`)

@@ -27,12 +27,12 @@ export function readSid(bytes: Uint8Array, start: number, end: number): number |
 }
 
 /** The fingerprint that a tskeeper leader sends with TRUNC; null if there is none. */
-export function readFingerprint(bytes: Uint8Array, start: number, end: number): number | null {
+export function readTruncFingerprint(bytes: Uint8Array, start: number, end: number): number | null {
   return end - start < 4 ? null : readInt(bytes, start)
 }
 
 /** The version in the text of a configuration; 0 if there is none. */
-export function configVersionIn(bytes: Uint8Array, start: number, end: number): number {
+export function parseConfigVersion(bytes: Uint8Array, start: number, end: number): number {
   const digits = /^version\s*[=:]\s*([0-9a-fA-F]+)/m.exec(utf8Read(bytes, start, end))?.[1]
   return digits === undefined ? 0 : Number.parseInt(digits, 16)
 }

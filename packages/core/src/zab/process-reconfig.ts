@@ -1,6 +1,6 @@
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { MemberRole } from '../membership/server-line.ts'
-import { staysReachable } from './designated-leader.ts'
+import { staysVoterAtSameAddress } from './designated-leader.ts'
 
 /** A server's state when a configuration comes into force. */
 export interface ReconfigContext {
@@ -106,7 +106,7 @@ function changes(
 
 /** Returns true if the current leader is a voter before and after the change, at the same addresses. */
 function keepsLeader(state: ReconfigContext, next: QuorumVerifier): boolean {
-  return state.currentLeader !== null && staysReachable(state.currentLeader, state.committed, next)
+  return state.currentLeader !== null && staysVoterAtSameAddress(state.currentLeader, state.committed, next)
 }
 
 /** If `next` has no entry or no client address for this server, the server keeps its current address. */

@@ -81,7 +81,7 @@ export class ReplacedDiskFence {
   }
 
   /**
-   * Rule waiver-needs-evidence: returns the servers, among the waiting ones and `others`, whose disks count as lost for `isFenceWaived`.
+   * Rule waiver-needs-evidence: returns the servers, among the waiting ones and `others`, whose disks count as lost for `isReplacedDiskFenceWaived`.
    */
   lostDisks(others: Iterable<number> = []): number[] {
     return [...this.waiting.keys(), ...others].filter((sid) => this.lost.has(sid))
@@ -101,7 +101,7 @@ export class ReplacedDiskFence {
  * - The `synced` voters are no quorum, but overlap every quorum, as two of four do. Two majorities of an even number share two voters,
  *   so it is harmless if one forgets its accepted epoch.
  */
-export function isFenceWaived(
+export function isReplacedDiskFenceWaived(
   verifiers: readonly QuorumVerifier[],
   doubtful: ReadonlySet<number>,
   synced: ReadonlySet<number>,

@@ -58,7 +58,7 @@ export interface RetainedConnection {
   readonly lastResumptionZxid: number
 }
 
-export interface ConnectionEffects {
+export interface RetainedConnectionEffects {
   hasClients(): boolean
   isLogSyncing(): boolean
   /** Whether the session's createSession is applied. */
@@ -75,7 +75,7 @@ export function hasSessionMoved(connection: RetainedConnection): boolean {
 }
 
 export class RetainedConnections {
-  private readonly effects: ConnectionEffects
+  private readonly effects: RetainedConnectionEffects
   /** The setting `keepConnections`. */
   private readonly isEnabled: boolean
   private state: 'leaderless' | 'catchingUp' | 'served' = 'leaderless'
@@ -86,7 +86,7 @@ export class RetainedConnections {
   /** The last leader whose history this process has adopted. */
   private adoptedTerm: LeaderTerm | null = null
 
-  constructor(effects: ConnectionEffects, isEnabled: boolean) {
+  constructor(effects: RetainedConnectionEffects, isEnabled: boolean) {
     this.effects = effects
     this.isEnabled = isEnabled
   }

@@ -27,7 +27,7 @@ interface LocalSync {
   readonly released: () => void
 }
 
-export interface RequestEffects<Request> {
+export interface UnansweredRequestEffects<Request> {
   sendSync(sessionId: bigint): void
   /** Queues and sends the request like a new one, but with its old `serial`. */
   sendAgain(request: Request): void
@@ -51,7 +51,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   /** The pending writes and syncs. The server appends to both queues in `serial` order, and only this class removes entries. */
   readonly writes: Ring<Request> = new Ring()
   readonly syncs: Ring<Request | LocalSync> = new Ring()
-  private readonly effects: RequestEffects<Request>
+  private readonly effects: UnansweredRequestEffects<Request>
   private state: RequestsState = 'detached'
   /** The epoch of the last `attach`. */
   private epoch = -1
@@ -65,7 +65,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   /** For sessions that were resumed while writes waited: the `serial` up to which their writes are forgotten, in ascending order. */
   private readonly forgottenSerials = new Map<bigint, number>()
 
-  constructor(effects: RequestEffects<Request>) {
+  constructor(effects: UnansweredRequestEffects<Request>) {
     this.effects = effects
   }
 
@@ -113,7 +113,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
     if (index === writes.size) return null
     const write = writes.at(index)
     // Rule `unsent-is-unanswered`: a transaction cannot answer a write that was never sent to a leader.
-    if (!looksLike(view, start, write) || (this.state === 'detached' && write.serial > this.sentSerial)) return null
+    if (!txnMatchesRequest(view, start, write) || (this.state === 'detached' && write.serial > this.sentSerial)) return null
     if (txnType(view, start) === Op.error && view.getInt32(start + TXN_HEADER_SIZE) === ErrorCode.SESSION_MOVED) {
       this.doubt(write)
       return null
@@ -133,7 +133,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
 
   /** Whether to skip this write when searching for the one that the transaction answers. */
   private isSkipped(view: DataView, start: number, write: Request): boolean {
-    return this.isForgotten(write) || (write.isDoubted && !looksLike(view, start, write))
+    return this.isForgotten(write) || (write.isDoubted && !txnMatchesRequest(view, start, write))
   }
 
   /** Removes the oldest write, because it is being answered. */
@@ -230,7 +230,7 @@ function takeAll<T extends object>(ring: Ring<T>): T[] {
 }
 
 /** True if the transaction at `start` matches the request's session, xid and type. */
-function looksLike(view: DataView, start: number, request: UnansweredRequest): boolean {
+function txnMatchesRequest(view: DataView, start: number, request: UnansweredRequest): boolean {
   if (txnCxid(view, start) !== request.xid || txnSessionId(view, start) !== request.sessionId) return false
   const type = txnType(view, start)
   return (type !== Op.createSession && type !== Op.closeSession) || type === request.op

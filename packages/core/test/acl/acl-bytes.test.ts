@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, DecodeError } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { OPEN_ACL_BYTES, readAclId, readAclList, skipOpenAcl, writeAclList } from '../../src/acl/acl-bytes.ts'
+import { OPEN_ACL_BYTES, readAclList, readAndInternAcl, skipOpenAcl, writeAclList } from '../../src/acl/acl-bytes.ts'
 import { AclTable, OPEN_ACL_ID } from '../../src/acl/acl-table.ts'
 import { openAcl } from '../txn/preparer-fixture.ts'
 
@@ -46,10 +46,10 @@ test('an impossible entry count is rejected before any allocation', () => {
 
 test('reading an ACL from a transaction adds a reference, except for the open ACL', () => {
   const acls = new AclTable()
-  expect(readAclId(new ByteReader(OPEN_ACL_BYTES), acls)).toBe(OPEN_ACL_ID)
-  expect(readAclId(new ByteReader(Uint8Array.of(255, 255, 255, 255)), acls)).toBe(OPEN_ACL_ID)
+  expect(readAndInternAcl(new ByteReader(OPEN_ACL_BYTES), acls)).toBe(OPEN_ACL_ID)
+  expect(readAndInternAcl(new ByteReader(Uint8Array.of(255, 255, 255, 255)), acls)).toBe(OPEN_ACL_ID)
   expect(acls.size).toBe(0)
-  const id = readAclId(new ByteReader(encoded(twoEntries)), acls)
+  const id = readAndInternAcl(new ByteReader(encoded(twoEntries)), acls)
   expect(acls.list(id)).toEqual(twoEntries)
   acls.release(id)
   expect(acls.size).toBe(0)

@@ -1,6 +1,6 @@
 import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
-import { isAllowed } from '../../src/acl/acl-check.ts'
+import { isAllowedByAcl } from '../../src/acl/acl-check.ts'
 import { AclSchemes } from '../../src/acl/acl-scheme.ts'
 import { type AclList, AclTable, MISSING_ACL_ID } from '../../src/acl/acl-table.ts'
 import { type Identity, superIdentity } from '../../src/acl/auth-id.ts'
@@ -8,7 +8,7 @@ import { ipScheme } from '../../src/acl/ip-scheme.ts'
 import { alice, bob, defaultSchemes, local } from './schemes.ts'
 
 function may(list: AclList, wantedPerms: number, ...identities: Identity[]): boolean {
-  return isAllowed(list, wantedPerms, [local, ...identities], defaultSchemes, false)
+  return isAllowedByAcl(list, wantedPerms, [local, ...identities], defaultSchemes, false)
 }
 
 const everyone = (perms: number): Acl => ({ perms, scheme: 'world', id: 'anyone' })
@@ -26,7 +26,7 @@ test.each([
 
 test('world:anyone lets everybody in, with or without an identity', () => {
   expect(may(OPEN_ACL, Perm.all)).toBe(true)
-  expect(isAllowed(OPEN_ACL, Perm.write, [], defaultSchemes, false)).toBe(true)
+  expect(isAllowedByAcl(OPEN_ACL, Perm.write, [], defaultSchemes, false)).toBe(true)
   expect(may([{ perms: 31, scheme: 'world', id: 'somebody' }], Perm.read)).toBe(false)
 })
 
@@ -64,12 +64,12 @@ test('the super user and skipACL pass every check', () => {
   const closed: AclList = [{ perms: 0, ...alice }]
   expect(may(closed, Perm.admin)).toBe(false)
   expect(may(closed, Perm.admin, superIdentity)).toBe(true)
-  expect(isAllowed(closed, Perm.admin, [], defaultSchemes, true)).toBe(true)
+  expect(isAllowedByAcl(closed, Perm.admin, [], defaultSchemes, true)).toBe(true)
 })
 
 test('an entry whose scheme has no provider admits nobody, even with the same id', () => {
   const onlyIp = new AclSchemes([ipScheme])
-  expect(isAllowed([{ perms: 31, ...alice }], Perm.read, [local, alice], onlyIp, false)).toBe(false)
+  expect(isAllowedByAcl([{ perms: 31, ...alice }], Perm.read, [local, alice], onlyIp, false)).toBe(false)
 })
 
 test('an identity does not match an entry of another scheme', () => {
@@ -109,7 +109,7 @@ test('a long ACL grants the same as a short one', () => {
   const verdicts = (list: AclList): boolean[] =>
     [...named, bob, ...addresses.map(ip)].flatMap((identity) =>
       [Perm.read, Perm.write, Perm.admin, Perm.read | Perm.admin].map((perms) =>
-        isAllowed(list, perms, [identity], defaultSchemes, false),
+        isAllowedByAcl(list, perms, [identity], defaultSchemes, false),
       ),
     )
   for (const list of lists) expect(verdicts([...others, ...list]), JSON.stringify(list)).toEqual(verdicts(list))

@@ -2,7 +2,7 @@
 
 import { ByteWriter, CreateMode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { BackupAbortedError, type CopyMemoryCheck } from '../../src/database/backup-cursor.ts'
+import { BackupAbortedError, type BackupMemoryCheck } from '../../src/database/backup-cursor.ts'
 import { beginBackup } from '../../src/database/database-snapshot.ts'
 import { SeededRandom } from '../../src/index.ts'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
@@ -13,7 +13,7 @@ import { openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
 const NAMES = ['a', 'b', 'c', 'd']
 const SESSIONS = [1n, 2n, 3n]
 
-function backupOf({ database }: PreparerFixture, allowance: CopyMemoryCheck = () => null): SnapshotInProgress {
+function backupOf({ database }: PreparerFixture, allowance: BackupMemoryCheck = () => null): SnapshotInProgress {
   return new SnapshotInProgress(database, beginBackup(database, allowance))
 }
 

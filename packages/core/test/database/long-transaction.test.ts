@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, CreateMode, Op } from '@tskeeper/protocol/serve
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
-import { finishSteps, type Steps, YIELD_TO_EVENT_LOOP } from '../../src/lib/stepwise-work.ts'
+import { runRemainingSteps, type Steps, YIELD_TO_EVENT_LOOP } from '../../src/lib/stepwise-work.ts'
 import { describeDatabase, describeNode, expectConsistent, type NodeDescription } from '../tree/tree-description.ts'
 import { arbitrarySteps, type Step } from '../txn/arbitrary-writes.ts'
 import { areaOf, encodeWrite, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
@@ -22,11 +22,12 @@ function prepare(bench: PreparerFixture, step: Step): PreparedTransaction | null
 function prepareInSteps(bench: PreparerFixture, step: Step): Uint8Array | null {
   const { preparer, timeMs } = bench
   const out = new ByteWriter()
-  if (step.kind === 'closeSession') finishSteps(preparer.prepareCloseSessionInSteps(step.sessionId, ++bench.cxid, timeMs, out))
+  if (step.kind === 'closeSession')
+    runRemainingSteps(preparer.prepareCloseSessionInSteps(step.sessionId, ++bench.cxid, timeMs, out))
   else if (step.kind === 'write' && step.write.op === Op.multi) {
     const request = new ByteWriter()
     encodeWrite(request, step.write)
-    finishSteps(preparer.prepareMultiInSteps(step, ++bench.cxid, timeMs, new ByteReader(request.toBytes()), out))
+    runRemainingSteps(preparer.prepareMultiInSteps(step, ++bench.cxid, timeMs, new ByteReader(request.toBytes()), out))
   } else return null
   return out.toBytes()
 }
@@ -126,6 +127,6 @@ test('a session end waits for long reads, unless it must finish at once', () => 
   const steps = applyInSteps(bench, end)
   for (let turn = 0; turn < 20; turn++) expect(steps.next(false).value).toBe(YIELD_TO_EVENT_LOOP)
   expect([earlyCount, bench.exists('/a/e')]).toEqual([0, true])
-  finishSteps(steps)
+  runRemainingSteps(steps)
   expect([earlyCount, bench.exists('/a/e'), database.unfinished]).toEqual([1, false, null])
 })

@@ -4,7 +4,7 @@ import { SeededRandom } from '@tskeeper/protocol/basics'
 import { ByteWriter, ErrorCode, Op, txnType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
-import { finishSteps } from '../../src/lib/stepwise-work.ts'
+import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
 import { ephemeralsOwnedBy, nodesBelow, PointInTimeWalk } from '../../src/tree/point-in-time-walk.ts'
 import { WATCH_STANDARD, type Watcher } from '../../src/watch/watcher.ts'
 import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
@@ -156,7 +156,7 @@ test('replaying a log over a tree that already contains it gives the same tree, 
       for (const entry of side.log.slice(seed % 100)) {
         const view = new DataView(entry.buffer, entry.byteOffset)
         if (side.onStep === null || txnType(view, 0) !== Op.closeSession) applyEntry(database, entry)
-        else finishSteps(database.applyInSteps(entry, view, 0, entry.length))
+        else runRemainingSteps(database.applyInSteps(entry, view, 0, entry.length))
       }
       tidyAll(side.bench)
       return describeDatabase(database)

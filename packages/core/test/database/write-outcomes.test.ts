@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { MissedEvents } from '../../src/database/missed-events.ts'
-import { finishSteps } from '../../src/lib/stepwise-work.ts'
+import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
 import { encode, transaction } from '../tree/transactions.ts'
 import { applyEntry, bytesOf, openAcl, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
@@ -102,7 +102,7 @@ test.each([
   own.database.writeResult(Op.multi, reply)
   applyEntry(other.database, multi.entry)
   sliced.database.tree.sliceNodes = 1
-  finishSteps(sliced.database.applyInSteps(multi.entry, new DataView(multi.entry.buffer), 0, multi.entry.length))
+  runRemainingSteps(sliced.database.applyInSteps(multi.entry, new DataView(multi.entry.buffer), 0, multi.entry.length))
   const outcome = { xid: multi.header.cxid, code: ErrorCode.OK, body: reply.toBytes() }
   for (const { ask } of [own, other, sliced]) expect(ask(0)?.list).toEqual([outcome])
   expect([other.bench.exists('/m'), other.database.multi.results]).toEqual([target === '/m', null])

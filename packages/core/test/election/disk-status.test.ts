@@ -5,12 +5,12 @@ import {
   ackEpochFieldsOf,
   type DiskStatus,
   diskTrustOf,
-  hasUnknownAcks,
   knowsOfLostData,
+  mayHaveForgottenAcks,
   mayLead,
   mayServeReadOnly,
-  voteOf,
-  withTrust,
+  updatedDiskTrust,
+  votedZxidAndEpoch,
 } from '../../src/election/disk-status.ts'
 
 function combinations<Name extends string>(...names: Name[]) {
@@ -35,15 +35,15 @@ const DISKS = combinations('isTrusted', 'isEmptied', 'hasLoss', 'isForeign', 'ha
 test.each(DISKS)(
   'a $disk.kind and $disk.standing disk votes and leads as in 0.6.0 (%#)',
   ({ disk, isTrusted, isEmptied, hasLoss, isForeign }) => {
-    expect(voteOf(disk, { lastZxid: 7, currentEpoch: 3 })).toEqual({
+    expect(votedZxidAndEpoch(disk, { lastZxid: 7, currentEpoch: 3 })).toEqual({
       lastZxid: !isTrusted ? -1 : hasLoss ? -2 : 7,
       currentEpoch: hasLoss ? 0 : 3,
     })
     expect(mayLead(disk)).toBe(!hasLoss)
     expect(mayServeReadOnly(disk)).toBe(isTrusted && !isEmptied && !hasLoss)
     expect(knowsOfLostData(disk)).toBe(isEmptied || hasLoss)
-    expect(hasUnknownAcks(disk)).toBe(isForeign)
-    expect(withTrust(disk.trust, !isTrusted)).toBe(diskTrustOf(!isTrusted, isEmptied))
+    expect(mayHaveForgottenAcks(disk)).toBe(isForeign)
+    expect(updatedDiskTrust(disk.trust, !isTrusted)).toBe(diskTrustOf(!isTrusted, isEmptied))
   },
 )
 

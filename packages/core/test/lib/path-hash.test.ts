@@ -1,21 +1,21 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
-import { hashEnd, hashStep } from '../../src/lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../../src/lib/path-hash.ts'
 
 const seed = fc.integer()
 const bytes = fc.uint8Array({ maxLength: 80 })
 
 function stepOver(state: number, path: Uint8Array, start = 0, end = path.length): number {
-  return hashStep(state, byteAreaOf(path).view, start, end)
+  return updatePathHash(state, byteAreaOf(path).view, start, end)
 }
 
 test('hashing a path in two parts equals hashing it whole', () => {
   fc.assert(
     fc.property(seed, bytes, fc.nat(80), (state, path, cut) => {
       const middle = Math.min(cut, path.length)
-      const whole = hashEnd(stepOver(state, path))
-      const parts = hashEnd(stepOver(stepOver(state, path, 0, middle), path, middle))
+      const whole = finalizePathHash(stepOver(state, path))
+      const parts = finalizePathHash(stepOver(stepOver(state, path, 0, middle), path, middle))
       expect(parts).toBe(whole)
     }),
   )
@@ -49,7 +49,7 @@ test('the hash does not depend on the offset of the bytes', () => {
 test('hashes are signed 32-bit integers', () => {
   fc.assert(
     fc.property(seed, bytes, (state, path) => {
-      const hash = hashEnd(stepOver(state, path))
+      const hash = finalizePathHash(stepOver(state, path))
       expect(hash | 0).toBe(hash)
     }),
   )
@@ -57,7 +57,7 @@ test('hashes are signed 32-bit integers', () => {
 
 test('another seed gives other hashes', () => {
   const path = new TextEncoder().encode('/workers/worker-0000000001')
-  const hashes = new Set(Array.from({ length: 1000 }, (_, state) => hashEnd(stepOver(state, path))))
+  const hashes = new Set(Array.from({ length: 1000 }, (_, state) => finalizePathHash(stepOver(state, path))))
   expect(hashes.size).toBe(1000)
 })
 
@@ -65,7 +65,7 @@ test('typical paths rarely collide, and both the top and the low hash bits are e
   const hashes: number[] = []
   for (let i = 0; i < 20_000; i++) {
     const path = new TextEncoder().encode(`/queue/item-${String(i).padStart(10, '0')}`)
-    hashes.push(hashEnd(stepOver(12345, path)))
+    hashes.push(finalizePathHash(stepOver(12345, path)))
   }
   expect(new Set(hashes).size).toBeGreaterThan(19_990)
   for (const bitsOf of [(hash: number) => hash >>> 26, (hash: number) => hash & 63]) {

@@ -1,7 +1,7 @@
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { DiskVerdict } from '../../src/election/disk-verdict.ts'
-import type { MemberEffects, MemberShellInfo } from '../../src/member/member-effects.ts'
+import type { DiskVerdict } from '../../src/election/data-loss-check.ts'
+import type { MemberEffects, MemberRuntimeState } from '../../src/member/member-effects.ts'
 import { MemberLifecycle } from '../../src/member/member-lifecycle.ts'
 
 const INCOMPLETE: DiskVerdict = { kind: 'incomplete', lastZxid: 5, missingZxid: 9, isExact: true, cause: '', claim: null }
@@ -28,7 +28,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
   const quorum = { isObserverLogging: false, leaderSilenceLimitMs: 0, leaderConnectDelayMs: 0, observerElectionDelayMs: 0 }
   const found = { hasDatabase: true, awaitsLeader: false, hasReplayed: false }
   const options = { serverId: 1, config: { tickTimeMs: 2000, dbAutocreate: true, quorum }, random: { below: () => 0 }, found }
-  const member = new MemberLifecycle(options, info as unknown as MemberShellInfo, recorder({}) as MemberEffects)
+  const member = new MemberLifecycle(options, info as unknown as MemberRuntimeState, recorder({}) as MemberEffects)
   return { member, info, take: () => calls.splice(0) }
 }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { markRestored } from '../../src/database/stored-restore-mark.ts'
 import {
   MemberReplacements,
-  mayPredateReplacement,
+  mayMembershipPredateReplacement,
   parseReplacement,
   replacedDiskRejection,
 } from '../../src/membership/member-replacements.ts'
@@ -59,7 +59,8 @@ test.each([
 
 test('a successor ignores a list with another address for it, until its own has a version', () => {
   const [old, present, own] = [listWith('zk3:2888:3888'), listWith('zk5:2888:3888'), listWith('zk5:2888:3888', 0)]
-  const ignores = (list: typeof old, offered: typeof old) => mayPredateReplacement(3, list.membership, offered.membership)
+  const ignores = (list: typeof old, offered: typeof old) =>
+    mayMembershipPredateReplacement(3, list.membership, offered.membership)
   expect([ignores(own, old), ignores(own, present), ignores(present, old)]).toEqual([true, false, false])
 })
 

@@ -2,7 +2,7 @@ import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { formatMembership, parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { epochToExceed, LeaderReconfigValidator, type ReconfigRules } from '../../src/membership/reconfig.ts'
+import { epochToExceedForReconfig, LeaderReconfigValidator, type ReconfigRules } from '../../src/membership/reconfig.ts'
 
 const ZXID = 0x200000003
 const THREE =
@@ -89,7 +89,7 @@ test.each([
   ['700000000', 7],
   ['10000100000000', null],
 ])('after the version %s, a change must wait for an epoch after %s', (version, epoch) => {
-  expect(epochToExceed(verifier(THREE.replace('100000000', version)), ZXID)).toBe(epoch)
+  expect(epochToExceedForReconfig(verifier(THREE.replace('100000000', version)), ZXID)).toBe(epoch)
 })
 
 test('a joining server replaces the member with the same id', () => {

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Database } from '../../src/database/database.ts'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
-import { isCompact } from '../../src/nodes/compact-node-table.ts'
+import { isCompactNode } from '../../src/nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -62,7 +62,7 @@ function everythingOf(database: Database, node: number): unknown {
   }
 }
 
-const isCompactAt = (bench: PreparerFixture, path: string): boolean => isCompact(bench.database.find(path))
+const isCompactAt = (bench: PreparerFixture, path: string): boolean => isCompactNode(bench.database.find(path))
 
 test('expanding a compact node preserves all fields, and gives the checksums of a node that was always full', () => {
   const name = fc
@@ -79,11 +79,11 @@ test('expanding a compact node preserves all fields, and gives the checksums of 
       const { nodes } = database.tree
       const node = database.find(path)
       const before = everythingOf(database, node)
-      expect(isCompact(node)).toBe(true)
+      expect(isCompactNode(node)).toBe(true)
 
       const full = database.tree.expand(node)
 
-      expect(isCompact(full)).toBe(false)
+      expect(isCompactNode(full)).toBe(false)
       expect(everythingOf(database, full)).toEqual(before)
       expect(database.find(path)).toBe(full)
       // The tree's own CRCs, computed anew.
@@ -195,7 +195,7 @@ test('a restored node is compact only if it was never changed', () => {
   bench.apply(bench.create('/p'), bench.create('/p/plain', 'x'), bench.create('/p/changed', 'x'), bench.create('/p/acl', 'x'))
   bench.apply(bench.setData('/p/changed', 'y'), bench.setAcl('/p/acl', openAcl), bench.create('/p/null', null))
   const database = restore(new SnapshotInProgress(bench.database).finish())
-  const compact = ['/p', '/p/plain', '/p/changed', '/p/acl', '/p/null'].filter((path) => isCompact(database.find(path)))
+  const compact = ['/p', '/p/plain', '/p/changed', '/p/acl', '/p/null'].filter((path) => isCompactNode(database.find(path)))
   expect(compact).toEqual(['/p/plain', '/p/null'])
   expect(describeDatabase(database)).toEqual(describeDatabase(bench.database))
   expect(database.digestMismatchCount).toBe(0)

@@ -2,7 +2,7 @@ import { crc32 as zlibCrc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
-import { type Crc32, portableCrc32, recordDigest } from '../../src/nodes/node-digest.ts'
+import { type Crc32, computeRecordDigest, portableCrc32 } from '../../src/nodes/node-digest.ts'
 import { AVERSION, CONTENT_CRC, CTIME, CZXID, MTIME, MZXID, PZXID, STORED_OWNER, VERSION } from '../../src/nodes/node-fields.ts'
 import { NodeTable } from '../../src/nodes/node-table.ts'
 import { type ModelNode, nodeDigest } from '../tree/tree-model.ts'
@@ -24,7 +24,7 @@ function digestOf(path: string, fields: ModelNode, crc32 = portableCrc32): numbe
   const pathCrc = crc32(byteAreaOf(bytes), 0, bytes.length, 0)
   const content = fields.data === null ? pathCrc : crc32(byteAreaOf(fields.data), 0, fields.data.length, pathCrc)
   nodes.setInt(node, CONTENT_CRC, content | 0)
-  return recordDigest(nodes.page(node), nodes.offset(node))
+  return computeRecordDigest(nodes.page(node), nodes.offset(node))
 }
 
 const zeros: ModelNode = {

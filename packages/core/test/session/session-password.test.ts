@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { passwordMatches, SESSION_PASSWORD_LENGTH, sessionPassword } from '../../src/session/session-password.ts'
+import { passwordMatches, SESSION_PASSWORD_LENGTH, writeSessionPassword } from '../../src/session/session-password.ts'
 
 function passwordOf(id: bigint): Uint8Array {
   const out = new Uint8Array(SESSION_PASSWORD_LENGTH)
-  sessionPassword(id, out)
+  writeSessionPassword(id, out)
   return out
 }
 
@@ -46,7 +46,7 @@ test('the 24-bit arithmetic matches the bigint implementation for every id', () 
 
 test('a password is written at the given offset and nowhere else', () => {
   const out = new Uint8Array(20)
-  sessionPassword(1n, out, 2)
+  writeSessionPassword(1n, out, 2)
   expect([...out.subarray(0, 2), ...out.subarray(18)]).toEqual([0, 0, 0, 0])
   expect(out.slice(2, 18)).toEqual(passwordOf(1n))
 })

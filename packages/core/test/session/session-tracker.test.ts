@@ -1,8 +1,8 @@
 import { ErrorCode } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { localOwner, type Session } from '../../src/session/session.ts'
-import { SessionCheck, SessionTracker } from '../../src/session/session-tracker.ts'
+import { LOCAL_SESSION_OWNER, type Session } from '../../src/session/session.ts'
+import { SessionCheckResult, SessionTracker } from '../../src/session/session-tracker.ts'
 
 const TICK_MS = 1000
 
@@ -49,7 +49,7 @@ test('an expired session cannot be touched or resumed, and expires only once', (
   expect(tracker.expired(3000)).toEqual([session])
   expect(session.isClosing).toBe(true)
   expect(tracker.touch(session, 3000)).toBe(false)
-  expect(tracker.resume(session, 5000, localOwner, 3000)).toBe(false)
+  expect(tracker.resume(session, 5000, LOCAL_SESSION_OWNER, 3000)).toBe(false)
   expect([session.timeoutMs, session.owner, tracker.expiryMs(session)]).toEqual([2000, null, 3000])
   expect(tracker.expired(100_000)).toEqual([])
   expect(tracker.has(1n)).toBe(true)
@@ -58,10 +58,10 @@ test('an expired session cannot be touched or resumed, and expires only once', (
 test('a resume uses the timeout of the new connection, and keeps the created timeout', () => {
   const tracker = new SessionTracker(TICK_MS)
   const session = tracker.add(1n, 20_000, 0)
-  expect(tracker.resume(session, 2000, localOwner, 100)).toBe(true)
+  expect(tracker.resume(session, 2000, LOCAL_SESSION_OWNER, 100)).toBe(true)
   expect(tracker.nextExpiryMs()).toBe(3000)
   expect(session.createdTimeoutMs).toBe(20_000)
-  expect(tracker.resume(session, 10_000, localOwner, 200)).toBe(true)
+  expect(tracker.resume(session, 10_000, LOCAL_SESSION_OWNER, 200)).toBe(true)
   expect(tracker.expired(3000)).toEqual([])
   expect(tracker.expired(11_000)).toEqual([session])
 })
@@ -101,7 +101,7 @@ test('checking a removed session returns UNKNOWN', () => {
   expect(tracker.remove(1n)).toBeNull()
   expect(tracker.get(1n)).toBeNull()
   expect(tracker.touch(session, 0)).toBe(false)
-  expect(tracker.check(session, localOwner)).toBe(SessionCheck.UNKNOWN)
+  expect(tracker.check(session, LOCAL_SESSION_OWNER)).toBe(SessionCheckResult.UNKNOWN)
   expect(tracker.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY)
 })
 
@@ -110,20 +110,20 @@ test('check rejects unknown and closing sessions, adopts the first owner, and re
   const learner = {}
   const removed = tracker.add(2n, 2000, 0)
   tracker.remove(2n)
-  expect(tracker.check(removed, localOwner)).toBe(SessionCheck.UNKNOWN)
+  expect(tracker.check(removed, LOCAL_SESSION_OWNER)).toBe(SessionCheckResult.UNKNOWN)
   const session = tracker.add(1n, 2000, 0)
-  expect(tracker.check(session, learner)).toBe(SessionCheck.OK)
-  expect(tracker.check(session, learner)).toBe(SessionCheck.OK)
-  expect(tracker.check(session, localOwner)).toBe(SessionCheck.MOVED)
-  expect(tracker.resume(session, 2000, localOwner, 0)).toBe(true)
-  expect(tracker.check(session, localOwner)).toBe(SessionCheck.OK)
-  expect(tracker.check(session, learner)).toBe(SessionCheck.MOVED)
+  expect(tracker.check(session, learner)).toBe(SessionCheckResult.OK)
+  expect(tracker.check(session, learner)).toBe(SessionCheckResult.OK)
+  expect(tracker.check(session, LOCAL_SESSION_OWNER)).toBe(SessionCheckResult.MOVED)
+  expect(tracker.resume(session, 2000, LOCAL_SESSION_OWNER, 0)).toBe(true)
+  expect(tracker.check(session, LOCAL_SESSION_OWNER)).toBe(SessionCheckResult.OK)
+  expect(tracker.check(session, learner)).toBe(SessionCheckResult.MOVED)
   tracker.markClosing(session)
-  expect(tracker.check(session, localOwner)).toBe(SessionCheck.EXPIRED)
+  expect(tracker.check(session, LOCAL_SESSION_OWNER)).toBe(SessionCheckResult.EXPIRED)
 })
 
 test('the results of check are the error codes of the protocol', () => {
-  expect(SessionCheck).toEqual({
+  expect(SessionCheckResult).toEqual({
     OK: ErrorCode.OK,
     UNKNOWN: ErrorCode.UNKNOWN_SESSION,
     EXPIRED: ErrorCode.SESSION_EXPIRED,
@@ -203,7 +203,9 @@ test('the tracker agrees with a naive table of expiry times for any schedule', (
           }
           const timeoutMs = step.kind === 'resume' ? step.timeoutMs : entry.timeoutMs
           const isLive =
-            step.kind === 'resume' ? tracker.resume(tracked, timeoutMs, localOwner, nowMs) : tracker.touch(tracked, nowMs)
+            step.kind === 'resume'
+              ? tracker.resume(tracked, timeoutMs, LOCAL_SESSION_OWNER, nowMs)
+              : tracker.touch(tracked, nowMs)
           expect(isLive).toBe(!entry.isClosing)
           if (isLive) Object.assign(entry, { timeoutMs, dueMs: dueMs(timeoutMs) })
         }

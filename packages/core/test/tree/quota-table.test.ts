@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { DATA_LENGTH } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
-import { parseLimits } from '../../src/tree/quota-table.ts'
+import { parseQuotaLimitsText } from '../../src/tree/quota-table.ts'
 import { arbitrarySteps } from '../txn/arbitrary-writes.ts'
 import { type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
@@ -21,11 +21,11 @@ test.each([
   ['count=1=2=3', { ...nothing, count: 1 }],
   ['unknown=4,count=1', { ...nothing, count: 1 }],
 ])('the limits %j are parsed', (text, limits) => {
-  expect(parseLimits(text)).toEqual(limits)
+  expect(parseQuotaLimitsText(text)).toEqual(limits)
 })
 
 test.each(['count', 'count=x', 'count=1.5', '=', 'count= 1'])('the malformed entry %j is ignored', (entry) => {
-  expect(parseLimits(`${entry},bytes=7`)).toEqual({ ...nothing, bytes: 7 })
+  expect(parseQuotaLimitsText(`${entry},bytes=7`)).toEqual({ ...nothing, bytes: 7 })
 })
 
 /** Changes a text in a transaction, to get one that only an earlier release would have logged. */

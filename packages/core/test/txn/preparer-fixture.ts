@@ -28,11 +28,11 @@ import { digestScheme } from '../../src/acl/digest-scheme.ts'
 import { ipScheme } from '../../src/acl/ip-scheme.ts'
 import { Database, type DatabaseOptions } from '../../src/database/database.ts'
 import { type ByteArea, byteAreaOf } from '../../src/lib/byte-area.ts'
-import { finishSteps } from '../../src/lib/stepwise-work.ts'
+import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
 import { ChangeHints } from '../../src/nodes/change-hints.ts'
 import { ACL_ID, MZXID } from '../../src/nodes/node-fields.ts'
 import type { PreparerOptions } from '../../src/txn/change-preparer.ts'
-import { Preparer } from '../../src/txn/preparer.ts'
+import { TransactionPreparer } from '../../src/txn/preparer.ts'
 import { childNames, statOf } from '../tree/tree-description.ts'
 
 export const openAcl: readonly Acl[] = [{ perms: 31, scheme: 'world', id: 'anyone' }]
@@ -64,7 +64,7 @@ export function databaseOptions(options: Partial<DatabaseOptions> = {}): Databas
 
 export class PreparerFixture {
   readonly database: Database
-  readonly preparer: Preparer
+  readonly preparer: TransactionPreparer
   identities: Identity[] = []
   timeMs = 1000
   cxid = 0
@@ -72,7 +72,7 @@ export class PreparerFixture {
   constructor(database: Partial<DatabaseOptions> = {}, options: Partial<PreparerOptions> = {}) {
     this.database = new Database(databaseOptions(database))
     this.database.createReservedNodes()
-    this.preparer = new Preparer(this.database, {
+    this.preparer = new TransactionPreparer(this.database, {
       schemes,
       isAclSkipped: false,
       isQuotaEnforced: true,
@@ -151,7 +151,7 @@ export class PreparerFixture {
 
   closeSession(sessionId: bigint): PreparedTransaction {
     const out = new ByteWriter()
-    finishSteps(this.preparer.prepareCloseSessionInSteps(sessionId, ++this.cxid, this.timeMs, out))
+    runRemainingSteps(this.preparer.prepareCloseSessionInSteps(sessionId, ++this.cxid, this.timeMs, out))
     return this.prepared(0, out)
   }
 

@@ -3,7 +3,7 @@
 import { EventType } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
-import { hashEnd, hashStep } from '../../src/lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../../src/lib/path-hash.ts'
 import { WatchStore } from '../../src/watch/watch-store.ts'
 import { WatchTable } from '../../src/watch/watch-table.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD } from '../../src/watch/watcher.ts'
@@ -229,7 +229,7 @@ test('paths whose hashes collide are kept apart', () => {
   const watches = table()
   const byHash = new Map<number, string>()
   const watcher = new RecordingWatcher()
-  const hashOf = (path: string): number => hashEnd(hashStep(SEED, areaOf(path).view, 0, path.length))
+  const hashOf = (path: string): number => finalizePathHash(updatePathHash(SEED, areaOf(path).view, 0, path.length))
   let pair: [string, string] | null = null
   for (let i = 0; pair === null; i++) {
     const path = `/${i.toString(36)}`

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { CommittedWindow } from '../../src/zab/committed-window.ts'
-import { LearnerSync, type SyncOptions } from '../../src/zab/learner-sync.ts'
+import { LearnerSync, type LearnerSyncOptions } from '../../src/zab/learner-sync.ts'
 import { SyncRecorder } from './recording-effects.ts'
 import { zxidOf } from './transactions.ts'
 
@@ -17,7 +17,7 @@ function windowOf(first: readonly number[], second: readonly number[] = [], prop
   return window
 }
 
-interface Case extends Partial<SyncOptions> {
+interface Case extends Partial<LearnerSyncOptions> {
   readonly window: CommittedWindow
   readonly learnerZxid: number
   readonly isObserver?: boolean

@@ -1,10 +1,10 @@
 // Implementations of the effect interfaces that record each effect as one line, in order.
 
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import type { LearnerHistory, LocalFingerprint, LocalHistoryView } from '../../src/zab/history-comparison.ts'
+import type { FingerprintLookupResult, LearnerHistory, LocalHistoryView } from '../../src/zab/history-comparison.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
-import type { ConfigEffects, LearnerEffects, SessionRevalidation } from '../../src/zab/learner-effects.ts'
-import type { SyncSink } from '../../src/zab/learner-sync.ts'
+import type { LearnerEffects, LearnerReconfigEffects, SessionRevalidation } from '../../src/zab/learner-effects.ts'
+import type { LearnerSyncSink } from '../../src/zab/learner-sync.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
 export interface NamedLink {
@@ -20,7 +20,7 @@ export function zxidText(zxid: number): string {
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
   onEpoch: () => void = () => {}
-  readonly configs: ConfigEffects = this
+  readonly configs: LearnerReconfigEffects = this
   backlogLimit: number = Number.POSITIVE_INFINITY
   areClientsKept = false
   unapplied: readonly number[] = []
@@ -179,7 +179,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
     )
     this.onSynchronise(link)
   }
-  transactionAt(zxid: number): LocalFingerprint {
+  transactionAt(zxid: number): FingerprintLookupResult {
     return this.fingerprints.get(zxid) ?? (this.fingerprints.size > 0 ? 'absent' : 'unknown')
   }
   proposeNoOp(): void {
@@ -249,7 +249,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
 }
 
 /** The packets of a synchronisation, in order. */
-export class SyncRecorder implements SyncSink {
+export class SyncRecorder implements LearnerSyncSink {
   onEpoch: () => void = () => {}
   lines: string[] = []
 

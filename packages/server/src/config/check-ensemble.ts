@@ -1,6 +1,6 @@
 // Validates the settings of an ensemble member before any port or file is opened.
 
-import { ConfigError, isAnyAddress, isArchive, isPeerPort, type Membership } from '@tskeeper/core'
+import { ConfigError, collidesWithPeerPort, isAnyAddress, isArchive, type Membership } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import type { ServerConfig } from './server-config.ts'
@@ -70,7 +70,7 @@ export function portClashOf(membership: Membership): string | null {
         return `port ${client.port} is used twice: by the clients of server.${owners.get(addressText)} and server.${id}`
       owners.set(addressText, id)
     }
-    const clash = [member.client, member.secureClient].find((address) => isPeerPort(address, member))
+    const clash = [member.client, member.secureClient].find((address) => collidesWithPeerPort(address, member))
     if (clash) return `port ${clash.port} is used twice: server.${member.id} names it for clients and for other members`
   }
   return null

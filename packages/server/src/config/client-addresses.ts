@@ -1,6 +1,14 @@
 // Decides where a server listens for clients, from the main file and its own `server.N` line.
 
-import { type ClientAddress, ConfigError, expandIpv6, isAnyAddress, isIpv4, isPeerPort, type Member } from '@tskeeper/core'
+import {
+  type ClientAddress,
+  ConfigError,
+  collidesWithPeerPort,
+  expandIpv6,
+  isAnyAddress,
+  isIpv4,
+  type Member,
+} from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { AdminSettings } from './admin-settings.ts'
 import type { Settings } from './settings.ts'
@@ -52,7 +60,7 @@ export function withoutAddressesOf(local: Member | null, listener: ListenerAddre
 export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
   const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
     if (address === null) return null
-    const isTaken = isPeerPort(address, local)
+    const isTaken = collidesWithPeerPort(address, local)
     if (!isTaken && (!needsKeys || hasKeys())) return address
     const reason = isTaken ? 'other members connect to it' : 'ssl.keyStore.location is not set'
     logger.warn(`Port ${address.port} of the committed line server.${local.id} stays closed to clients: ${reason}`)

@@ -1,4 +1,4 @@
-import { INTEGER_MAX, INTEGER_MIN, parseBoundedInteger } from '@tskeeper/core'
+import { JAVA_INTEGER_MAX, JAVA_INTEGER_MIN, parseBoundedInteger } from '@tskeeper/core'
 import { readDuration } from './duration.ts'
 
 const HOUR_MS = 3_600_000
@@ -13,7 +13,7 @@ export function hoursOf(text: string, origin: string, warn?: (warning: string) =
   const hours = (readDuration(term?.toLowerCase() ?? text) ?? Number.POSITIVE_INFINITY) / HOUR_MS
   if (term?.endsWith('M'))
     warn?.(`${origin} counts as minutes, not months: write ${text.toLowerCase()} for minutes, or days, as in 30d`)
-  if (hours <= 24 * INTEGER_MAX) return text.startsWith('-') ? -hours : hours
+  if (hours <= 24 * JAVA_INTEGER_MAX) return text.startsWith('-') ? -hours : hours
   const remedy = `${origin} must be a number of hours, or one with a unit (ms, s, m, h, d, w), as in 30m`
-  return parseBoundedInteger(text, INTEGER_MIN, INTEGER_MAX, remedy)
+  return parseBoundedInteger(text, JAVA_INTEGER_MIN, JAVA_INTEGER_MAX, remedy)
 }

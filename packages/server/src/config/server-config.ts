@@ -60,7 +60,7 @@ export interface ServerConfig {
   readonly preAllocSizeKb: number
   readonly snapshotCompression: SnapshotCompression
   readonly snapshotTrustEmpty: boolean
-  /** Admit no client while the tree `isPristine`. */
+  /** Admit no client while the tree `isNeverUsedTree`. */
   readonly awaitsRestore?: boolean
   /** The data losses that an operator has accepted with `acceptLoss`, by name. */
   readonly acceptedLosses?: readonly string[]

@@ -1,7 +1,7 @@
 // Merges the configuration file and the system properties according to the settings table. The file overrides a property, as in
 // Apache's server.
 
-import { ConfigError, INTEGER_MAX, INTEGER_MIN, isMembershipKey, parseBoundedInteger } from '@tskeeper/core'
+import { ConfigError, isMembershipKey, JAVA_INTEGER_MAX, JAVA_INTEGER_MIN, parseBoundedInteger } from '@tskeeper/core'
 import { type Logger, nearestName, silentLogger } from '@tskeeper/protocol/basics'
 import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import {
@@ -106,7 +106,7 @@ export class Settings {
 
   /** A 32-bit integer; null if the setting is not set and has no default. */
   optionalInteger(key: string): number | null {
-    return this.integerValue(key, INTEGER_MIN, INTEGER_MAX)
+    return this.integerValue(key, JAVA_INTEGER_MIN, JAVA_INTEGER_MAX)
   }
 
   /** A 32-bit integer, or the default. */

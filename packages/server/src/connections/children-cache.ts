@@ -1,7 +1,7 @@
 // Caches the encoded children of recently listed nodes: walking a thousand children costs more than copying their names. The main thread
 // and each I/O thread have one cache each.
 
-import { type ByteArea, byteAreaOf, type DataTree, NodeField, nodesBelow, type TreeReader } from '@tskeeper/core'
+import { type ByteArea, byteAreaOf, type CrossThreadTreeReader, type DataTree, NodeField, nodesBelow } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { IncrementalList } from './incremental-list.ts'
 
@@ -38,12 +38,12 @@ interface CachedList {
 
 export class ChildrenCache {
   byteCount = 0
-  private readonly tree: DataTree | TreeReader
+  private readonly tree: DataTree | CrossThreadTreeReader
   private readonly limits: ChildrenCacheLimits
   /** The cached child lists by the node's record number, oldest first. */
   private readonly lists: Map<number, CachedList> = new Map()
 
-  constructor(tree: DataTree | TreeReader, limits: ChildrenCacheLimits) {
+  constructor(tree: DataTree | CrossThreadTreeReader, limits: ChildrenCacheLimits) {
     this.tree = tree
     this.limits = limits
   }

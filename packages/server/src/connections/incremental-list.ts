@@ -1,4 +1,4 @@
-import { type DataTree, type NodeRange, PointInTimeWalk } from '@tskeeper/core'
+import { type DataTree, type NodeWalkRange, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { IncrementalReplyPart } from './incremental-replies.ts'
 
@@ -25,7 +25,7 @@ export class IncrementalList implements IncrementalReplyPart {
   private out = new ByteWriter()
 
   /** `write` appends a node's entry, or returns false to leave the node out. */
-  constructor(tree: DataTree, range: NodeRange, write: (node: number, out: ByteWriter) => boolean) {
+  constructor(tree: DataTree, range: NodeWalkRange, write: (node: number, out: ByteWriter) => boolean) {
     this.tree = tree
     this.out.writeInt(0)
     this.walk = new PointInTimeWalk(tree, range, (node) => {

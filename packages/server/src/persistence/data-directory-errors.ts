@@ -1,6 +1,6 @@
 // The startup errors for unusable data directories. Each names the cause and then the remedies, the safest first.
 
-import type { Database, DiskLoss } from '@tskeeper/core'
+import type { Database, DiskDataLoss } from '@tskeeper/core'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
@@ -12,7 +12,7 @@ import { missingFirstSnapshotWarning } from './database-loading.ts'
 /** `isMisplaced` is true if the logs seem to be in another directory. */
 export function incompleteDataError(
   store: HistoryStore,
-  loss: DiskLoss,
+  loss: DiskDataLoss,
   recovery: RecoveryResult<Database>,
   isMisplaced: boolean,
 ): StartupError {

@@ -5,7 +5,7 @@ import {
   type CommittedWindow,
   Database,
   DatabaseRestorer,
-  type DiskRecord,
+  type DiskIntegrityRecord,
   NodeField,
   SEQUENCE_MAX,
   type SnapshotTarget,
@@ -48,7 +48,7 @@ export async function recoverDatabase(
   deps: DatabaseDeps,
   directories: DataDirectories,
   window: CommittedWindow,
-  record: DiskRecord | null,
+  record: DiskIntegrityRecord | null,
 ): Promise<LoadedDatabase> {
   const { config, runtime, logger } = deps
   const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize

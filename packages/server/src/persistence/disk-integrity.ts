@@ -7,10 +7,10 @@
 
 import {
   type CommittedWindow,
+  checkDiskForDataLoss,
   type Database,
-  type DiskLoss,
+  type DiskDataLoss,
   type DiskVerdict,
-  judgeDisk,
   type RecordChange,
 } from '@tskeeper/core'
 import { isEpochStart } from '@tskeeper/protocol/basics'
@@ -125,7 +125,7 @@ export class DiskIntegrity implements TxnLogListener {
     ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
 
-  get loss(): DiskLoss | null {
+  get loss(): DiskDataLoss | null {
     return this.verdict.kind === 'incomplete' ? this.verdict : null
   }
 
@@ -159,7 +159,7 @@ export class DiskIntegrity implements TxnLogListener {
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
     const findings = diskFindingsOf(this.inspected, recovery, this.logLocation?.doubt ?? null)
-    const verdict = judgeDisk(this.record.current, findings, config.forceSync)
+    const verdict = checkDiskForDataLoss(this.record.current, findings, config.forceSync)
     this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastChangeTimeOf(recovery) } : verdict
     if (recovery.lacksFirstSnapshot) this.deps.logger.warn(missingFirstSnapshotWarning(database))
     const { loss } = this

@@ -1,7 +1,13 @@
 // Keeps the disk record, from which a start detects lost files, up to date. No client write waits for it: the record follows the log's
 // syncs about once a second. It is written first, and durably, only where a record that lags would claim too much.
 
-import { applyDiskRecordChange, type DiskRecord, EMPTY_DISK_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
+import {
+  applyDiskRecordChange,
+  type DiskIntegrityRecord,
+  EMPTY_DISK_INTEGRITY_RECORD,
+  type Epochs,
+  type RecordChange,
+} from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import {
@@ -48,14 +54,14 @@ export class DiskRecordWriter {
   private readonly deps: DiskRecordWriterDeps
   private readonly copies: readonly Copy[]
   /** The record, apart from the log's progress since the last write. */
-  private record: DiskRecord | null
+  private record: DiskIntegrityRecord | null
   private syncedZxid = 0
   /** The accepted epoch in the last synced write of the copy in the epoch files' directory. */
   private securedEpoch: number
   /** Whether the disk record tracks the log. False while the disk is incomplete, so that the record still shows the loss. */
   private isFollowing = false
 
-  constructor(deps: DiskRecordWriterDeps, record: DiskRecord | null) {
+  constructor(deps: DiskRecordWriterDeps, record: DiskIntegrityRecord | null) {
     this.deps = deps
     this.copies = diskRecordPaths(deps.directories).map((path) => ({
       path,
@@ -67,7 +73,7 @@ export class DiskRecordWriter {
   }
 
   /** The up-to-date disk record. Null if the disk had none at startup, and has not been intact since. */
-  get current(): DiskRecord | null {
+  get current(): DiskIntegrityRecord | null {
     const { record, syncedZxid: floor } = this
     if (record === null || !this.isFollowing) return record
     const isSettled = this.loggedZxid <= floor
@@ -75,13 +81,13 @@ export class DiskRecordWriter {
     return this.record
   }
 
-  private change(fields: Partial<DiskRecord>, due: 'write' | 'sync' = 'write'): void {
-    this.record = { ...(this.record ?? EMPTY_DISK_RECORD), ...fields }
+  private change(fields: Partial<DiskIntegrityRecord>, due: 'write' | 'sync' = 'write'): void {
+    this.record = { ...(this.record ?? EMPTY_DISK_INTEGRITY_RECORD), ...fields }
     for (const copy of this.copies) if (copy.due !== 'sync') copy.due = due
   }
 
   /** Starts tracking the log. The files must be intact and synced up to `zxid`. `known` has the initial fields of a new record. */
-  follow(zxid: number, known: Partial<DiskRecord>): void {
+  follow(zxid: number, known: Partial<DiskIntegrityRecord>): void {
     this.isFollowing = true
     this.syncedZxid = Math.max(this.record?.floor ?? 0, isEpochStart(zxid) ? 0 : zxid)
     this.loggedZxid = this.syncedZxid
@@ -97,7 +103,7 @@ export class DiskRecordWriter {
 
   begun(firstZxid: number, timeMs: number): void {
     const { loggedZxid } = this
-    const { logEnds, logBegunMs } = this.record ?? EMPTY_DISK_RECORD
+    const { logEnds, logBegunMs } = this.record ?? EMPTY_DISK_INTEGRITY_RECORD
     const isEnd = loggedZxid > (logEnds.at(-1) ?? 0) && epochOf(loggedZxid) < epochOf(firstZxid)
     this.change({
       logEnds: isEnd ? [...logEnds, loggedZxid].slice(-LOG_ENDS_MAX) : logEnds,
@@ -119,7 +125,7 @@ export class DiskRecordWriter {
 
   /** Call when a history switch has already applied this change to the record on disk. */
   changed(change: RecordChange): void {
-    this.change(applyDiskRecordChange(this.current ?? EMPTY_DISK_RECORD, change), 'sync')
+    this.change(applyDiskRecordChange(this.current ?? EMPTY_DISK_INTEGRITY_RECORD, change), 'sync')
     this.syncedZxid = this.record?.floor ?? 0
     this.loggedZxid = Math.max(this.syncedZxid, Math.min(this.loggedZxid, change.floor))
   }
@@ -206,7 +212,7 @@ export class DiskRecordWriter {
     if (isTick && copy.due === 'nothing' && !(copy.isUnsynced && isSynced)) return
     copy.due = 'nothing'
     copy.isUnsynced = !isSynced
-    const latest = (): DiskRecord | null => {
+    const latest = (): DiskIntegrityRecord | null => {
       copy.isSettled = this.record?.isSettled === true
       if (isSynced && copy === this.copies[0]) this.securedEpoch = this.record?.acceptedEpoch ?? 0
       return this.record

@@ -8,9 +8,9 @@ import {
   Database,
   DatabaseRestorer,
   lastHeldZxidUpTo,
-  Preparer,
   type ReconfigValidator,
   type SnapshotTarget,
+  TransactionPreparer,
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
@@ -259,9 +259,9 @@ export class Replica {
   }
 
   /** Creates a preparer for the current database. */
-  newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigValidator): Preparer {
+  newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigValidator): TransactionPreparer {
     const { config, logger, metrics, journal } = this.deps
-    const preparer = new Preparer(this.database, {
+    const preparer = new TransactionPreparer(this.database, {
       schemes: authentication.schemes,
       isAclSkipped: config.skipAcl,
       inheritingPaths: config.inheritingPaths,

@@ -3,7 +3,7 @@
 
 import {
   hasSessionMoved,
-  localOwner,
+  LOCAL_SESSION_OWNER,
   negotiateTimeout,
   passwordMatches,
   SESSION_PASSWORD_LENGTH,
@@ -11,7 +11,7 @@ import {
   SessionIdSource,
   type SessionIdsInUse,
   type SessionRevalidation,
-  sessionPassword,
+  writeSessionPassword,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
@@ -206,7 +206,7 @@ export class Handshake {
     }
     const session = tracker.get(sessionId)
     if (session === null) this.refuse(connection)
-    else if (tracker.resume(session, timeoutMs, localOwner, clock.monotonicMs())) this.attachSession(connection, session)
+    else if (tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, clock.monotonicMs())) this.attachSession(connection, session)
     else this.refuseWhenOver(connection)
   }
 
@@ -259,7 +259,8 @@ export class Handshake {
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     // `resume` fails if a closeSession from an older connection of this client is in progress.
-    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.attachSession(connection, session, confirmedMs, olderRequests)
+    if (tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, nowMs))
+      this.attachSession(connection, session, confirmedMs, olderRequests)
     else this.refuseWhenOver(connection)
     connection.continueInput()
   }
@@ -432,7 +433,7 @@ function requestsSoFar(writes: OlderRequests): OlderRequests {
 function writeResponse(connection: ClientConnection, session: Session<ClientConnection> | null, isReadOnly: boolean): void {
   const out = connection.replies()
   const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
-  if (session !== null) sessionPassword(session.id, password)
+  if (session !== null) writeSessionPassword(session.id, password)
   const readOnly = connection.hasReadOnlyByte ? isReadOnly : null
   const timeoutMs = session?.timeoutMs ?? 0
   out.writeInt(readOnly === null ? 36 : 37)

@@ -1,7 +1,7 @@
 // Local sessions are known only to this server. They begin and end without a transaction, own no ephemeral nodes, and cannot move
 // to another server. In read-only mode, all sessions are local.
 
-import { localOwner, type Session, SessionTracker } from '@tskeeper/core'
+import { LOCAL_SESSION_OWNER, type Session, SessionTracker } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
@@ -43,7 +43,7 @@ export class LocalSessions {
   begin(id: bigint, timeoutMs: number, connection: ClientConnection): Session<ClientConnection> {
     const session = this.tracker.add(id, timeoutMs, this.deps.clock.monotonicMs())
     session.isLocal = true
-    session.owner = localOwner
+    session.owner = LOCAL_SESSION_OWNER
     session.attachment = connection
     this.expiry.watch(session)
     return session
@@ -52,7 +52,8 @@ export class LocalSessions {
   /** Resumes a local session; null if it does not exist. */
   resume(id: bigint, timeoutMs: number): Session<ClientConnection> | null {
     const session = this.tracker.get(id)
-    if (session === null || !this.tracker.resume(session, timeoutMs, localOwner, this.deps.clock.monotonicMs())) return null
+    if (session === null || !this.tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, this.deps.clock.monotonicMs()))
+      return null
     this.expiry.watch(session)
     return session
   }

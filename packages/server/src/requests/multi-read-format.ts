@@ -1,6 +1,6 @@
 // The wire format of a multiRead. Each op of request and reply is a MultiHeader (int type, boolean done, int err) and a record.
 
-import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
+import { CHANGE_COST_IN_NODE_VISITS, type DataTree } from '@tskeeper/core'
 import { NO_VIEW } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, KeeperOp, ListFilter } from '@tskeeper/protocol/server'
 
@@ -77,7 +77,7 @@ export class PayloadLimit {
 }
 
 export function opsPerSlice(tree: DataTree): number {
-  return Math.ceil(tree.sliceNodes / NODES_PER_CHANGE)
+  return Math.ceil(tree.sliceNodes / CHANGE_COST_IN_NODE_VISITS)
 }
 
 export function writeMultiHeader(out: ByteWriter, type: number, isDone: boolean, code: number): void {

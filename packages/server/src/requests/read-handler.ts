@@ -5,13 +5,13 @@
 import {
   type AclSchemes,
   byteAreaOf,
+  CHANGE_COST_IN_NODE_VISITS,
   type Database,
   ephemeralsOwnedBy,
   hasNul,
   type Identity,
-  isAllowed,
+  isAllowedByAcl,
   maskAcl,
-  NODES_PER_CHANGE,
   NodeField,
   nodesBelow,
   OPEN_ACL_ID,
@@ -265,8 +265,8 @@ export class ReadHandler {
     if (node === 0) return ErrorCode.NO_NODE
     const list = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
     const { identities } = connection
-    if (!isAllowed(list, Perm.read | Perm.admin, identities, this.schemes, this.isAclSkipped)) return ErrorCode.NO_AUTH
-    const isAdmin = isAllowed(list, Perm.admin, identities, this.schemes, this.isAclSkipped)
+    if (!isAllowedByAcl(list, Perm.read | Perm.admin, identities, this.schemes, this.isAclSkipped)) return ErrorCode.NO_AUTH
+    const isAdmin = isAllowedByAcl(list, Perm.admin, identities, this.schemes, this.isAclSkipped)
     const visible = isAdmin ? list : maskAcl(list)
     out.writeInt(visible.length)
     for (const acl of visible) writeAcl(out, acl)
@@ -432,7 +432,7 @@ export class ReadHandler {
     const count = countWatchedPaths(input, hasPersistent)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
     if (hasPersistent) this.keepChangesFor(connection)
-    const sliceCount = Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE)
+    const sliceCount = Math.ceil(database.tree.sliceNodes / CHANGE_COST_IN_NODE_VISITS)
     // If a later write is already queued, set all watches at once: they must exist before that write is applied.
     if (count <= sliceCount || connection.queue.writeCount > 0)
       new SetWatchesHandler(database, connection, input, count).step(count)
@@ -457,7 +457,7 @@ export class ReadHandler {
   /** Whether this ACL grants read access to a client with these identities. */
   mayReadAcl(aclId: number, identities: readonly Identity[]): boolean {
     if (aclId === OPEN_ACL_ID) return true
-    return isAllowed(this.database.acls.list(aclId), Perm.read, identities, this.schemes, this.isAclSkipped)
+    return isAllowedByAcl(this.database.acls.list(aclId), Perm.read, identities, this.schemes, this.isAclSkipped)
   }
 }
 

@@ -1,7 +1,7 @@
 // Dispatches the requests of clients by operation. The server answers a read at once, unless the same connection has an unfinished write:
 // then the read waits, because a client must see its own writes. Writes go to the `WritePath` of the server's role.
 
-import { estimateMultiOps, KEEPER_CLIENT_IDENTITY, type Session } from '@tskeeper/core'
+import { estimateMultiOps, KEEPER_EXTENSIONS_IDENTITY, type Session } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DecodeError, ErrorCode, isClientOp, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
@@ -203,7 +203,7 @@ export class RequestRouter {
     connection.queue.pushMark(request.op === Op.multi ? estimateMultiOps(request.record) : 0, cost)
     request.sessionId = sessionId
     const mayUseKeeper = connection.hasKeeperFlags === true && request.op === Op.multi
-    request.identities = mayUseKeeper ? [...connection.identities, KEEPER_CLIENT_IDENTITY] : connection.identities
+    request.identities = mayUseKeeper ? [...connection.identities, KEEPER_EXTENSIONS_IDENTITY] : connection.identities
     request.timeMs = this.times.wallClockMs()
     if (audit !== null) {
       audit.requested(connection, request)

@@ -1,7 +1,7 @@
 // The session lifecycle: creation, expiry and close. A standalone server or a leader tracks all sessions. A learner tracks only those
 // of its own clients, and expires none. A member without a leader keeps the sessions that it has.
 
-import { localOwner, type Session, type SessionIdleTimes } from '@tskeeper/core'
+import { LOCAL_SESSION_OWNER, type Session, type SessionIdleTimes } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -154,7 +154,7 @@ export class SessionService {
     const { tracker, clock, writes } = this.deps
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
-    session.owner = localOwner
+    session.owner = LOCAL_SESSION_OWNER
     session.attachment = connection
     connection.session = session
     // The commit of the createSession confirms this lease before the client gets its response.

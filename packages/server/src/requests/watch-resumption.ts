@@ -1,7 +1,7 @@
 // Answers the queries of a client that has resumed its session: which events its watches missed, and what became of its unanswered
 // writes. `watch-resumption.ts` and `write-outcomes.ts` in the protocol package have the formats.
 
-import { type AclList, type AclSchemes, type Database, isAllowed, MissedEvents, type ResumedWatches } from '@tskeeper/core'
+import { type AclList, type AclSchemes, type Database, isAllowedByAcl, MissedEvents, type ResumedWatches } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, decodeResumePoint, Perm } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 
@@ -39,7 +39,7 @@ export class WatchResumption {
     const since = decodeResumePoint(input.readLong())
     if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
-      isAllowed(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
+      isAllowedByAcl(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
     this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
   }
 
@@ -53,7 +53,7 @@ export class WatchResumption {
       since: Number(since),
       persistent: readPaths(input),
       recursive: readPaths(input),
-      mayRead: (acl) => isAllowed(acl, Perm.read, identities, this.schemes, this.isAclSkipped),
+      mayRead: (acl) => isAllowedByAcl(acl, Perm.read, identities, this.schemes, this.isAclSkipped),
     }
     const earned = Math.max(0, nowMs - this.creditedMs) * PAGES_PER_MS
     this.pageCredit = Math.min(this.database.recent.pageCountMax, this.pageCredit + earned)

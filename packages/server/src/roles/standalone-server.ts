@@ -1,6 +1,13 @@
 // A standalone server. It keeps the same role until it stops, and interrupts it only to restore a backup.
 
-import { type Database, endRestoredSessions, finishSteps, markRestored, planRestore, type RestoreRequest } from '@tskeeper/core'
+import {
+  type Database,
+  endRestoredSessions,
+  markRestored,
+  planRestore,
+  type RestoreRequest,
+  runRemainingSteps,
+} from '@tskeeper/core'
 import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
 import { newClusterId, readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
@@ -239,7 +246,7 @@ class StandaloneServer implements RunningServer {
     database.setConfig('', 0, nowMs)
     // The zxid is already beyond the skipped epochs.
     markRestored(database, { ...plan, zxid, skipsEpochs: false })
-    finishSteps(endRestoredSessions(database, replica.database, request.ending, zxid))
+    runRemainingSteps(endRestoredSessions(database, replica.database, request.ending, zxid))
     database.lastZxid = zxid
     database.lastTransactionZxid = zxid
     database.compareDigestsFrom(zxid + 1)

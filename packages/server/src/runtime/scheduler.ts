@@ -7,7 +7,7 @@
 // The event loop accepts only one connection per port and turn. So while new clients keep arriving, the work below the high priority
 // pauses for as long as it last ran. The turns in that pause are very short, and each side gets half of the thread.
 
-import { NODES_PER_SLICE, type YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
+import { NODE_VISITS_PER_TIME_SLICE, type YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 
 export const Priority = {
@@ -56,7 +56,7 @@ export const DEFAULT_SCHEDULER_LIMITS: SchedulerLimits = {
   stepsPerTurn: 64,
   sliceDelaysMs: [0, 0, 0],
   requestsPerClockRead: 64,
-  sliceNodes: NODES_PER_SLICE,
+  sliceNodes: NODE_VISITS_PER_TIME_SLICE,
   snapshotPauseMs: 1,
   loadMax: 4096,
   auditedLoadMax: 1024,

@@ -2,11 +2,11 @@
 // closes the connections and drops the stack.
 
 import {
+  CHANGE_COST_IN_NODE_VISITS,
   type Database,
-  isPristine,
+  isNeverUsedTree,
   isZxidLostByRestore,
-  localOwner,
-  NODES_PER_CHANGE,
+  LOCAL_SESSION_OWNER,
   SessionIdleTimes,
   SessionTracker,
   type Steps,
@@ -187,7 +187,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       local: deps.local,
       isReadOnly: deps.isReadOnly,
       lastZxid: () => database.lastZxid,
-      awaitsRestore: () => config.awaitsRestore === true && isPristine(database),
+      awaitsRestore: () => config.awaitsRestore === true && isNeverUsedTree(database),
       isFromLostRange: (zxid) => isZxidLostByRestore(database, zxid),
     }
     this.sessions = new SessionService(sessionDeps)
@@ -261,7 +261,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       if (connected === null) tracker.add(id, timeoutMs, nowMs)
       else {
         connected.createdTimeoutMs = timeoutMs
-        connected.owner = localOwner
+        connected.owner = LOCAL_SESSION_OWNER
         tracker.touch(connected, nowMs)
       }
     }
@@ -310,6 +310,6 @@ class Cleanup {
 
   private *steps(): Steps {
     const { database } = this
-    while (database.cleanUp(Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE))) yield YIELD_TO_EVENT_LOOP
+    while (database.cleanUp(Math.ceil(database.tree.sliceNodes / CHANGE_COST_IN_NODE_VISITS))) yield YIELD_TO_EVENT_LOOP
   }
 }

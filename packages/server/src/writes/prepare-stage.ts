@@ -6,10 +6,10 @@ import {
   type DataTree,
   ephemeralCountOf,
   estimateMultiOps,
-  finishSteps,
   isLongTransaction,
-  type Preparer,
+  runRemainingSteps,
   type Steps,
+  type TransactionPreparer,
 } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '@tskeeper/storage/log/txn-log-entry'
@@ -27,7 +27,7 @@ import { type IncrementalPreparation, type WaitingWrite, WriteQueue } from './wr
 const OP_BYTES_MIN = 18
 
 export interface PrepareStageDeps {
-  readonly preparer: Preparer
+  readonly preparer: TransactionPreparer
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly metrics: ServerMetrics
@@ -47,7 +47,7 @@ export class PrepareStage {
   /** The size of the next submitted write if it counts as a large request, or else 0. */
   nextLargeBytes = 0
   private readonly deps: PrepareStageDeps
-  private readonly preparer: Preparer
+  private readonly preparer: TransactionPreparer
   private readonly tree: DataTree
 
   constructor(deps: PrepareStageDeps) {
@@ -96,7 +96,7 @@ export class PrepareStage {
 
   closeSession(connection: ClientConnection | null, sessionId: bigint, xid: number, timeMs: number, arrivedMs: number): void {
     const info = { sessionId, op: Op.closeSession, xid, arrivedMs }
-    const prepare = (): void => finishSteps(this.prepareSessionEnd(connection, info, timeMs, false))
+    const prepare = (): void => runRemainingSteps(this.prepareSessionEnd(connection, info, timeMs, false))
     const long = {
       isNeeded: () => isLongTransaction(this.tree, ephemeralCountOf(this.tree, sessionId)),
       steps: () => this.prepareSessionEnd(connection, info, timeMs, true),

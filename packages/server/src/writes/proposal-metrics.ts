@@ -4,7 +4,7 @@
 //   arrivedMs ... startedMs              committedMs          doneMs
 //       | gathered   | synced by a quorum    | applied, answered |
 
-import type { Preparer } from '@tskeeper/core'
+import type { TransactionPreparer } from '@tskeeper/core'
 import { Ring } from '@tskeeper/protocol/basics'
 import type { Clock } from '../runtime/runtime.ts'
 import type { QuorumMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -103,7 +103,7 @@ export class ProposalMetrics {
   }
 
   /** Copies the counters of the pending view into the metrics. */
-  countPending({ preparedCount, waitingCount }: Preparer['view']): void {
+  countPending({ preparedCount, waitingCount }: TransactionPreparer['view']): void {
     const { prep } = this.metrics
     prep.pendingChangesAdded = preparedCount
     prep.pendingChangesRemoved = preparedCount - waitingCount

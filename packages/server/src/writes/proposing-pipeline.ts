@@ -8,7 +8,7 @@
 // ones, and commits come in the order of the proposals. After a disk failure nothing more is proposed or acknowledged, because the content
 // of the log is unknown.
 
-import { changesPerStep, type Database, type Preparer, type Steps } from '@tskeeper/core'
+import { changesPerStep, type Database, type Steps, type TransactionPreparer } from '@tskeeper/core'
 import { asError, assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, RESUMPTION_CXID } from '@tskeeper/protocol/server'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
@@ -33,7 +33,7 @@ const SPARES_MAX = 8
 
 export interface ProposingPipelineDeps {
   readonly database: Database
-  readonly preparer: Preparer
+  readonly preparer: TransactionPreparer
   readonly commits: CommitStage
   readonly log: TxnLog
   readonly replication: Replication

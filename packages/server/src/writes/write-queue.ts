@@ -5,7 +5,7 @@
 // - A leader is about to restore a backup, or tests its disk for a reconfiguration.
 // - A leader's log is too far behind those of its followers.
 
-import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'
+import { assert, Ring, type Steps, type TransactionPreparer } from '@tskeeper/core'
 import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 
@@ -40,7 +40,7 @@ export class WriteQueue {
   load = 0
   readonly loadMax: number
   largeBytes = 0
-  private readonly preparer: Preparer
+  private readonly preparer: TransactionPreparer
   private readonly scheduler: Scheduler
   private task: Task | null = null
   private readonly waiting = new Ring<WaitingWrite>()
@@ -50,7 +50,7 @@ export class WriteQueue {
   private isHeld = false
   private isThrottled = false
 
-  constructor(preparer: Preparer, scheduler: Scheduler, loadMax: number) {
+  constructor(preparer: TransactionPreparer, scheduler: Scheduler, loadMax: number) {
     this.loadMax = loadMax
     this.preparer = preparer
     this.scheduler = scheduler

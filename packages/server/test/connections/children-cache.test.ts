@@ -1,4 +1,4 @@
-import { NodeField, TreeReader } from '@tskeeper/core'
+import { CrossThreadTreeReader, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter, Op } from '@tskeeper/protocol/server'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { openAcl, PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
@@ -127,7 +127,7 @@ test.each([
   const client = server.connect()
   client.send(createRequest(1, '/p'), ...namesOf('/p/n').map((path) => createRequest(1, path)))
   server.settle()
-  const builds = vi.spyOn(TreeReader.prototype, 'writeChildNames')
+  const builds = vi.spyOn(CrossThreadTreeReader.prototype, 'writeChildNames')
   client.send(readRequest(2, Op.getChildren, '/p'), readRequest(3, Op.getChildren, '/p'))
   expect(builds).toHaveBeenCalledTimes(buildCount)
   await server.stop()

@@ -1,4 +1,4 @@
-import { Database, type DataTree, NODES_PER_SLICE, PointInTimeWalk } from '@tskeeper/core'
+import { Database, type DataTree, NODE_VISITS_PER_TIME_SLICE, PointInTimeWalk } from '@tskeeper/core'
 import {
   ByteReader,
   ByteWriter,
@@ -69,7 +69,7 @@ test.each([
   expect([xidsOf(owner), xidsOf(client)]).toEqual([[], [7]])
   server.settle()
   const sliced = owner.takeBytes()
-  tree.sliceNodes = NODES_PER_SLICE
+  tree.sliceNodes = NODE_VISITS_PER_TIME_SLICE
   owner.send(long, existsRequest(2, '/p'))
   expect(sliced).toEqual(owner.takeBytes())
 })

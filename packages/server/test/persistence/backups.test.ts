@@ -1,6 +1,6 @@
 // When a backup begins, how its failure affects the server, and what the server logs when it starts from one.
 
-import { BackupAbortedError, byteAreaOf, finishSteps } from '@tskeeper/core'
+import { BackupAbortedError, byteAreaOf, runRemainingSteps } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { openAcl, PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
@@ -31,7 +31,7 @@ test('a backup requested during a long transaction begins when the transaction e
   const { bytes, view } = byteAreaOf(bench.multi(create('/a'), create('/b')).entry)
   const steps = replica.database.applyInSteps(bytes, view, 0, bytes.length)
   const backup = replica.snapshots.take()
-  finishSteps(steps)
+  runRemainingSteps(steps)
   expect((await finish(backup)).zxid).toBe(1)
   replica.close()
 })

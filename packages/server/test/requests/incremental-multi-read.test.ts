@@ -1,7 +1,7 @@
 // Answers a multiRead twice: once in a single turn, and once in slices between which the tree changes at random. The replies must
 // be equal.
 
-import { Database, finishSteps, SeededRandom, type Steps } from '@tskeeper/core'
+import { Database, runRemainingSteps, SeededRandom, type Steps } from '@tskeeper/core'
 import {
   ByteReader,
   ByteWriter,
@@ -88,7 +88,7 @@ function hurryTransactions(): void {
 
 function* inOneStep(steps: Steps): Steps {
   yield
-  finishSteps(steps)
+  runRemainingSteps(steps)
 }
 
 /** Decodes the header and the results, ignoring the order of children. */

@@ -1,6 +1,6 @@
 // The memory that clients make a server hold, measured by a fake meter. The limit is 400 MiB, of which the data may use 340.
 
-import { Preparer } from '@tskeeper/core'
+import { TransactionPreparer } from '@tskeeper/core'
 import {
   type Acl,
   ByteWriter,
@@ -238,7 +238,7 @@ test('short requests whose ACLs expand to long ones are prepared a few at a time
   )
   codesOf(...logins)
   const acl = Array.from({ length: 31 }, (_, index) => ({ perms: index + 1, scheme: 'auth', id: '' }))
-  const prepare = vi.spyOn(Preparer.prototype, 'prepare')
+  const prepare = vi.spyOn(TransactionPreparer.prototype, 'prepare')
   onTestFinished(() => prepare.mockRestore())
   server.isDiskHeld = true
   expect(codesOf(...Array.from({ length: 10 }, (_, index) => createWithAcl(`/n${index}`, acl)))).toEqual([])

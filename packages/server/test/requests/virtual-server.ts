@@ -1,6 +1,6 @@
 // A complete server with virtual time, and an in-memory disk and network. The test controls the order of all events.
 
-import { SESSION_PASSWORD_LENGTH, sessionPassword } from '@tskeeper/core'
+import { SESSION_PASSWORD_LENGTH, writeSessionPassword } from '@tskeeper/core'
 import { ByteReader, ByteWriter, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { onTestFinished, vi } from 'vitest'
@@ -337,7 +337,7 @@ export class VirtualServer {
 
 export function connectRequest(sessionId: bigint, timeoutMs: number): Uint8Array {
   const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
-  if (sessionId !== 0n) sessionPassword(sessionId, password)
+  if (sessionId !== 0n) writeSessionPassword(sessionId, password)
   return rawConnectRequest({ sessionId, timeoutMs, password })
 }
 

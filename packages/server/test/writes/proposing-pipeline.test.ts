@@ -1,4 +1,4 @@
-import { AclSchemes, Database, Preparer, SessionTracker } from '@tskeeper/core'
+import { AclSchemes, Database, SessionTracker, TransactionPreparer } from '@tskeeper/core'
 import { bareHexText } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
@@ -42,7 +42,7 @@ class Workbench {
     areExtendedTypesEnabled: false,
     hasOldTtlNodes: false,
   })
-  readonly preparer: Preparer
+  readonly preparer: TransactionPreparer
   readonly tracker = new SessionTracker<ClientConnection>(1000)
   readonly clock = new ManualClock()
   readonly metrics = new ServerMetrics()
@@ -60,7 +60,7 @@ class Workbench {
     this.database.lastZxid = lastZxid
     this.disk.makeDirectory('/data')
     const { clock, metrics } = this
-    this.preparer = new Preparer(this.database, {
+    this.preparer = new TransactionPreparer(this.database, {
       schemes: new AclSchemes([]),
       isAclSkipped: true,
       isQuotaEnforced: false,

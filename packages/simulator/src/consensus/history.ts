@@ -1,6 +1,6 @@
 // Histories and disks without trees or files. Each transaction points to its predecessor, so the last one stands for a whole history.
 
-import type { DiskLoss } from '@tskeeper/core'
+import type { DiskDataLoss } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 
@@ -70,7 +70,7 @@ export class Disk {
   /** The server knows that its data is gone. */
   isEmptied = false
   /** Set while the disk is incomplete. */
-  loss: DiskLoss | null = null
+  loss: DiskDataLoss | null = null
   snapshot: Transaction = EMPTY_HISTORY
   /** The transaction log, which begins at or before the end of the snapshot. */
   log: Transaction[] = []

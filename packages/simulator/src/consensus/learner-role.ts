@@ -2,9 +2,9 @@
 
 import {
   ackEpochFieldsOf,
-  type DiskAdmission,
+  type ElectionDiskFindings,
   hasRefusedTruncation,
-  type JoinContext,
+  type LeaderJoinAttempt,
   Learner,
   type LearnerEffects,
 } from '@tskeeper/core'
@@ -32,9 +32,9 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   private readonly learner: Learner
   private readonly search: LearnerMasterConnector
   private readonly liveness: LeaderLivenessCheck
-  private readonly joining: JoinContext
+  private readonly joining: LeaderJoinAttempt
   private readonly isObserver: boolean
-  private readonly admission: DiskAdmission
+  private readonly admission: ElectionDiskFindings
   private readonly received = new Map<number, Transaction>()
   wire: SimulatedLink | null = null
   private hasClients: boolean

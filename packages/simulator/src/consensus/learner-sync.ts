@@ -1,11 +1,11 @@
-import { type Leader, type LearnerHistory, LearnerSync, type SyncKind, type SyncSink } from '@tskeeper/core'
+import { type Leader, type LearnerHistory, LearnerSync, type LearnerSyncKind, type LearnerSyncSink } from '@tskeeper/core'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { EMPTY_HISTORY, encode, type Transaction } from './history.ts'
 import type { RoleHost } from './shared-context.ts'
 import type { SimulatedLink } from './simulated-link.ts'
 
 /** Synchronises one learner in small steps, between which the leader commits, evicts and purges. */
-export class SimulatedLearnerSync implements SyncSink {
+export class SimulatedLearnerSync implements LearnerSyncSink {
   private readonly host: RoleHost
   private readonly leader: Leader<SimulatedLink>
   private readonly wire: SimulatedLink
@@ -112,9 +112,9 @@ export class SimulatedLearnerSync implements SyncSink {
     }
   }
 
-  // --- SyncSink --------------------------------------------------------------------------------
+  // --- LearnerSyncSink --------------------------------------------------------------------------------
 
-  begin(_kind: SyncKind, zxid: number): void {
+  begin(_kind: LearnerSyncKind, zxid: number): void {
     this.openingZxid = zxid
   }
 

@@ -4,11 +4,11 @@ import {
   type DataConflict,
   type DiskVerdict,
   type ElectionConfiguration,
-  type JoinContext,
+  type LeaderJoinAttempt,
   type MemberEffects,
   MemberLifecycle,
   MemberReplacements,
-  type MemberShellInfo,
+  type MemberRuntimeState,
   type Membership,
   makeQuorumVerifier,
   mayVote,
@@ -44,7 +44,7 @@ export interface MemberMachine {
   recordEvent(event: EventName): void
 }
 
-export class Member implements RoleHost, MemberShellInfo, MemberEffects {
+export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
   readonly id: number
   readonly shared: ScheduleContext
   readonly config: ServerConfig
@@ -57,11 +57,11 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly replacements: MemberReplacements = new MemberReplacements((id) => this.shared.replacementIn(this.replica.tree, id))
   readonly joinState: JoinState
   readonly lifecycle: MemberLifecycle
-  readonly restore: MemberShellInfo['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
+  readonly restore: MemberRuntimeState['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
   readonly pauseMs = 0
   readonly lastSyncMs = 0
   readonly port: QuorumPortGuard
-  refusedTruncation: JoinContext | null = null
+  refusedTruncation: LeaderJoinAttempt | null = null
   visibleTree: Transaction | null = null
   role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
   isServing = false
@@ -123,7 +123,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     return this.role instanceof SimulatedLeaderRole ? this.role : null
   }
 
-  get epochs(): MemberShellInfo['epochs'] {
+  get epochs(): MemberRuntimeState['epochs'] {
     return { accepted: this.disk.acceptedEpoch, current: this.disk.currentEpoch }
   }
 

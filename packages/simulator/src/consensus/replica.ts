@@ -1,4 +1,4 @@
-import { CommittedWindow, fingerprintOf, type LocalFingerprint, type LocalHistoryView } from '@tskeeper/core'
+import { CommittedWindow, type FingerprintLookupResult, type LocalHistoryView, transactionFingerprint } from '@tskeeper/core'
 import type { TransactionMark } from '@tskeeper/protocol/server'
 import { type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
 import { check, type SafetyChecker } from './safety-checker.ts'
@@ -93,12 +93,13 @@ export class Replica implements LocalHistoryView {
     disk.log.splice(0, disk.log.indexOf(tree) + 1 - keptCount)
   }
 
-  transactionAt(zxid: number): LocalFingerprint {
+  transactionAt(zxid: number): FingerprintLookupResult {
     const { window, disk } = this
     const index = window.indexAfter(zxid) - 1
-    if (index >= 0) return window.zxidAt(index) === zxid ? fingerprintOf(window.chunkAt(index), window.startAt(index)) : 'absent'
+    if (index >= 0)
+      return window.zxidAt(index) === zxid ? transactionFingerprint(window.chunkAt(index), window.startAt(index)) : 'absent'
     const found = disk.log.find((entry) => entry.zxid === zxid)
-    if (found !== undefined) return fingerprintOf(found.bytes, 0)
+    if (found !== undefined) return transactionFingerprint(found.bytes, 0)
     return disk.snapshot === EMPTY_HISTORY || zxid > (disk.log[0]?.zxid ?? zxid) ? 'absent' : 'unknown'
   }
 

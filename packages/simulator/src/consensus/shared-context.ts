@@ -1,6 +1,6 @@
 // The context that all members of a schedule share, and the interface between a role and its member.
 
-import type { JoinContext, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
+import type { LeaderJoinAttempt, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, QuorumPortGuard } from '@tskeeper/server/internals'
@@ -60,7 +60,7 @@ export interface RoleHost {
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can still be connected only if that tree is unchanged. */
   readonly visibleTree: Transaction | null
-  refusedTruncation: JoinContext | null
+  refusedTruncation: LeaderJoinAttempt | null
   /** Reports an event that may trigger a fault. Throws if the fault kills the process. */
   recordEvent(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */

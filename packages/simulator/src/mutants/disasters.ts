@@ -1,6 +1,6 @@
 // Bugs that show when a backup is restored after the loss of an ensemble.
 
-import { Database, EpochSkip, epochToSkip, Leader, type MemberShellInfo } from '@tskeeper/core'
+import { Database, EpochSkip, Leader, lastEpochSkippedByRestore, type MemberRuntimeState } from '@tskeeper/core'
 import { Handshake } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -18,8 +18,8 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
     EpochSkip,
     'epochToExceed',
     () =>
-      function (this: { readonly info: MemberShellInfo }): number {
-        return epochToSkip(this.info.restore, this.info.epochs.accepted) ?? this.info.epochs.accepted
+      function (this: { readonly info: MemberRuntimeState }): number {
+        return lastEpochSkippedByRestore(this.info.restore, this.info.epochs.accepted) ?? this.info.epochs.accepted
       },
   ),
   mutant(

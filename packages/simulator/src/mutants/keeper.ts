@@ -1,6 +1,6 @@
 // Bugs in ClickHouse Keeper's extensions.
 
-import { KeeperPreparer, Preparer } from '@tskeeper/core'
+import { ClickHouseKeeperPreparer, TransactionPreparer } from '@tskeeper/core'
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { ContentWalk, ReadHandler } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
@@ -9,27 +9,33 @@ export const KEEPER_MUTANTS: readonly Mutant[] = [
   mutant(
     'stat-of-committed-tree',
     'checkStat ignores pending changes of its node',
-    KeeperPreparer,
+    ClickHouseKeeperPreparer,
     'checkStat',
     (original) =>
-      function (this: { readonly changes: Pick<Preparer, 'view'> }, node: number, input: ByteReader): unknown {
+      function (this: { readonly changes: Pick<TransactionPreparer, 'view'> }, node: number, input: ByteReader): unknown {
         return original.call(this, node === 0 ? 0 : this.changes.view.treeNodeOf(node) || node, input)
       },
   ),
   mutant(
     'bare-check',
     'a write without effect is logged as a check outside a multi',
-    KeeperPreparer,
+    ClickHouseKeeperPreparer,
     'writeAlone',
     () =>
-      function (this: KeeperPreparer, op: number, input: ByteReader, out: ByteWriter): number {
+      function (this: ClickHouseKeeperPreparer, op: number, input: ByteReader, out: ByteWriter): number {
         const typeAt = out.position - 4
         const code = this.write(op, input, out)
         out.view.setInt32(typeAt, this.type)
         return code
       },
   ),
-  mutant('reply-of-logged-types', "a multi's reply has the types of its transaction", Preparer, 'requestedOps', () => () => null),
+  mutant(
+    'reply-of-logged-types',
+    "a multi's reply has the types of its transaction",
+    TransactionPreparer,
+    'requestedOps',
+    () => () => null,
+  ),
   mutant('list-shows-later-child', 'a sliced list shows later changes of a child', ContentWalk, 'nodeChanging', () => () => {}),
   mutant(
     'parts-ignore-children',

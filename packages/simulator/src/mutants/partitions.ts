@@ -1,6 +1,6 @@
 // Bugs of servers that are partitioned from the quorum.
 
-import { Broadcast, ConfirmationRounds } from '@tskeeper/core'
+import { Broadcast, LeadershipConfirmationRounds } from '@tskeeper/core'
 import { IoConnectionProxy, SessionLeases } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -28,7 +28,13 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
         original.call(this, Number.POSITIVE_INFINITY)
       },
   ),
-  mutant('lease-without-quorum', 'a leader grants leases without asking a quorum', ConfirmationRounds, 'request', () => () => 0),
+  mutant(
+    'lease-without-quorum',
+    'a leader grants leases without asking a quorum',
+    LeadershipConfirmationRounds,
+    'request',
+    () => () => 0,
+  ),
   mutant(
     'sync-without-quorum',
     'a leader answers a sync without asking whether it still leads',

@@ -1,6 +1,6 @@
 // Bugs in the coordination of the main thread and the I/O threads. Thread races find them.
 
-import { type ByteArea, byteAreaOf, type MemoryLayoutChange, TreeReader } from '@tskeeper/core'
+import { type ByteArea, byteAreaOf, CrossThreadTreeReader, type MemoryLayoutChange } from '@tskeeper/core'
 import type { Timers } from '@tskeeper/server'
 import { ClientConnection, IoConnection, IoThread, ReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { hasSmallChunks } from '../run/small-limits.ts'
@@ -66,10 +66,10 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
     ...mutant(
       'thread-keeps-moved-page',
       'a thread goes on reading a page of records that compaction has moved',
-      TreeReader,
+      CrossThreadTreeReader,
       'adopt',
       (original) =>
-        function (this: TreeReader, change: MemoryLayoutChange): void {
+        function (this: CrossThreadTreeReader, change: MemoryLayoutChange): void {
           if (change.part !== 'nodes' || this.nodes.records.views[change.number] === undefined) original.call(this, change)
         },
     ),

@@ -1,7 +1,7 @@
 // Suspends an I/O thread in the middle of a read, at any access to shared memory, while main threads, network and clients
 // continue.
 
-import { type SeededRandom, TreeReader } from '@tskeeper/core'
+import { CrossThreadTreeReader, type SeededRandom } from '@tskeeper/core'
 import { IoConnection, SharedTreeReader, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
@@ -24,7 +24,7 @@ export class ThreadPreemption {
   constructor(world: World) {
     this.world = world
     this.random = world.forkRandom()
-    const nodeTable = new TreeReader(0).nodes.constructor
+    const nodeTable = new CrossThreadTreeReader(0).nodes.constructor
     this.removals = [
       ...NODE_ACCESSORS.map((name) => around(nodeTable, name, (access) => this.access(access))),
       ...['current', 'isUnchangedSince'].map((name) => around(TreeSeqlockReader, name, (access) => this.access(access))),

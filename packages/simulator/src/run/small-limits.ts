@@ -1,6 +1,6 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
-import { CommittedWindow, RecentChanges, TreeReader } from '@tskeeper/core'
+import { CommittedWindow, CrossThreadTreeReader, RecentChanges } from '@tskeeper/core'
 import { DEFAULT_SCHEDULER_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
@@ -49,7 +49,7 @@ export function hasSmallChunks(seed: number): boolean {
 
 /** Makes one freed large value trigger a compaction that moves all pages and blocks. Returns a function that undoes this. */
 export function shrinkChunks(): () => void {
-  const slabStore = new TreeReader(0).nodes.slabs.constructor
+  const slabStore = new CrossThreadTreeReader(0).nodes.slabs.constructor
   const undos = [
     patchMethod(slabStore, 'chunkBytes', () => () => 1 << 21),
     patchMethod(slabStore, 'sparseBytes', () => () => 200_000),

@@ -1,6 +1,12 @@
-// Collects the facts from which `judgeDisk` decides whether a data directory is intact, and formats the verdict for operators.
+// Collects the facts from which `checkDiskForDataLoss` decides whether a data directory is intact, and formats the verdict for operators.
 
-import { type DiskFindings, type DiskLoss, type DiskRecord, type DiskUsageEvidence, effectiveDiskRecord } from '@tskeeper/core'
+import {
+  type DiskDataLoss,
+  type DiskIntegrityRecord,
+  type DiskLoadFindings,
+  type ForeignDiskUseEvidence,
+  mergeDiskRecordCopies,
+} from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import { runNow } from '../disk/disk-job.ts'
@@ -23,18 +29,18 @@ export interface InspectedDisk {
 }
 
 /** Returns the record, or null if the directory has none that still applies. */
-export function loadDiskRecord(inspected: InspectedDisk): DiskRecord | null {
+export function loadDiskRecord(inspected: InspectedDisk): DiskIntegrityRecord | null {
   const { disk, directories, member } = inspected
   const isInitialized = member === null && directories.initializeFiles.some((path) => disk.exists(path))
   if (isInitialized && Object.values(listHistoryFiles(inspected)).every((files) => files.length === 0)) return null
   const copies = diskRecordPaths(directories).flatMap((path) => readDiskRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
-  const record = effectiveDiskRecord(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
+  const record = mergeDiskRecordCopies(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
   // Ignore a stale record while awaiting a leader: earlier releases quarantine the data without resetting the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }
 
-export function newestLogOf({ disk, directories }: InspectedDisk): DiskUsageEvidence['newestLog'] {
+export function newestLogOf({ disk, directories }: InspectedDisk): ForeignDiskUseEvidence['newestLog'] {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     try {
       const first = orThrow(runNow(firstEntry({ disk, path })))
@@ -46,8 +52,12 @@ export function newestLogOf({ disk, directories }: InspectedDisk): DiskUsageEvid
   return null
 }
 
-/** Collects the input of `judgeDisk`. `doubt` comes from `checkLogLocation`. */
-export function diskFindingsOf(inspected: InspectedDisk, recovery: RecoveryResult<unknown>, doubt: string | null): DiskFindings {
+/** Collects the input of `checkDiskForDataLoss`. `doubt` comes from `checkLogLocation`. */
+export function diskFindingsOf(
+  inspected: InspectedDisk,
+  recovery: RecoveryResult<unknown>,
+  doubt: string | null,
+): DiskLoadFindings {
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
   const { snapshots, logs } = listHistoryFiles(inspected)
@@ -69,7 +79,7 @@ export function diskFindingsOf(inspected: InspectedDisk, recovery: RecoveryResul
 }
 
 /** The `acceptLoss` value that accepts this data loss. The server then continues in a later epoch, so the value never matches again. */
-export function acceptLossValue({ lastZxid, missingZxid }: DiskLoss): string {
+export function acceptLossValue({ lastZxid, missingZxid }: DiskDataLoss): string {
   return `${hexText(lastZxid)}-${hexText(missingZxid)}`
 }
 
@@ -77,20 +87,20 @@ export function acceptLossValue({ lastZxid, missingZxid }: DiskLoss): string {
  * Tells an operator how to accept the data loss, as a noun phrase. It suggests JVMFLAGS, which works in every container, even with a
  * mounted zoo.cfg. The current value of JVMFLAGS is not printed, because it may hold passwords.
  */
-export function acceptLossInstruction(loss: DiskLoss): string {
+export function acceptLossInstruction(loss: DiskDataLoss): string {
   const line = `acceptLoss=${acceptLossValue(loss)}`
   return `the line ${line} in zoo.cfg (in a container, add a flag to those that it has: JVMFLAGS="-Dzookeeper.${line} $JVMFLAGS")`
 }
 
 /** Names the missing transactions. The admin port shows this text without authentication. */
-export function formatDataLoss(loss: DiskLoss): string {
+export function formatDataLoss(loss: DiskDataLoss): string {
   const { lastTimeMs = 0 } = loss
   return lastTimeMs > 0
     ? `${missingText(loss)}, and the data reach up to ${new Date(lastTimeMs).toISOString()}`
     : missingText(loss)
 }
 
-function missingText({ lastZxid, missingZxid, isExact, lacksFirstSnapshot }: DiskLoss): string {
+function missingText({ lastZxid, missingZxid, isExact, lacksFirstSnapshot }: DiskDataLoss): string {
   const last = hexText(lastZxid)
   if (missingZxid > lastZxid)
     return `${isExact ? '' : 'at least '}the transactions after ${last} up to ${hexText(missingZxid)} are missing`

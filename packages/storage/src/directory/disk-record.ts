@@ -1,11 +1,11 @@
-// The file `diskRecord`, which says what a data directory must hold (`DiskRecord`). The snapshots and the logs have a copy each.
+// The file `diskRecord`, which says what a data directory must hold (`DiskIntegrityRecord`). The snapshots and the logs have a copy each.
 //
 //   | checksum, int | magic, int | flags, int | floor | logBegunMs | acceptedEpoch | currentEpoch | historyId | count, int | logEnds |
 //
 // The other fields are longs. The file is one sector, so a disk overwrites it atomically. Its name sorts before those of logs and
 // snapshots, so tools that copy a running server's files in that order take a record that the copied files satisfy.
 
-import { applyDiskRecordChange, type DiskRecord, type RecordChange } from '@tskeeper/core'
+import { applyDiskRecordChange, type DiskIntegrityRecord, type RecordChange } from '@tskeeper/core'
 import { adler32OfView, ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError, type DiskFile, errorCodeOf } from '../disk/disk.ts'
@@ -25,7 +25,7 @@ export function diskRecordPaths({ snapshotDirectory, logDirectory }: DataDirecto
   return [...new Set([snapshotDirectory, logDirectory])].map((directory) => `${directory}/diskRecord`)
 }
 
-function recordBytes(record: DiskRecord): Uint8Array {
+function recordBytes(record: DiskIntegrityRecord): Uint8Array {
   const out = new ByteWriter(SECTOR_SIZE)
   out.writeInt(0)
   out.writeInt(MAGIC)
@@ -44,7 +44,7 @@ function recordBytes(record: DiskRecord): Uint8Array {
 }
 
 /** Returns null if the file is missing or corrupt. */
-export function readDiskRecord(disk: Disk, path: string): DiskRecord | null {
+export function readDiskRecord(disk: Disk, path: string): DiskIntegrityRecord | null {
   const bytes = readIfIntact(() => (disk.exists(path) ? disk.readFile(path) : null))
   if (bytes === null || bytes.length < SECTOR_SIZE) return null
   const input = new ByteReader(bytes)
@@ -75,7 +75,12 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
  * Overwrites the record in place, unless `latest` returns null. Gets the record only after opening the file, because `writeDiskRecordNow`
  * may store a lower one until then.
  */
-export function* overwriteDiskRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
+export function* overwriteDiskRecord(
+  disk: Disk,
+  path: string,
+  latest: () => DiskIntegrityRecord | null,
+  isSynced: boolean,
+): DiskJob {
   let file: DiskFile
   try {
     file = yield* io(disk, 'open', path, 'update')
@@ -99,7 +104,7 @@ export function openDiskRecord(disk: Disk, path: string): DiskFile {
 }
 
 /** Writes the record durably. Replaces the file so that no background write can undo this one. On a full disk, overwrites in place. */
-export function writeDiskRecordNow(disk: Disk, path: string, record: DiskRecord): void {
+export function writeDiskRecordNow(disk: Disk, path: string, record: DiskIntegrityRecord): void {
   const bytes = recordBytes(record)
   try {
     writeFileAtomically(disk, path, bytes)

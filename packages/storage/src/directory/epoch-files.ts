@@ -1,7 +1,7 @@
 // The two epoch files of an ensemble member, stored with the snapshots. Each contains a decimal number without a newline. A
 // standalone server ignores them.
 
-import { type EpochFileContent, type Epochs, judgeEpochs } from '@tskeeper/core'
+import { type EpochFileContent, type Epochs, recoverEpochs } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
@@ -52,7 +52,7 @@ export function repairEpochs(
 ): string[] {
   const foundIn = (name: string): EpochFileContent =>
     peekEpochFile(disk, directory, name) ?? (disk.exists(`${directory}/${name}`) ? 'damaged' : 'missing')
-  const verdict = judgeEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
+  const verdict = recoverEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []
   if (verdict.areLost) onLost()
   // `acceptedEpoch` comes last, so that a start after a crash finds the corruption again.

@@ -1,7 +1,7 @@
 // Rebuilds the database from the newest readable snapshot and all later transactions in the logs, acknowledged or not. An
 // acknowledged transaction must never be lost silently, so the replay ends at any sign of corruption, and the result names it.
 
-import type { DiskRecord, SnapshotTarget } from '@tskeeper/core'
+import type { DiskIntegrityRecord, SnapshotTarget } from '@tskeeper/core'
 import { type Clock, epochOf, epochStart, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
@@ -45,7 +45,7 @@ export interface RecoveryOptions<T> {
   /** The maximum expected transaction size in bytes: the packet limit plus a margin. */
   readonly entryLengthMax: number
   /** The disk record, which reveals gaps that the files alone do not. */
-  readonly record?: DiskRecord | null
+  readonly record?: DiskIntegrityRecord | null
   readonly clock: Clock
   readonly logger: Logger
 }

@@ -23,14 +23,14 @@ import { type ChangePreparer, isValidPath } from '../change-preparer.ts'
  * The right to use the extensions inside a multi. The client's server adds it to the request's identities, so it reaches the leader
  * as they do. No client can obtain it by authenticating, and no ACL can name it.
  */
-export const KEEPER_CLIENT_IDENTITY: Identity = { scheme: 'keeper.extensions', id: '' }
+export const KEEPER_EXTENSIONS_IDENTITY: Identity = { scheme: 'keeper.extensions', id: '' }
 
 /** The sizes of the fields of a Stat, in their order. */
 const STAT_FIELD_BYTES = [8, 8, 8, 8, 4, 4, 4, 8, 4, 4, 8]
 /** The errors of a delete that `tryRemove` ignores. */
 const NOT_REMOVED: readonly number[] = [ErrorCode.NO_NODE, ErrorCode.BAD_VERSION, ErrorCode.NOT_EMPTY]
 
-export class KeeperPreparer {
+export class ClickHouseKeeperPreparer {
   /** The transaction type of the record that was written last. */
   type: number = Op.check
   /** The setting `keeper.extensions`. */

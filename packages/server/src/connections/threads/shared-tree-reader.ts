@@ -1,7 +1,7 @@
 // Answers the most frequent reads in an I/O thread, from the tree in shared memory. The main thread answers all others: reads
 // that set a watch, reads of nodes whose ACL it has not granted, reads below /zookeeper, and any read while the tree is changing.
 
-import { hasNul, NODES_PER_SLICE, NodeField, TreeReader } from '@tskeeper/core'
+import { CrossThreadTreeReader, hasNul, NODE_VISITS_PER_TIME_SLICE, NodeField } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode, KEEPER_FLAGS_PATH, Op, Xid } from '@tskeeper/protocol/server'
 import type { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
@@ -27,7 +27,7 @@ const KEEPER_FLAGS = new TextEncoder().encode(KEEPER_FLAGS_PATH)
 export class SharedTreeReader {
   private readonly version: TreeSeqlockReader
   private readonly catchUp: () => void
-  private tree = new TreeReader(0)
+  private tree = new CrossThreadTreeReader(0)
   /** The most children that this thread lists. The main thread builds longer lists, in slices. */
   private readonly childCountMax: number
   private readonly cacheLimits: ChildrenCacheLimits
@@ -53,7 +53,7 @@ export class SharedTreeReader {
     version: TreeSeqlockReader,
     catchUp: () => void,
     childrenCacheSize: number,
-    childCountMax: number = NODES_PER_SLICE,
+    childCountMax: number = NODE_VISITS_PER_TIME_SLICE,
   ) {
     this.childCountMax = childCountMax
     this.version = version
@@ -63,12 +63,12 @@ export class SharedTreeReader {
   }
 
   /** The reader of the current tree. The thread passes it the changes of the tree's memory layout. */
-  get reader(): TreeReader {
+  get reader(): CrossThreadTreeReader {
     return this.tree
   }
 
   replaceTree(seed: number): void {
-    this.tree = new TreeReader(seed)
+    this.tree = new CrossThreadTreeReader(seed)
     this.children = new ChildrenCache(this.tree, this.cacheLimits)
   }
 

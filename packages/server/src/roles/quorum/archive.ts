@@ -1,13 +1,13 @@
 // The state of a member that is an archive: which leader it may follow, and why it has refused one. It outlives the roles.
-// `core/zab/archive.ts` has the rules.
+// `core/zab/archive-observer.ts` has the rules.
 
 import {
   type ArchiveLeaderVerdict,
   type Database,
   judgeLeaderForArchive,
   judgeSnapshotForArchive,
-  type TreeOrigin,
-  treeOriginOf,
+  type TreeHistoryMarkers,
+  treeHistoryMarkersOf,
 } from '@tskeeper/core'
 import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
@@ -51,7 +51,7 @@ export class Archive {
   /** The cluster ID from LEADERINFO; undefined if the leader does not support archives. */
   private leaderClusterId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
-  private origin: TreeOrigin | null = null
+  private origin: TreeHistoryMarkers | null = null
 
   constructor(deps: Omit<MemberDeps, 'endpoints'>, localHistory: LocalHistory) {
     this.deps = deps
@@ -89,7 +89,7 @@ export class Archive {
 
   snapshotBegins(): void {
     const { database, lastTransactionZxid } = this.deps.replica
-    this.origin = { ...treeOriginOf(database), lastZxid: lastTransactionZxid }
+    this.origin = { ...treeHistoryMarkersOf(database), lastZxid: lastTransactionZxid }
   }
 
   snapshotLoaded(database: Database): string | null {
@@ -105,8 +105,8 @@ export class Archive {
 
   private judge(database: Database): string | null {
     const { runtime, replica, logger } = this.deps
-    const localOrigin = this.origin ?? treeOriginOf(replica.database)
-    const outcome = judgeSnapshotForArchive(localOrigin, treeOriginOf(database), this.verdict)
+    const localOrigin = this.origin ?? treeHistoryMarkersOf(replica.database)
+    const outcome = judgeSnapshotForArchive(localOrigin, treeHistoryMarkersOf(database), this.verdict)
     if (outcome === 'restored' || localOrigin.lastZxid <= 0) return null
     // The cluster ID stays the same when all voters return to older disks, but then the logs contradict the tree.
     const isComparable =

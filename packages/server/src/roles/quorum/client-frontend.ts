@@ -3,10 +3,10 @@
 // `RetainedConnections` decides which connections stay.
 
 import {
-  type ConnectionEffects,
   FAILOVER_CLOSE_REASONS,
   type FailoverCloseReason,
   type LeaderTerm,
+  type RetainedConnectionEffects,
   RetainedConnections,
 } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
@@ -55,7 +55,7 @@ export class ClientFrontend {
 
   constructor(deps: MemberDeps) {
     this.deps = deps
-    const effects: ConnectionEffects = {
+    const effects: RetainedConnectionEffects = {
       hasClients: () => this.hasClients,
       isLogSyncing: () => this.deps.replica.log.isSyncing,
       hasSession: (sessionId) => deps.replica.database.sessions.has(sessionId),

@@ -1,7 +1,7 @@
 // Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are diverged data or that of another
 // cluster, a new or incomplete disk in an established ensemble, or a port that cannot be bound.
 
-import { type DataConflict, type DiskLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
+import { type DataConflict, type DiskDataLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
@@ -124,7 +124,7 @@ export class JoinState {
     return `${serverNames(silent)}, from which no message has arrived${others}${portProblem}`
   }
 
-  private lossText(loss: DiskLoss): string {
+  private lossText(loss: DiskDataLoss): string {
     const silent = this.deps.election().machine.silentVoters
     return (
       `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${formatDataLoss(loss)}. ` +

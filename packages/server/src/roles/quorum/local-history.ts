@@ -1,7 +1,13 @@
 // Looks up this server's transactions, to check that other servers have the same history. Recent ones come from memory, older ones
 // from the log. A mark is a transaction's zxid and fingerprint.
 
-import { type CommittedWindow, fingerprintOf, type JoinContext, type LocalFingerprint, lastHeldZxidUpTo } from '@tskeeper/core'
+import {
+  type CommittedWindow,
+  type FingerprintLookupResult,
+  type LeaderJoinAttempt,
+  lastHeldZxidUpTo,
+  transactionFingerprint,
+} from '@tskeeper/core'
 import { epochOf, type Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
@@ -42,14 +48,14 @@ export interface LocalHistoryDeps {
 
 export class LocalHistory {
   /** The join attempt whose TRUNC could not be applied to the files. Cleared when the leader sends a snapshot. */
-  refusedTruncation: JoinContext | null = null
+  refusedTruncation: LeaderJoinAttempt | null = null
   /** The cluster ID; 0 if the ensemble has none. */
   id: number
   private readonly deps: LocalHistoryDeps
   /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
   private scanLimit: { readonly path: string; readonly zxid: number } | null = null
   /** The results of `lookUpMarks`, while its callback runs. */
-  private lookedUp: ReadonlyMap<number, LocalFingerprint> | null = null
+  private lookedUp: ReadonlyMap<number, FingerprintLookupResult> | null = null
 
   constructor(deps: LocalHistoryDeps) {
     this.deps = deps
@@ -88,8 +94,8 @@ export class LocalHistory {
     })
   }
 
-  private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, LocalFingerprint>> {
-    const found = new Map<number, LocalFingerprint>()
+  private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, FingerprintLookupResult>> {
+    const found = new Map<number, FingerprintLookupResult>()
     for (const { zxid } of marks) {
       found.set(zxid, yield* this.find(zxid))
       if (typeof found.get(zxid) === 'number') break
@@ -155,16 +161,16 @@ export class LocalHistory {
 
   private markAt(index: number): TransactionMark {
     const { window } = this.deps
-    return { zxid: window.zxidAt(index), fingerprint: fingerprintOf(window.chunkAt(index), window.startAt(index)) }
+    return { zxid: window.zxidAt(index), fingerprint: transactionFingerprint(window.chunkAt(index), window.startAt(index)) }
   }
 
   /** Like `find`, but blocks if it needs the disk. */
-  transactionAt(zxid: number): LocalFingerprint {
+  transactionAt(zxid: number): FingerprintLookupResult {
     return this.inMemory(zxid) ?? this.lookedUp?.get(zxid) ?? runNow(this.find(zxid))
   }
 
   /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
-  private *find(zxid: number): DiskJob<LocalFingerprint> {
+  private *find(zxid: number): DiskJob<FingerprintLookupResult> {
     const local = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
     // A transaction that is missing from a corrupt log does not mean that the logs have diverged.
     return local === 'absent' && lastHeldZxidUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : local
@@ -176,13 +182,13 @@ export class LocalHistory {
     return index >= 0 && window.zxidAt(index) === zxid ? this.markAt(index).fingerprint : null
   }
 
-  private *lookUp(zxid: number): DiskJob<LocalFingerprint> {
+  private *lookUp(zxid: number): DiskJob<FingerprintLookupResult> {
     const { window, disk, logDirectory } = this.deps
     if (window.indexAfter(zxid) > 0) return this.inMemory(zxid) ?? 'absent'
     const file = selectLogFiles(yield* storedFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
     if (file === undefined || file.zxid > zxid) return (yield* this.isKeptFromTheBeginning()) ? 'absent' : 'unknown'
     if (file.path === this.scanLimit?.path && zxid > this.scanLimit.zxid) return 'unknown'
-    let local: LocalFingerprint = 'unknown'
+    let local: FingerprintLookupResult = 'unknown'
     const isRead = yield* this.scan(file.path, (found) => {
       if (found.zxid === zxid) local = found.fingerprint
       return found.zxid < zxid
@@ -235,7 +241,7 @@ export class LocalHistory {
         for (;;) {
           if (!reader.isLoaded) yield* reader.load()
           if (!reader.next()) return true
-          if (!take({ zxid: reader.zxid, fingerprint: fingerprintOf(reader.buffer.bytes, reader.start) })) return true
+          if (!take({ zxid: reader.zxid, fingerprint: transactionFingerprint(reader.buffer.bytes, reader.start) })) return true
           if (reader.offset <= SCANNED_BYTES_MAX) continue
           this.scanLimit = { path, zxid: reader.zxid }
           return false

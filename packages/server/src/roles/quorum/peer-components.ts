@@ -7,7 +7,7 @@ import {
   type MemberEffects,
   MemberLifecycle,
   MemberReplacements,
-  type MemberShellInfo,
+  type MemberRuntimeState,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
@@ -71,7 +71,7 @@ export interface PeerHost extends MemberEffects, LeaderTransferHost {
   fail(error: Error): void
 }
 
-export class PeerComponents implements MemberShellInfo {
+export class PeerComponents implements MemberRuntimeState {
   readonly member: MemberLifecycle
   readonly replica: Replica
   readonly serverId: number
@@ -174,7 +174,7 @@ export class PeerComponents implements MemberShellInfo {
     return this.replica.disk.verdict
   }
 
-  get restore(): MemberShellInfo['restore'] {
+  get restore(): MemberRuntimeState['restore'] {
     return restoreMarkOf(this.replica.database)
   }
 

@@ -1,4 +1,4 @@
-import type { DiskAdmission, Epochs, MemberLifecycle, SyncKind } from '@tskeeper/core'
+import type { ElectionDiskFindings, Epochs, LearnerSyncKind, MemberLifecycle } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -28,7 +28,7 @@ export interface RoleDeps extends MemberDeps {
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
   readonly localHistory: LocalHistory
-  readonly admission: DiskAdmission
+  readonly admission: ElectionDiskFindings
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */
   readonly joinLimitMs: number
@@ -82,7 +82,7 @@ export interface Role {
   /** True once the role has adopted the new epoch. From then on, it stores and acknowledges history only through its log. */
   readonly hasAdoptedEpoch: boolean
   /** How a learner is synchronised; null for a leader. */
-  readonly syncKind: SyncKind | null
+  readonly syncKind: LearnerSyncKind | null
   /** The id of the server that syncs this observer; null for other roles. */
   readonly observerMasterId: string | null
   /** The observers that this server syncs. */

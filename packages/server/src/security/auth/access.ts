@@ -7,8 +7,8 @@ import {
   digestScheme,
   hasScheme,
   type Identity,
-  isAllowed,
-  isPristine,
+  isAllowedByAcl,
+  isNeverUsedTree,
   NodeField,
   nearestExistingPath,
   OPEN_ACL_ID,
@@ -95,7 +95,7 @@ export class AccessControl {
    * With `awaitRestore`, only the superuser may administer until the restore: the empty root is open by default, not by choice.
    */
   isReservedForSuperUser(): boolean {
-    return this.config.awaitsRestore === true && hasSuperUser(this.config) && isPristine(this.database())
+    return this.config.awaitsRestore === true && hasSuperUser(this.config) && isNeverUsedTree(this.database())
   }
 
   private missingLogin(identities: readonly Identity[], address: string): string | null {
@@ -204,11 +204,11 @@ export class Access {
     if (this.missingLogin === null) return EVERY_PERM.every((perm) => this.isListed(acl, perm))
     const named = acl.filter(({ scheme }) => scheme !== 'world')
     const { schemes } = this.control.authentication
-    return named.length > 0 && EVERY_PERM.every((perm) => isAllowed(named, perm, this.identities, schemes, false))
+    return named.length > 0 && EVERY_PERM.every((perm) => isAllowedByAcl(named, perm, this.identities, schemes, false))
   }
 
   private isListed(acl: AclList, perm: number): boolean {
     const { schemes, isAclSkipped } = this.control.authentication
-    return isAllowed(acl, perm, this.identities, schemes, isAclSkipped)
+    return isAllowedByAcl(acl, perm, this.identities, schemes, isAclSkipped)
   }
 }

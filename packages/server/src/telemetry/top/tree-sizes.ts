@@ -1,6 +1,6 @@
 // Measures the sizes and the growth of subtrees for `top`. Nothing is kept for each node, and nothing runs unless `top` is in use.
 
-import { type DataTree, NodeField, type Steps, type TreeCursor, TreeWalk } from '@tskeeper/core'
+import { type DataTree, NodeField, type Steps, type TreeChangeListener, TreeWalk } from '@tskeeper/core'
 import { PATH_BYTES_MAX } from './path-sampler.ts'
 import { type SubtreeFigures, SubtreeTally, weighBySize } from './subtree-tally.ts'
 
@@ -49,7 +49,7 @@ export function* measureSubtreeSizes(tree: DataTree, done: (sizes: SubtreeFigure
     if (last !== undefined) settle(last.node, last.count, last.bytes)
   }
   // Only leaves can be deleted, so a deleted node that is in `open` must be its last entry.
-  const cursor: TreeCursor = { nodeRemoved: (node) => node === open.at(-1)?.node && leave() }
+  const cursor: TreeChangeListener = { nodeRemoved: (node) => node === open.at(-1)?.node && leave() }
   const walk = new TreeWalk(tree, tree.root)
   tree.addCursor(cursor)
   try {

@@ -6,8 +6,8 @@ import {
   canonicalIpText,
   changesPerStep,
   type Database,
-  finishSteps,
   type Identity,
+  runRemainingSteps,
   type Steps,
   whoAmI,
 } from '@tskeeper/core'
@@ -105,7 +105,7 @@ export class AuditTrail {
   /** Call before applying the transaction `bytes[start, end)`. */
   applying(bytes: Uint8Array, view: DataView, start: number, end: number): void {
     const steps = this.applyingInSteps(bytes, view, start, end)
-    if (steps !== null) finishSteps(steps)
+    if (steps !== null) runRemainingSteps(steps)
   }
 
   /** Like `applying`, but returns the work as steps, or null if there are no lines to write. */
@@ -128,7 +128,7 @@ export class AuditTrail {
 
   /** Logs the outcome of a request. `code` defaults to the result of the most recently applied transaction. */
   answered(connection: ClientConnection, op: number, xid: number, code: number = this.database.code): void {
-    finishSteps(this.answeredInSteps(connection, op, xid, code))
+    runRemainingSteps(this.answeredInSteps(connection, op, xid, code))
   }
 
   *answeredInSteps(connection: ClientConnection, op: number, xid: number, code: number = this.database.code): Steps {

@@ -1,4 +1,4 @@
-import { CommittedWindow, fingerprintOf } from '@tskeeper/core'
+import { CommittedWindow, transactionFingerprint } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
@@ -43,8 +43,8 @@ test('the marks start with the last transaction, followed by earlier ones at gro
 
 test('a transaction from a diverged log is distinguished from a local transaction with the same zxid', () => {
   const history = historyOf([1, 2, 3])
-  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2), 0) }))).toBe('same')
-  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2, 7), 0) }))).toBe('other')
+  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2), 0) }))).toBe('same')
+  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2, 7), 0) }))).toBe('other')
   expect(runNow(history.agreementWith({ zxid: 4, fingerprint: 1 }))).toBe('unknown')
 })
 

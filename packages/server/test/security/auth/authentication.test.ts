@@ -1,4 +1,4 @@
-import { isAllowed } from '@tskeeper/core'
+import { isAllowedByAcl } from '@tskeeper/core'
 import { type Logger, silentLogger } from '@tskeeper/protocol/basics'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { expect, test } from 'vitest'
@@ -110,7 +110,7 @@ test('a long ACL admits the SASL user super, and every SASL user through letAnyS
   const users = Array.from({ length: 100 }, (_, index) => ({ perms: 2, scheme: 'sasl', id: `user${index}` }))
   const list = [...users, { perms: 1, scheme: 'sasl', id: 'anybody' }]
   const permsOf = (id: string): number[] =>
-    [1, 2, 4].filter((perm) => isAllowed(list, perm, [{ scheme: 'sasl', id }], schemes, false))
+    [1, 2, 4].filter((perm) => isAllowedByAcl(list, perm, [{ scheme: 'sasl', id }], schemes, false))
   expect(['eve', 'user7', 'super'].map(permsOf)).toEqual([[1], [1, 2], [1, 2]])
 })
 

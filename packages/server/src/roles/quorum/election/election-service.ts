@@ -9,7 +9,7 @@ import {
   type Member,
   type MemberReplacements,
   type Membership,
-  mayPredateReplacement,
+  mayMembershipPredateReplacement,
   type QuorumVerifier,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -256,7 +256,10 @@ export class ElectionService {
         this.events.decided(state, vote, supporters)
       },
       adoptConfiguration: (membership) => {
-        if (this.mayBeSuccessor && mayPredateReplacement(this.serverId, this.configuration.committed.membership, membership))
+        if (
+          this.mayBeSuccessor &&
+          mayMembershipPredateReplacement(this.serverId, this.configuration.committed.membership, membership)
+        )
           return false
         return this.events.adoptConfiguration(membership)
       },

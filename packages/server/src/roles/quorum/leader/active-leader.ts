@@ -1,16 +1,16 @@
 import {
   assert,
-  epochToExceed,
+  epochToExceedForReconfig,
   isArchive,
   type Leader,
   LeaderReconfigValidator,
   type LeaderTerm,
-  localOwner,
-  type Preparer,
+  LOCAL_SESSION_OWNER,
   type QuorumVerifier,
   ServerJoinTimes,
   type Session,
   type SessionOwner,
+  type TransactionPreparer,
 } from '@tskeeper/core'
 import { DecodeError, ErrorCode, ReservedPath, readReconfigRequest, utf8Bytes } from '@tskeeper/protocol/server'
 import { DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
@@ -56,7 +56,7 @@ export class ActiveLeader {
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
   private readonly diskCheck: LeaderDiskCheck
-  private readonly preparer: Preparer
+  private readonly preparer: TransactionPreparer
   private readonly joins: ServerJoinTimes<QuorumLink>
   private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
@@ -275,7 +275,7 @@ export class ActiveLeader {
       confirm: (_sessions, confirmed) => this.confirm(null, confirmed),
       carry: (silences) => {
         const nowMs = this.deps.runtime.clock.monotonicMs()
-        for (const silence of silences) stack.tracker.carry(silence, localOwner, nowMs)
+        for (const silence of silences) stack.tracker.carry(silence, LOCAL_SESSION_OWNER, nowMs)
         stack.sessions.reschedule()
       },
     }
@@ -338,7 +338,7 @@ export class ActiveLeader {
       // A closing session accepts no more writes, but those from before its closeSession may be submitted again.
       checkSession: (session) => {
         if (session === null) return ErrorCode.SESSION_EXPIRED
-        return session.owner === localOwner ? ErrorCode.OK : ErrorCode.SESSION_MOVED
+        return session.owner === LOCAL_SESSION_OWNER ? ErrorCode.OK : ErrorCode.SESSION_MOVED
       },
       propose: (batch) => {
         // The window makes a copy, because the batch's buffer is reused after the commit.
@@ -388,7 +388,7 @@ export class ActiveLeader {
   /** Transfers leadership if a reconfig needs a later epoch, and returns true. The sender retries it with the next leader. */
   private skipsEpochs(): boolean {
     const { epochs, logger } = this.deps
-    const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
+    const epoch = epochToExceedForReconfig(this.leader.lastSeen, this.pipeline.lastZxid + 1)
     if (epoch === null) return false
     try {
       // If this blocks for long, the followers elect the next leader themselves.

@@ -13,12 +13,12 @@ import {
   type LeaderEffects,
   type LeaderTerm,
   type LearnerHistory,
+  type LearnerSyncKind,
   type LocalHistoryView,
   MemberReplacements,
   type QuorumVerifier,
   restoreMarkOf,
   restrictInitialRootAcl,
-  type SyncKind,
 } from '@tskeeper/core'
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { type TransactionMark } from '@tskeeper/protocol/server'
@@ -405,7 +405,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.deps.member.dataConflictFound({ kind: 'outvoted', sids })
   }
 
-  synchronising(kind: SyncKind, count: number): void {
+  synchronising(kind: LearnerSyncKind, count: number): void {
     recordSyncs(this.deps.metrics.quorum, kind, count)
   }
 

@@ -4,7 +4,7 @@
 import {
   type Identity,
   type Session,
-  SessionCheck,
+  SessionCheckResult,
   type SessionOwner,
   type SessionRevalidation,
   type SessionTracker,
@@ -106,10 +106,10 @@ export class LearnerRequests {
     } else {
       const session = tracker.get(sessionId)
       if (session !== null) claim(session, owner)
-      const check = session === null ? SessionCheck.UNKNOWN : tracker.check(session, owner)
+      const check = session === null ? SessionCheckResult.UNKNOWN : tracker.check(session, owner)
       // Touch the session now: the reply needs no lease but restarts the client's timeout, and the next report may come too late.
-      if (session !== null && check === SessionCheck.OK) tracker.touch(session, arrivedMs)
-      const isLocalElsewhere = check === SessionCheck.UNKNOWN && this.mayBeFromLocalSession(request)
+      if (session !== null && check === SessionCheckResult.OK) tracker.touch(session, arrivedMs)
+      const isLocalElsewhere = check === SessionCheckResult.UNKNOWN && this.mayBeFromLocalSession(request)
       pipeline.submitChecked(null, request, isLocalElsewhere ? ErrorCode.OK : codeOfCheck(check))
     }
   }
@@ -232,8 +232,8 @@ function claim(session: Session<ClientConnection>, link: SessionOwner): void {
     session.owner = link
 }
 
-/** Converts a `SessionCheck` to an error code. A leader knows all global sessions, so an unknown session has expired. */
+/** Converts a `SessionCheckResult` to an error code. A leader knows all global sessions, so an unknown session has expired. */
 function codeOfCheck(check: number): number {
-  if (check === SessionCheck.OK) return ErrorCode.OK
-  return check === SessionCheck.MOVED ? ErrorCode.SESSION_MOVED : ErrorCode.SESSION_EXPIRED
+  if (check === SessionCheckResult.OK) return ErrorCode.OK
+  return check === SessionCheckResult.MOVED ? ErrorCode.SESSION_MOVED : ErrorCode.SESSION_EXPIRED
 }

@@ -1,4 +1,4 @@
-import { ackEpochFieldsOf, hasRefusedTruncation, initialRootAclOf, type JoinContext } from '@tskeeper/core'
+import { ackEpochFieldsOf, hasRefusedTruncation, initialRootAclOf, type LeaderJoinAttempt } from '@tskeeper/core'
 import {
   type ByteWriter,
   EPOCH_ALREADY_ACKED,
@@ -19,7 +19,7 @@ type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 export class LearnerHistoryReporter {
   /** The state of this server's root node before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
-  readonly joining: JoinContext
+  readonly joining: LeaderJoinAttempt
   private readonly deps: LearnerMasterConnectorDeps
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null

@@ -4,7 +4,7 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused. The end of the role stops the state machine, so no effect follows it.
 
-import { Learner, type LearnerEffects, type SessionRevalidation, type SyncKind } from '@tskeeper/core'
+import { Learner, type LearnerEffects, type LearnerSyncKind, type SessionRevalidation } from '@tskeeper/core'
 import { asError, assert, epochOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, writeBarePacket } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -49,7 +49,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   readonly configs: ProposedConfigs
   /** The link to the leader or observer master; null until it is connected. */
   link: QuorumLink | null = null
-  syncKind: SyncKind = 'diff'
+  syncKind: LearnerSyncKind = 'diff'
   private phase: Phase = { name: 'connecting', serving: null }
   private readonly deps: LearnerMasterConnectorDeps
   private readonly name: string

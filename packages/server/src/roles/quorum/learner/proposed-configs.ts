@@ -1,4 +1,10 @@
-import { type ConfigEffects, ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
+import {
+  ConfigError,
+  type LearnerReconfigEffects,
+  makeQuorumVerifier,
+  parseMembershipText,
+  type QuorumVerifier,
+} from '@tskeeper/core'
 import { ByteReader, DecodeError, TXN_HEADER_SIZE, utf8Read } from '@tskeeper/protocol/server'
 import { type RoleDeps, runOrFailServer, storeOrFailServer } from '../role.ts'
 
@@ -8,7 +14,7 @@ type ConfigDeps = Pick<RoleDeps, 'config' | 'membership' | 'onFailure'>
  * The configurations that a leader has proposed to a learner. Each is stored durably on arrival, and looked up by zxid when it is
  * committed.
  */
-export class ProposedConfigs implements ConfigEffects {
+export class ProposedConfigs implements LearnerReconfigEffects {
   private readonly deps: ConfigDeps
   private readonly byZxid = new Map<number, QuorumVerifier>()
   /** The configuration from NEWLEADER. The last seen one is newer if the leader has since proposed a reconfiguration. */

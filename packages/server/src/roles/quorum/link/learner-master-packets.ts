@@ -1,6 +1,6 @@
 // The packets that a leader sends to learners, or a follower to its observers, except proposals and commits.
 
-import { formatMembership, type LocalFingerprint, type QuorumVerifier, type SessionRevalidation } from '@tskeeper/core'
+import { type FingerprintLookupResult, formatMembership, type QuorumVerifier, type SessionRevalidation } from '@tskeeper/core'
 import {
   type ByteWriter,
   beginDataPacket,
@@ -25,7 +25,7 @@ export function writeLeaderInfo(out: ByteWriter, zxid: number, extension: Extens
 }
 
 /** The learner must truncate its log after `zxid`. Apache's learners read only the zxid. */
-export function writeTruncPacket(out: ByteWriter, zxid: number, local: LocalFingerprint): void {
+export function writeTruncPacket(out: ByteWriter, zxid: number, local: FingerprintLookupResult): void {
   if (typeof local !== 'number') {
     writeBarePacket(out, QuorumPacketType.trunc, zxid)
     return

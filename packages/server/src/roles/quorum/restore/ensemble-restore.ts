@@ -14,7 +14,7 @@
 // the role ends. So the others are without a leader for no longer than after any other failover, however large the data is. If they
 // elect another server nevertheless, the old data wins, and this server gets it back from the new leader.
 //
-// A backup from another cluster or a diverged log takes one more election, which skips epochs: see `restore-mark.ts`.
+// A backup from another cluster or a diverged log takes one more election, which skips epochs: see `restore-epoch-rules.ts`.
 
 import {
   type Database,
@@ -22,8 +22,8 @@ import {
   markRestored,
   planRestore,
   type RestoreRequest,
+  restoreDependsOnLiveSessions,
   type SessionClosePolicy,
-  sharesSessions,
 } from '@tskeeper/core'
 import { epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
@@ -179,7 +179,7 @@ export class EnsembleRestore implements RestoreTarget {
     const { runtime, replica, initLimitMs } = this.member
     const { database, role } = pendingRestore
     // Hold writes during the snapshot, or a lock that changes owner would be missed. The restore would undo those writes anyway.
-    const holdsWrites = sharesSessions(database, replica.database, closePolicy)
+    const holdsWrites = restoreDependsOnLiveSessions(database, replica.database, closePolicy)
     while (holdsWrites && this.pendingRestore === pendingRestore && !role.holdWrites(true)) yield HOLD_WAIT_MS
     const steps = endRestoredSessions(database, replica.database, closePolicy, database.lastZxid)
     while (this.pendingRestore === pendingRestore && steps.next(true).done !== true) yield

@@ -3,12 +3,12 @@
 
 import {
   type LearnerHistory,
+  type LearnerSyncKind,
   type LocalHistoryView,
   ObserverMaster,
   type ObserverMasterEffects,
   type QuorumVerifier,
   type SessionRevalidation,
-  type SyncKind,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import {
@@ -278,7 +278,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
     beginSynchronisation(this.deps, this.master, link, learner, false)
   }
 
-  synchronising(kind: SyncKind, count: number): void {
+  synchronising(kind: LearnerSyncKind, count: number): void {
     recordSyncs(this.deps.metrics.quorum, kind, count)
   }
 

@@ -3,17 +3,17 @@
 import {
   beginSnapshot,
   type CommittedWindow,
-  fingerprintOf,
+  type FingerprintLookupResult,
   initialRootAclOf,
   isArchive,
   type Leader,
   type LearnerHistory,
   LearnerSync,
-  type LocalFingerprint,
+  type LearnerSyncKind,
+  type LearnerSyncSink,
   mayDifferInRootAcl,
   type SnapshotSource,
-  type SyncKind,
-  type SyncSink,
+  transactionFingerprint,
 } from '@tskeeper/core'
 import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
@@ -61,7 +61,7 @@ export interface SyncSenderDeps {
   /** The longest time that sending the remaining transactions should take when the learner switches to live packets. */
   readonly finalSendMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
-  readonly transactionAt: (zxid: number, known?: number) => LocalFingerprint
+  readonly transactionAt: (zxid: number, known?: number) => FingerprintLookupResult
 }
 
 /** Starts to synchronise a learner from this member's data. A participant also gets the uncommitted proposals. */
@@ -100,12 +100,12 @@ export function beginSynchronisation(
 }
 
 /** Records the number of synchronisations of this kind that are in progress. */
-export function recordSyncs(quorum: QuorumMetrics, kind: SyncKind, count: number): void {
+export function recordSyncs(quorum: QuorumMetrics, kind: LearnerSyncKind, count: number): void {
   if (kind === 'snap') quorum.snapshotSyncsInFlight.record(count)
   else quorum.diffSyncsInFlight.record(count)
 }
 
-export class SyncSender implements SyncSink {
+export class SyncSender implements LearnerSyncSink {
   private readonly deps: SyncSenderDeps
   private readonly link: QuorumLink
   private readonly learnerZxid: number
@@ -156,9 +156,9 @@ export class SyncSender implements SyncSink {
     })
   }
 
-  // --- SyncSink --------------------------------------------------------------------------------
+  // --- LearnerSyncSink --------------------------------------------------------------------------------
 
-  begin(kind: SyncKind, zxid: number): void {
+  begin(kind: LearnerSyncKind, zxid: number): void {
     // `streamSnapshot` writes the SNAP packet, because its zxid is known only when the snapshot begins.
     if (kind === 'diff') writeBarePacket(this.out, QuorumPacketType.diff, zxid)
     else if (kind === 'trunc')
@@ -210,7 +210,7 @@ export class SyncSender implements SyncSink {
         // A learner with clients may be told to truncate to the last entry before its own. So no gap may follow that entry.
         lastZxid = zxid
         this.shared.zxid = zxid
-        this.shared.fingerprint = fingerprintOf(entry.buffer.bytes, entry.start)
+        this.shared.fingerprint = transactionFingerprint(entry.buffer.bytes, entry.start)
       } else bytesLeft -= length
       if (bytesLeft < 0) return false
       if (epochOf(zxid) > epochOf(lastZxid) && !(yield* this.isVouchedFor(lastZxid, entry, snapshots))) return false

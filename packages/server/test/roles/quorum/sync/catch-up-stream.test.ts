@@ -1,6 +1,6 @@
 // The transactions that follow a snapshot, first from the log and then from memory.
 
-import { CommittedWindow, LearnerSync, type SyncSink } from '@tskeeper/core'
+import { CommittedWindow, LearnerSync, type LearnerSyncSink } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { DIRECTORY, LogFixture, sampleBatch, upTo } from '../../../../../storage/test/log/sample-log.ts'
@@ -25,7 +25,7 @@ class Scene {
 
   constructor() {
     const write = (zxid: number): void => this.out?.writeByte(zxid)
-    const sink: SyncSink = { begin() {}, planned() {}, committed: write, proposed: write, discard() {} }
+    const sink: LearnerSyncSink = { begin() {}, planned() {}, committed: write, proposed: write, discard() {} }
     this.sync = new LearnerSync(this.window, 0, sink)
     this.sync.start({ lastProcessed: 0, isSnapshotForced: true, isLogAllowed: true })
   }

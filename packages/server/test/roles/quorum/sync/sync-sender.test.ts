@@ -1,4 +1,4 @@
-import type { SyncKind } from '@tskeeper/core'
+import type { LearnerSyncKind } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -16,7 +16,7 @@ import { EMPTY_TREE_DIGEST, EPOCH, openReplica, putEpochStart, putSessionLog } f
  * Returns the kind of synchronisation for a learner at `learnerZxid`. The leader has logs of epochs 1 and 4, which are too long
  * for its in-memory window. A snapshot between the two logs names `lastBefore` as the last transaction before epoch 4.
  */
-async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<SyncKind | null> {
+async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<LearnerSyncKind | null> {
   const disk = emptyDisk()
   writeSnapshotNow(writerOptions(disk, new ListSource([...emptyTree], 0)))
   putSessionLog(disk, EPOCH + 1, 5)
@@ -24,7 +24,7 @@ async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<Sync
   putSessionLog(disk, 4 * EPOCH + 1, 700)
   const { replica } = await openReplica(disk, true)
   const timers = new ManualTimers()
-  let found: SyncKind | null = null
+  let found: LearnerSyncKind | null = null
   const sender = new SyncSender(
     {
       leader: {

@@ -1,14 +1,14 @@
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { MemoryLayoutChange } from '../../src/lib/page-memory.ts'
+import { CrossThreadTreeReader } from '../../src/tree/cross-thread-tree-reader.ts'
 import type { DataTree } from '../../src/tree/data-tree.ts'
-import { TreeReader } from '../../src/tree/tree-reader.ts'
 import { areaOf, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const SEED = 7
 
 /** All that a client can read at this path; null if there is no node. */
-function readingOf(tree: DataTree | TreeReader, path: string): string | null {
+function readingOf(tree: DataTree | CrossThreadTreeReader, path: string): string | null {
   const { view, bytes } = areaOf(path)
   const node = tree.find(view, 0, bytes.length)
   if (node === 0) return null
@@ -22,7 +22,7 @@ function readingOf(tree: DataTree | TreeReader, path: string): string | null {
 test('a reader sees the same nodes as the tree after any changes, whenever it joined', () => {
   const bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   const { tree } = bench.database
-  const early = new TreeReader(SEED)
+  const early = new CrossThreadTreeReader(SEED)
   // Like a message to another thread, the copied change refers to the same shared memory.
   tree.share((change) => early.adopt(structuredClone(change)))
   const paths = ['/', '/none', '/zookeeper/config']
@@ -35,7 +35,7 @@ test('a reader sees the same nodes as the tree after any changes, whenever it jo
   for (let i = 0; i < 6000; i += 60) bench.run(bench.delete(`/top-${i}/child`))
   for (let i = 0; i < 6000; i += 90) bench.run(bench.setData(`/top-${i}`, 'z'.repeat((i * 17) % 90_000)))
 
-  const late = new TreeReader(SEED)
+  const late = new CrossThreadTreeReader(SEED)
   const present: MemoryLayoutChange[] = []
   tree.share((change) => present.push(structuredClone(change)))
   for (const change of present) late.adopt(change)

@@ -14,14 +14,14 @@ import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics
 import type { Database } from '../database/database.ts'
 import type { SessionClosePolicy } from '../database/restored-sessions.ts'
 import { type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
-import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
+import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
 import { nextAfterSubtree } from '../nodes/node-links.ts'
 
 /** How many epochs a restore skips. The lost ensemble is assumed to have had fewer leaders than this since its backup. */
 export const SKIPPED_EPOCHS = 1000
 
-/** How many children of the root `continues` compares. Missing a match is safe: the restore then only skips epochs needlessly. */
+/** How many children of the root `continuesBackupHistory` compares. Missing a match is safe: the restore then only skips epochs needlessly. */
 const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {
@@ -32,8 +32,8 @@ export interface RestoreRequest {
 
 /** Checks an operator's number of epochs. The result continues a sentence that begins with the option's name. */
 export function skippedEpochsProblem(text: string): string | null {
-  const isValid = /^\d+$/.test(text) && Number(text) >= SKIPPED_EPOCHS && Number(text) <= ADOPTED_EPOCH_MAX
-  return isValid ? null : `must be a whole number from ${SKIPPED_EPOCHS} to ${ADOPTED_EPOCH_MAX}, not ${text}`
+  const isValid = /^\d+$/.test(text) && Number(text) >= SKIPPED_EPOCHS && Number(text) <= IMPORTED_EPOCH_MAX
+  return isValid ? null : `must be a whole number from ${SKIPPED_EPOCHS} to ${IMPORTED_EPOCH_MAX}, not ${text}`
 }
 
 export interface RestorePlan extends Omit<RestoreMark, 'zxid'> {
@@ -43,11 +43,11 @@ export interface RestorePlan extends Omit<RestoreMark, 'zxid'> {
 
 /** Decides how `backup` replaces `present`. */
 export function planRestore(backup: Database, present: Database, { ending, skippedEpochs }: RestoreRequest): RestorePlan {
-  const isContinued = continues(present, backup)
+  const isContinued = continuesBackupHistory(present, backup)
   const count = skippedEpochs ?? (isContinued ? 0 : SKIPPED_EPOCHS)
   const presentEpoch = epochOf(present.lastZxid)
   const backupEpoch = epochOf(Math.max(backup.lastZxid, backup.restoredAt))
-  const target = Math.min(Math.max(presentEpoch, backupEpoch) + count, ADOPTED_EPOCH_MAX)
+  const target = Math.min(Math.max(presentEpoch, backupEpoch) + count, IMPORTED_EPOCH_MAX)
   // Repeated restores of one backup skip only once.
   const skipsEpochs = backupEpoch <= target && presentEpoch < Math.min(backupEpoch + count, target)
   return {
@@ -59,7 +59,7 @@ export function planRestore(backup: Database, present: Database, { ending, skipp
 }
 
 /** Whether `present` has been in the backup's state, and knows all that has happened since. */
-function continues(present: Database, backup: Database): boolean {
+function continuesBackupHistory(present: Database, backup: Database): boolean {
   if (present.lastZxid < backup.lastZxid) return false
   const mark = restoreMarkOf(present)
   if ((mark.backupZxid > 0 || mark.skipsEpochs) && backup.lastZxid < mark.zxid) return false
@@ -88,7 +88,7 @@ export function isZxidLostByRestore(database: Database, zxid: number): boolean {
  * The epoch that an ensemble in `epoch` must exceed before it serves, or null if it may serve. Epochs that the ensemble has used beyond
  * the backup's are added, so that `epochForForeignDisk` never applies to one of them.
  */
-export function epochToSkip({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoch: number): number | null {
+export function lastEpochSkippedByRestore({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoch: number): number | null {
   if (!skipsEpochs || epoch > epochOf(zxid)) return null
   return epochOf(zxid) + Math.max(0, epoch - epochOf(backupZxid) - 1)
 }

@@ -3,7 +3,7 @@
 
 import { ErrorCode, EventType } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
-import { isCompact } from '../nodes/compact-node-table.ts'
+import { isCompactNode } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -24,7 +24,7 @@ import type { WatchTable } from '../watch/watch-table.ts'
 import { EphemeralDeletion } from './ephemeral-deletion.ts'
 import type { RecentChanges } from './recent-changes.ts'
 
-export class TreeChanges {
+export class TreeMutator {
   /** The node that the last `create`, `setData` or `setAcl` made or changed; 0 if it failed. */
   changed = 0
   private readonly tree: DataTree
@@ -90,7 +90,7 @@ export class TreeChanges {
   private undoEarlierChanges(existing: number, node: NewNode): void {
     const { tree } = this
     const { nodes } = tree
-    if (isCompact(existing) || nodes.getNumber(existing, CZXID) !== node.zxid) return
+    if (isCompactNode(existing) || nodes.getNumber(existing, CZXID) !== node.zxid) return
     tree.beforeChange(existing)
     nodes.setInt(existing, AVERSION, 0)
     if (nodes.getNumber(existing, MZXID) < node.zxid)

@@ -11,7 +11,7 @@ import type { NodeTable } from '../nodes/node-table.ts'
 /** The unit of work is visiting one record, which takes as long as copying this many bytes. */
 const BYTES_PER_WORK = 16
 
-export class Compaction {
+export class TreeMemoryCompaction {
   /** Called when chunks have become garbage, because V8 could take long to collect them on its own. */
   onReleased: (() => void) | null = null
   private readonly nodes: NodeTable

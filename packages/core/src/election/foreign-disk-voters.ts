@@ -13,7 +13,7 @@ interface Claim {
  * A later epoch is legitimate if the leader has lost its quorum and this server has not noticed yet. A voter therefore counts as
  * foreign only if the leader kept leading for `proofMs` after the vote.
  */
-export class ForeignVoters {
+export class ForeignDiskVoters {
   private readonly proofMs: number
   private claims = new Map<number, Claim>()
   private readonly proven = new Map<number, Vote>()

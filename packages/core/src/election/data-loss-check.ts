@@ -3,10 +3,10 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { DiskClaim } from '@tskeeper/protocol/server'
-import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
+import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 
 /** What a disk must hold. The record may lag behind the files, but never names more than was synced. */
-export interface DiskRecord {
+export interface DiskIntegrityRecord {
   /** The last transaction that is known to be synced, or 0. */
   readonly floor: number
   /** Nothing was logged after `floor`. */
@@ -23,7 +23,7 @@ export interface DiskRecord {
   readonly isUnlogged: boolean
 }
 
-export const EMPTY_DISK_RECORD: DiskRecord = {
+export const EMPTY_DISK_INTEGRITY_RECORD: DiskIntegrityRecord = {
   floor: 0,
   isSettled: false,
   logEnds: [],
@@ -35,7 +35,7 @@ export const EMPTY_DISK_RECORD: DiskRecord = {
 }
 
 /** Evidence of whether a server that keeps no disk record, such as Apache's, has used the directory. */
-export interface DiskUsageEvidence {
+export interface ForeignDiskUseEvidence {
   /** Whether the server is an ensemble member. A standalone server may still have old epoch files. */
   readonly isMember?: boolean
   /** Null if the file is missing or unreadable. */
@@ -54,10 +54,14 @@ export interface DiskUsageEvidence {
  * sent. Such a log is a copy from another member, which may lag. Its time cannot show another installation: clocks differ, and a
  * paused leader can begin a log long after it was replaced.
  */
-export function effectiveDiskRecord(copies: readonly DiskRecord[], traces: DiskUsageEvidence): DiskRecord | null {
-  const { isMember = false, acceptedEpoch, newestLog } = traces
-  const isSameLeader = (copy: DiskRecord): boolean => isMember && copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
-  const isOutdated = (copy: DiskRecord): boolean =>
+export function mergeDiskRecordCopies(
+  copies: readonly DiskIntegrityRecord[],
+  evidence: ForeignDiskUseEvidence,
+): DiskIntegrityRecord | null {
+  const { isMember = false, acceptedEpoch, newestLog } = evidence
+  const isSameLeader = (copy: DiskIntegrityRecord): boolean =>
+    isMember && copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
+  const isOutdated = (copy: DiskIntegrityRecord): boolean =>
     (acceptedEpoch === null
       ? epochOf(newestLog?.zxid ?? 0) > Math.max(copy.acceptedEpoch, epochOf(copy.floor))
       : acceptedEpoch > copy.acceptedEpoch) ||
@@ -89,31 +93,31 @@ export interface Epochs {
 export type EpochFileContent = number | 'missing' | 'damaged'
 
 /** The epochs that a member is known to have had. If `areLost`, it may have accepted a later epoch, and its disk must count as new. */
-export interface EpochVerdict extends Epochs {
+export interface RecoveredEpochs extends Epochs {
   readonly areLost: boolean
 }
 
 /** Recovers a member's epochs. Returns null if the epoch files must stay unchanged. `logEpoch` is the last epoch of the loaded data. */
-export function judgeEpochs(
+export function recoverEpochs(
   record: Epochs | null,
   accepted: EpochFileContent,
   current: EpochFileContent,
   logEpoch: number,
-): EpochVerdict | null {
+): RecoveredEpochs | null {
   const numberIn = (found: EpochFileContent): number => (typeof found === 'number' ? found : 0)
   // If the `acceptedEpoch` file is missing, count the logs' epoch: they may have been copied from a later epoch.
   const copiedEpoch = accepted === 'missing' ? logEpoch : 0
   const acceptedEpoch = Math.max(record?.acceptedEpoch ?? 0, numberIn(accepted), copiedEpoch)
   const currentEpoch = Math.max(record?.currentEpoch ?? 0, copiedEpoch)
-  const isPromiseLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
-  const areLost = isPromiseLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
+  const isAcceptedEpochLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
+  const areLost = isAcceptedEpochLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
   if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
   // Repair nothing if the log is beyond all readable epochs. Startup must refuse it: it may be another server's, and follow a gap.
   const hasNumber = typeof accepted === 'number' || typeof current === 'number'
   if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
   // Rule lost-logs-forget-epoch. The `currentEpoch` file may be wrong, so it raises only the accepted epoch, which wins no election.
   const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
-  const usedEpoch = numberIn(current) < ADOPTED_EPOCH_MAX ? numberIn(current) : 0
+  const usedEpoch = numberIn(current) < IMPORTED_EPOCH_MAX ? numberIn(current) : 0
   return { acceptedEpoch: Math.max(acceptedEpoch, heldEpoch, usedEpoch), currentEpoch: heldEpoch, areLost }
 }
 
@@ -124,7 +128,7 @@ export interface RecordChange {
   readonly floor: number
 }
 
-export function applyDiskRecordChange(record: DiskRecord, { kind, floor }: RecordChange): DiskRecord {
+export function applyDiskRecordChange(record: DiskIntegrityRecord, { kind, floor }: RecordChange): DiskIntegrityRecord {
   return {
     ...record,
     floor: kind === 'cut' ? Math.min(record.floor, floor) : floor,
@@ -136,7 +140,7 @@ export function applyDiskRecordChange(record: DiskRecord, { kind, floor }: Recor
 }
 
 /** What loading the files has shown. */
-export interface DiskFindings {
+export interface DiskLoadFindings {
   /** The end of the newest valid snapshot and the logs that continue it without a gap. Null if there is no data. */
   readonly lastZxid: number | null
   /** The highest zxid in the name of a file. */
@@ -156,12 +160,12 @@ export interface DiskFindings {
 }
 
 /** The disk lacks the transactions after `lastZxid`: those up to `missingZxid`, and unless `isExact` perhaps later ones. */
-export interface DiskLoss {
+export interface DiskDataLoss {
   readonly lastZxid: number
   readonly missingZxid: number
   readonly isExact: boolean
   readonly cause: string
-  /** The first snapshot is missing (see `DiskFindings`), which counts as data loss even if no transaction is missing. */
+  /** The first snapshot is missing (see `DiskLoadFindings`), which counts as data loss even if no transaction is missing. */
   readonly lacksFirstSnapshot?: boolean
   /** The time of the last remaining transaction, for operators. */
   readonly lastTimeMs?: number
@@ -175,10 +179,14 @@ export interface DiskLoss {
  */
 export type LastDiskUser = 'whole' | 'foreign' | 'standalone'
 
-export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskLoss)
+export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskDataLoss)
 
 /** Checks the loaded files against the disk record. Without `isSyncForced`, the record's floor rises only at a snapshot or a shutdown. */
-export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isSyncForced = true): DiskVerdict {
+export function checkDiskForDataLoss(
+  record: DiskIntegrityRecord | null,
+  findings: DiskLoadFindings,
+  isSyncForced = true,
+): DiskVerdict {
   const { use, acceptedEpoch, currentEpoch, namedZxid } = findings
   const lastZxid = findings.lastZxid ?? 0
   // Use the heartbeat file only if the disk record may be stale: that file is never synced, and can be ahead of the local log.
@@ -193,7 +201,7 @@ export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isS
   return { kind: 'incomplete', ...loss, ...(findings.lacksFirstSnapshot === true && { lacksFirstSnapshot: true }) }
 }
 
-function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): string | null {
+function causeOfLoss(floor: number, isExact: boolean, findings: DiskLoadFindings): string | null {
   const { lastZxid, corruption, doubt, currentEpoch, lacksFirstSnapshot } = findings
   // An epoch without any data means data loss, because a member writes a snapshot before it adopts an epoch.
   if (lastZxid === null) return corruption ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
@@ -206,6 +214,6 @@ function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): s
  * Whether a history includes everything that an incomplete disk claims to have had. As in votes, a later epoch includes all that was
  * committed in earlier ones.
  */
-export function coversDiskClaim(epoch: number, zxid: number, claim: DiskClaim): boolean {
+export function coversLostTransactions(epoch: number, zxid: number, claim: DiskClaim): boolean {
   return epoch === claim.epoch ? zxid >= claim.zxid : epoch > claim.epoch
 }

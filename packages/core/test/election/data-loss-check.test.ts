@@ -1,18 +1,24 @@
 import { expect, test } from 'vitest'
 import {
-  type DiskFindings,
-  type DiskRecord,
-  EMPTY_DISK_RECORD,
+  checkDiskForDataLoss,
+  type DiskIntegrityRecord,
+  type DiskLoadFindings,
+  EMPTY_DISK_INTEGRITY_RECORD,
   type EpochFileContent,
-  effectiveDiskRecord,
-  judgeDisk,
-  judgeEpochs,
-} from '../../src/election/disk-verdict.ts'
+  mergeDiskRecordCopies,
+  recoverEpochs,
+} from '../../src/election/data-loss-check.ts'
 
 const EPOCH = 2 ** 32
-const RECORD: DiskRecord = { ...EMPTY_DISK_RECORD, floor: EPOCH + 9, logBegunMs: 100, acceptedEpoch: 2, currentEpoch: 2 }
+const RECORD: DiskIntegrityRecord = {
+  ...EMPTY_DISK_INTEGRITY_RECORD,
+  floor: EPOCH + 9,
+  logBegunMs: 100,
+  acceptedEpoch: 2,
+  currentEpoch: 2,
+}
 const SETTLED = { ...RECORD, isSettled: true }
-const FOUND: DiskFindings = {
+const FOUND: DiskLoadFindings = {
   lastZxid: EPOCH + 9,
   namedZxid: EPOCH + 1,
   corruption: null,
@@ -23,7 +29,7 @@ const FOUND: DiskFindings = {
   use: 'whole',
 }
 
-test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
+test.each<[string, DiskIntegrityRecord | null, Partial<DiskLoadFindings>, string]>([
   ['files that reach the floor', RECORD, {}, 'whole'],
   ['files that go beyond the floor', SETTLED, { lastZxid: EPOCH + 20 }, 'whole'],
   ['files that end before the floor', RECORD, { lastZxid: EPOCH + 8 }, 'incomplete'],
@@ -38,27 +44,27 @@ test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
   ['a new disk', null, { lastZxid: null, namedZxid: 0, currentEpoch: 0 }, 'whole'],
   ["another member's disk", RECORD, { use: 'foreign' as const }, 'foreign'],
 ])('the verdict for %s (rule floor-is-required)', (_, record, findings, kind) => {
-  expect(judgeDisk(record, { ...FOUND, ...findings }).kind).toBe(kind)
+  expect(checkDiskForDataLoss(record, { ...FOUND, ...findings }).kind).toBe(kind)
 })
 
 test('without forced syncs, the heartbeat counts together with a record that is not settled', () => {
   const findings = { ...FOUND, unloggedCommit: EPOCH + 10 }
 
-  expect([RECORD, SETTLED].map((record) => judgeDisk(record, findings, false).kind)).toEqual(['incomplete', 'whole'])
+  expect([RECORD, SETTLED].map((record) => checkDiskForDataLoss(record, findings, false).kind)).toEqual(['incomplete', 'whole'])
 })
 
 test('only a disk that has kept its own accepted epoch makes a claim', () => {
   const short = { ...FOUND, lastZxid: EPOCH + 3 }
 
-  expect(judgeDisk(SETTLED, short)).toMatchObject({ claim: { epoch: 2, zxid: EPOCH + 9, isExact: true } })
-  expect(judgeDisk(RECORD, short)).toMatchObject({ claim: { isExact: false } })
-  expect(judgeDisk(SETTLED, { ...short, use: 'foreign' as const })).toMatchObject({ claim: null })
-  expect(judgeDisk(null, { ...short, corruption: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
+  expect(checkDiskForDataLoss(SETTLED, short)).toMatchObject({ claim: { epoch: 2, zxid: EPOCH + 9, isExact: true } })
+  expect(checkDiskForDataLoss(RECORD, short)).toMatchObject({ claim: { isExact: false } })
+  expect(checkDiskForDataLoss(SETTLED, { ...short, use: 'foreign' as const })).toMatchObject({ claim: null })
+  expect(checkDiskForDataLoss(null, { ...short, corruption: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
 })
 
 test('a later accepted epoch, or a later log in the place of recorded transactions, voids a record', () => {
   const inForce = (acceptedEpoch: number | null, zxid: number, timeMs: number): boolean =>
-    effectiveDiskRecord([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
+    mergeDiskRecordCopies([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
   expect([inForce(2, EPOCH + 1, 100), inForce(null, EPOCH + 1, 50), inForce(2, EPOCH + 10, 200)]).toEqual([true, true, true])
   expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
@@ -66,7 +72,7 @@ test('a later accepted epoch, or a later log in the place of recorded transactio
 
 test('a later log does not void the record of a member that has had no other leader since', () => {
   const inForce = (acceptedEpoch: number, currentEpoch: number): boolean =>
-    effectiveDiskRecord([{ ...RECORD, acceptedEpoch, currentEpoch }], {
+    mergeDiskRecordCopies([{ ...RECORD, acceptedEpoch, currentEpoch }], {
       acceptedEpoch,
       isMember: true,
       newestLog: { zxid: EPOCH + 5, timeMs: 200 },
@@ -75,7 +81,7 @@ test('a later log does not void the record of a member that has had no other lea
   expect([inForce(2, 2), inForce(3, 2), inForce(0, 0)]).toEqual([true, false, false])
 })
 
-test.each<[string, DiskRecord | null, EpochFileContent, EpochFileContent, number, [number, number, boolean] | null]>([
+test.each<[string, DiskIntegrityRecord | null, EpochFileContent, EpochFileContent, number, [number, number, boolean] | null]>([
   ['a new disk', null, 'missing', 'missing', 0, null],
   ['data alone', null, 'missing', 'missing', 3, null],
   ['intact files without a record', null, 4, 3, 2, null],
@@ -88,16 +94,16 @@ test.each<[string, DiskRecord | null, EpochFileContent, EpochFileContent, number
   ['a log beyond the promise, with a damaged adoption', null, 1, 'damaged', 3, null],
   ['a disk on which all is damaged', null, 'damaged', 'damaged', 0, [1, 1, true]],
 ])('the epochs of %s', (_, record, accepted, current, logEpoch, expected) => {
-  const verdict = judgeEpochs(record, accepted, current, logEpoch)
+  const verdict = recoverEpochs(record, accepted, current, logEpoch)
 
   expect(verdict && [verdict.acceptedEpoch, verdict.currentEpoch, verdict.areLost]).toEqual(expected)
 })
 
 test('without the acceptedEpoch file, a log of an epoch that the record does not know voids it', () => {
-  const inForce = (record: DiskRecord): boolean[] =>
+  const inForce = (record: DiskIntegrityRecord): boolean[] =>
     [1, 2, 3].map(
       (epoch) =>
-        effectiveDiskRecord([record], { acceptedEpoch: null, newestLog: { zxid: epoch * EPOCH + 1, timeMs: 0 } }) !== null,
+        mergeDiskRecordCopies([record], { acceptedEpoch: null, newestLog: { zxid: epoch * EPOCH + 1, timeMs: 0 } }) !== null,
     )
 
   expect(inForce(RECORD)).toEqual([true, true, false])
@@ -111,5 +117,5 @@ test('of two copies, the one that asks for more counts', () => {
     [older, RECORD],
     [RECORD, older],
   ])
-    expect(effectiveDiskRecord(copies, { acceptedEpoch: 2, newestLog: null })).toEqual(RECORD)
+    expect(mergeDiskRecordCopies(copies, { acceptedEpoch: 2, newestLog: null })).toEqual(RECORD)
 })

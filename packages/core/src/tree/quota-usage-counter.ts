@@ -3,9 +3,9 @@
 
 import { DATA_LENGTH, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { nodesBelow, PointInTimeWalk } from './point-in-time-walk.ts'
-import type { TreeAccess, TreeCursor } from './tree-access.ts'
+import type { TreeAccess, TreeChangeListener } from './tree-interfaces.ts'
 
-export class QuotaCount implements TreeCursor {
+export class QuotaUsageCounter implements TreeChangeListener {
   count = 0
   bytes = 0
   private readonly tree: TreeAccess

@@ -12,12 +12,12 @@ export interface TreeAccess {
   data(node: number): Uint8Array | null
   countDescendants(node: number, stepsMax: number): number
   overwriteData(node: number, data: Uint8Array): void
-  addCursor(cursor: TreeCursor): void
-  removeCursor(cursor: TreeCursor): void
+  addCursor(cursor: TreeChangeListener): void
+  removeCursor(cursor: TreeChangeListener): void
 }
 
 /** An iteration that stays valid while the tree changes. The tree notifies it of each change. */
-export interface TreeCursor {
+export interface TreeChangeListener {
   /** Called after a node is inserted. */
   nodeAdded?(node: number): void
   /** Called before a node's record is removed. */

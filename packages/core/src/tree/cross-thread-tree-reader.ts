@@ -1,6 +1,6 @@
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import type { MemoryLayoutChange } from '../lib/page-memory.ts'
-import { hashEnd, hashStep } from '../lib/path-hash.ts'
+import { finalizePathHash, updatePathHash } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { NodeTable } from '../nodes/node-table.ts'
 import { findNode, writeChildNames } from './read-operations.ts'
@@ -13,7 +13,7 @@ const SLASH = 0x2f
  * Reads a tree that another thread owns in shared memory. While that thread changes the tree, any call may return garbage or
  * throw. The caller must check afterwards that the tree's version has not changed.
  */
-export class TreeReader {
+export class CrossThreadTreeReader {
   readonly nodes: NodeTable = new NodeTable()
   private readonly index = new PathIndex()
   private readonly seed: number
@@ -31,7 +31,7 @@ export class TreeReader {
   /** See `DataTree.find`. */
   find(path: DataView, start: number, length: number): number {
     if (length <= 1 && (length === 0 || path.getUint8(start) === SLASH)) return ROOT
-    const hash = hashEnd(hashStep(this.seed, path, start, start + length))
+    const hash = finalizePathHash(updatePathHash(this.seed, path, start, start + length))
     return findNode(this.index, this.nodes, hash, path, start, length)
   }
 

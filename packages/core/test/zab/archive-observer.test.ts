@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest'
-import { ArchiveLag, judgeLeaderForArchive, judgeSnapshotForArchive, type TreeOrigin } from '../../src/zab/archive.ts'
+import {
+  ArchiveLag,
+  judgeLeaderForArchive,
+  judgeSnapshotForArchive,
+  type TreeHistoryMarkers,
+} from '../../src/zab/archive-observer.ts'
 
 test.each([
   [{ id: 7, lastZxid: 5 }, 7, 'follow'],
@@ -13,7 +18,7 @@ test.each([
   expect(judgeLeaderForArchive(local, leadersId)).toBe(verdict)
 })
 
-const tree = (lastZxid: number, children: string, restoredAt = 0): TreeOrigin => ({
+const tree = (lastZxid: number, children: string, restoredAt = 0): TreeHistoryMarkers => ({
   lastZxid,
   restoredAt,
   rootChildren: new Set(children),

@@ -4,9 +4,14 @@ import type { Database } from '../../src/database/database.ts'
 import { beginBackup } from '../../src/database/database-snapshot.ts'
 import { endRestoredSessions } from '../../src/database/restored-sessions.ts'
 import { markRestored, restoreMarkOf } from '../../src/database/stored-restore-mark.ts'
-import { finishSteps } from '../../src/lib/stepwise-work.ts'
-import { ADOPTED_EPOCH_MAX } from '../../src/membership/reconfig.ts'
-import { epochForForeignDisk, epochToSkip, isZxidLostByRestore, planRestore } from '../../src/zab/restore-mark.ts'
+import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
+import { IMPORTED_EPOCH_MAX } from '../../src/membership/reconfig.ts'
+import {
+  epochForForeignDisk,
+  isZxidLostByRestore,
+  lastEpochSkippedByRestore,
+  planRestore,
+} from '../../src/zab/restore-epoch-rules.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { PreparerFixture } from '../txn/preparer-fixture.ts'
 
@@ -35,7 +40,7 @@ test.each([
 test('no backup and no option uses up the range of epochs', () => {
   const epochAfter = (backupEpoch: number, skippedEpochs?: number): number =>
     planRestore(installation(1, epochStart(backupEpoch)), installation(2, epochStart(1)), { ending: 'all', skippedEpochs }).epoch
-  const max = ADOPTED_EPOCH_MAX
+  const max = IMPORTED_EPOCH_MAX
   expect([epochAfter(5, max), epochAfter(max - 1), epochAfter(max), epochAfter(max + 1)]).toEqual([max, max, max, 1])
 })
 
@@ -62,9 +67,9 @@ test.each([
 
 test('exactly the disks stay outside that would without the skip, whichever epoch has committed the restore', () => {
   for (let committedIn = 2; committedIn < 9; committedIn++) {
-    const epoch = (epochToSkip(MARK, committedIn) ?? 0) + 1
+    const epoch = (lastEpochSkippedByRestore(MARK, committedIn) ?? 0) + 1
     const unskipped = Math.max(committedIn, 4)
-    expect(epochToSkip(MARK, epoch)).toBeNull()
+    expect(lastEpochSkippedByRestore(MARK, epoch)).toBeNull()
     for (const adopted of [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 1003])
       expect(epochForForeignDisk(MARK, epoch, adopted)).toBe(adopted > unskipped ? unskipped : null)
     expect(epochForForeignDisk(MARK, epoch + 1, epoch)).toBeNull()
@@ -75,6 +80,6 @@ test('a session that outlives a restore keeps the longer timeout that it has got
   const [backup, present] = [installation(1, 1), installation(1, 2)]
   backup.sessions.set(1n, 4000)
   present.sessions.set(1n, 9000)
-  finishSteps(endRestoredSessions(backup, present, 'changed', 3))
+  runRemainingSteps(endRestoredSessions(backup, present, 'changed', 3))
   expect([...backup.sessions]).toEqual([[1n, 9000]])
 })

@@ -27,14 +27,14 @@ export function judgeLeaderForArchive(
 }
 
 /** The facts about a tree that show whether a later tree continues it. */
-export interface TreeOrigin {
+export interface TreeHistoryMarkers {
   readonly lastZxid: number
   readonly restoredAt: number
   /** The czxid and ctime of each child of the root that a client has created. */
   readonly rootChildren: ReadonlySet<string>
 }
 
-export function treeOriginOf({ tree, lastZxid, restoredAt }: Database): TreeOrigin {
+export function treeHistoryMarkersOf({ tree, lastZxid, restoredAt }: Database): TreeHistoryMarkers {
   const { nodes } = tree
   const rootChildren = new Set<string>()
   for (let node = nodes.getInt(tree.root, FIRST_CHILD); node !== 0; node = nodes.getInt(node, NEXT_SIBLING))
@@ -44,8 +44,8 @@ export function treeOriginOf({ tree, lastZxid, restoredAt }: Database): TreeOrig
 
 /** Judges a leader's snapshot. A restore counts only with equal cluster IDs, because a new ensemble may have got the same backup. */
 export function judgeSnapshotForArchive(
-  local: TreeOrigin,
-  next: TreeOrigin,
+  local: TreeHistoryMarkers,
+  next: TreeHistoryMarkers,
   verdict: ArchiveLeaderVerdict,
 ): 'continued' | 'restored' | 'foreign' {
   if (local.lastZxid <= 0) return 'continued'

@@ -5,8 +5,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { beginBackup } from '../../src/database/database-snapshot.ts'
 import { SeededRandom } from '../../src/index.ts'
+import { CrossThreadTreeReader } from '../../src/tree/cross-thread-tree-reader.ts'
 import type { DataTree } from '../../src/tree/data-tree.ts'
-import { TreeReader } from '../../src/tree/tree-reader.ts'
 import { areaOf, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 import { pathsIn, restore, SnapshotInProgress } from './snapshot-bytes.ts'
 import { expectConsistent } from './tree-description.ts'
@@ -17,7 +17,7 @@ const SEED = 7
 /** A tree with small chunks, and a reader of it in another thread. */
 class Compacting {
   readonly bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
-  readonly reader = new TreeReader(SEED)
+  readonly reader = new CrossThreadTreeReader(SEED)
   passCount = 0
   private readonly lengths: Record<string, number[]> = { nodes: [], compact: [], chunks: [] }
 
@@ -42,7 +42,7 @@ class Compacting {
   }
 }
 
-function readingOf(tree: DataTree | TreeReader, path: string): string | null {
+function readingOf(tree: DataTree | CrossThreadTreeReader, path: string): string | null {
   const { view, bytes } = areaOf(path)
   const node = tree.find(view, 0, bytes.length)
   if (node === 0) return null

@@ -10,7 +10,7 @@ import type { LeaderConfigs } from './leader-effects.ts'
  *
  * One round is in flight at a time. All requests that arrive meanwhile share the next round.
  */
-export class ConfirmationRounds {
+export class LeadershipConfirmationRounds {
   /** The latest round that has begun. */
   begun = 0
   /** The latest round that a quorum has answered. */
