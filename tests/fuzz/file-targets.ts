@@ -7,7 +7,7 @@ import { recordFromJson, recordToJson } from '../../packages/cli/src/subtree/nod
 import { shownText } from '../../packages/history/src/data-preview.ts'
 import type { JournalEvent } from '../../packages/history/src/journal-event.ts'
 import { readJournals } from '../../packages/history/src/journal-reader.ts'
-import { incidentsOf } from '../../packages/history/src/server-incidents.ts'
+import { incidentsFromJournal } from '../../packages/history/src/server-incidents.ts'
 import { clientsOf, formatClientAddress } from '../../packages/history/src/session-clients.ts'
 import { MemoryDisk } from '../../packages/storage/src/disk/memory-disk.ts'
 import { TextError, textLines } from '../../packages/storage/src/disk/text-file.ts'
@@ -44,7 +44,7 @@ export function fuzzJournal(random: SeededRandom): boolean {
     for (const text of [formatClientAddress(client), ...client.users]) shownText(text)
     assert(Number.isFinite(client.sinceMs) && Number.isFinite(client.heardMs ?? 0))
   }
-  for (const { fromMs, why } of incidentsOf(entries)) {
+  for (const { fromMs, why } of incidentsFromJournal(entries)) {
     shownText(why ?? '')
     assert(Number.isFinite(fromMs))
   }

@@ -1,14 +1,14 @@
 // Paginated changes. A page stays small regardless of the size of the nodes and the logs.
 
-import type { Change } from './change.ts'
+import { ChangeAccessFilter, type Reader } from './change-access-filter.ts'
 import type { HistorySource } from './history-source.ts'
-import { type Gap, gapsWithin } from './log-gaps.ts'
-import { firstLoggedTransaction } from './log-times.ts'
+import { type Gap, logGapsInRange } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import { NodeHistory } from './node-history.ts'
-import { findOrigin } from './node-origin.ts'
 import { type HistoryPoint, isAfter, type Moment } from './point-in-time.ts'
-import { ReadableChanges, type Reader } from './readable-changes.ts'
 import type { SessionEndReason } from './session-lifetime.ts'
+import { findOrigin } from './snapshot-node-lookup.ts'
+import { firstLoggedTransaction } from './time-to-zxid.ts'
 
 /** Identifies one change. `part` is its index among the matching changes of its transaction, counted from the last. */
 export interface ChangePlace {
@@ -59,13 +59,13 @@ export async function readChangePage(
 ): Promise<ChangePage> {
   const { path, isRecursive, start, countMax, dataBytesMax } = request
   const history = new NodeHistory({ source, path, isRecursive, until: start })
-  const readable = new ReadableChanges(source, path, isRecursive, reader)
+  const readable = new ChangeAccessFilter(source, path, isRecursive, reader)
   const changes: PagedChange[] = []
   let next: ChangePlace | null = null
   let oldest: Change | null = null
   let hiddenCount = 0
   try {
-    for (const [change, part] of changesFrom(history, start)) {
+    for (const [change, part] of changesBackwardsFrom(history, start)) {
       if (changes.length === countMax || hiddenCount === HIDDEN_MAX) {
         next = { zxid: change.zxid, part }
         break
@@ -80,11 +80,11 @@ export async function readChangePage(
     readable.close()
   }
   if (next === null && !isRecursive && oldest?.deed.type !== 'created') {
-    const first = await changeBeforeLogs(source, path, reader)
+    const first = await lastWriteBeforeOldestLog(source, path, reader)
     if (first !== null && !isAfter(first, start))
       changes.push({ ...cut(first, dataBytesMax), part: 0, ending: null, isBeforeLogs: true })
   }
-  const gaps = gapsWithin(history.gaps, next?.zxid ?? -1, 'zxid' in start ? start.zxid : Number.POSITIVE_INFINITY)
+  const gaps = logGapsInRange(history.gaps, next?.zxid ?? -1, 'zxid' in start ? start.zxid : Number.POSITIVE_INFINITY)
   return {
     changes,
     next,
@@ -96,7 +96,7 @@ export async function readChangePage(
 }
 
 /** Yields the changes from `start` backwards, each with its `part`. `history` must be limited to the transaction of `start`. */
-export function* changesFrom(history: NodeHistory, start: ChangePlace | Moment): Generator<readonly [Change, number]> {
+export function* changesBackwardsFrom(history: NodeHistory, start: ChangePlace | Moment): Generator<readonly [Change, number]> {
   let zxid = -1
   let part = 0
   for (const change of history.changes()) {
@@ -107,9 +107,13 @@ export function* changesFrom(history: NodeHistory, start: ChangePlace | Moment):
 }
 
 /** The last write to a node before the logs begin, taken from a snapshot. Null if there is none or the reader may not see it. */
-export async function changeBeforeLogs(source: HistorySource, path: string, reader: Reader | null): Promise<Change | null> {
+export async function lastWriteBeforeOldestLog(
+  source: HistorySource,
+  path: string,
+  reader: Reader | null,
+): Promise<Change | null> {
   const origin = await findOrigin(source, path, firstLoggedTransaction(source)?.zxid ?? Number.POSITIVE_INFINITY)
-  const readable = new ReadableChanges(source, path, false, reader)
+  const readable = new ChangeAccessFilter(source, path, false, reader)
   const changed = (await readable.visibleOrigin(origin).finally(() => readable.close()))?.changed ?? null
   // Zxid 0 marks a reserved node that was never written.
   if (changed === null || changed.zxid === 0) return null

@@ -13,7 +13,7 @@ const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 export function shownData(data: Uint8Array | null): string {
   if (data === null) return 'no data'
   if (data.length === 0) return '""'
-  const text = textOf(data)
+  const text = decodeUtf8OrNull(data)
   if (text === null) {
     const hex = Buffer.from(data.subarray(0, PREVIEW_BYTES)).toString('hex')
     return `${data.length} bytes, ${hex}${data.length > PREVIEW_BYTES ? '...' : ''}`
@@ -25,7 +25,7 @@ export function shownData(data: Uint8Array | null): string {
 }
 
 /** Decodes node data. Returns null if the data is not valid UTF-8. */
-export function textOf(data: Uint8Array): string | null {
+export function decodeUtf8OrNull(data: Uint8Array): string | null {
   try {
     return strictDecoder.decode(data)
   } catch {

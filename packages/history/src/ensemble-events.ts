@@ -6,7 +6,7 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
-import { type LogFileFindings, searchLogFile } from './log-file-search.ts'
+import { type LogFileSearchResult, searchLogFile } from './log-file-search.ts'
 import { NodeHistory } from './node-history.ts'
 
 export interface EnsemblePast {
@@ -51,7 +51,7 @@ export function readEnsembleEvents(source: HistorySource, sinceMs: number): Ense
 }
 
 /** Scans the logs back to `sinceMs`, newest first. */
-function* logsSince(source: HistorySource, sinceMs: number): Generator<LogFileFindings> {
+function* logsSince(source: HistorySource, sinceMs: number): Generator<LogFileSearchResult> {
   const buffer = new LogBuffer()
   try {
     for (const { logs, lastZxid } of historySegments(source).reverse()) {

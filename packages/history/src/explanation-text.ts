@@ -1,14 +1,14 @@
 // Formats a `NodeStory` as a few sentences.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { Change } from './change.ts'
 import { shownData, shownText } from './data-preview.ts'
 import type { Gap } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import type { NodeStory } from './node-explanation.ts'
-import type { NodeOrigin } from './node-origin.ts'
-import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'
+import { isFromLeader, placeText, type ReplacedHistory } from './pre-restore-history.ts'
 import type { ServerTrouble } from './server-incidents.ts'
 import { formatClientAddress, type SessionClient } from './session-clients.ts'
+import type { NodeOrigin } from './snapshot-node-lookup.ts'
 
 /** The top byte of a session id is the id of the server that created the session. */
 const SERVER_SHIFT = 56n

@@ -28,7 +28,7 @@ export function historySegments(source: HistorySource): HistorySegment[] {
 export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegment[]> {
   const { disk } = source
   const current = yield* segmentOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
-  const directories = directoriesOf(source)
+  const directories = dataDirectoriesOfSource(source)
   let lastZxid = Number.POSITIVE_INFINITY
   const earlierSegments = yield* readEarlierSegments(disk, directories)
   const folders = new Map(
@@ -52,7 +52,7 @@ export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegme
   return [...segments.reverse(), current]
 }
 
-export function directoriesOf({ snapshotDirectory, logDirectory }: HistorySource): DataDirectories {
+export function dataDirectoriesOfSource({ snapshotDirectory, logDirectory }: HistorySource): DataDirectories {
   return { ...locateDirectories(directoryOf(snapshotDirectory), directoryOf(logDirectory)), snapshotDirectory, logDirectory }
 }
 

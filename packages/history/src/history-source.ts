@@ -36,9 +36,9 @@ export function openHistory(
   for (const path of [dataDir, dataLogDir, ...otherLogDirs]) {
     if (path !== null && !disk.exists(path)) throw new HistoryError(`There is nothing at ${path}`)
   }
-  const snapshotDirectory = versionDirectory(disk, dataDir)
-  const logDirectory = dataLogDir === null ? snapshotDirectory : versionDirectory(disk, dataLogDir)
-  const journalDirectories = [logDirectory, ...otherLogDirs.map((path) => versionDirectory(disk, path))]
+  const snapshotDirectory = resolveVersion2Directory(disk, dataDir)
+  const logDirectory = dataLogDir === null ? snapshotDirectory : resolveVersion2Directory(disk, dataLogDir)
+  const journalDirectories = [logDirectory, ...otherLogDirs.map((path) => resolveVersion2Directory(disk, path))]
   const readOnly = Object.assign(new OverlayDisk(disk), { isWritable: () => false, freeBytes: disk.freeBytes.bind(disk) })
   const source = { disk: readOnly, snapshotDirectory, logDirectory, journalDirectories }
   const count = (directory: string, prefix: string): number => listStoredFiles(disk, directory, prefix).length
@@ -49,7 +49,7 @@ export function openHistory(
 }
 
 /** Returns the `version-2` subdirectory if there is one, and otherwise the path itself. */
-export function versionDirectory(disk: Disk, path: string): string {
+export function resolveVersion2Directory(disk: Disk, path: string): string {
   const below = `${path}/${VERSION_DIRECTORY}`
   return disk.exists(below) ? below : path
 }

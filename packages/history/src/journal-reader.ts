@@ -1,8 +1,8 @@
 import type { Disk } from '@tskeeper/storage/disk/disk'
+import type { Reader } from './change-access-filter.ts'
 import { EncodedPathMatcher } from './encoded-path-matcher.ts'
-import { listJournals, newestLog } from './journal.ts'
+import { listJournalFiles, newestLogStartZxid } from './event-journal.ts'
 import { isJournalEntry, type JournalEntry } from './journal-event.ts'
-import type { Reader } from './readable-changes.ts'
 
 export type ServerEntry = JournalEntry & {
   /** The id of the server that wrote the entry; null if the start of its journal is missing. */
@@ -34,8 +34,8 @@ export function readJournals(disk: Disk, directories: readonly string[], session
       stopIndex = -1
     }
     // List the logs first, so that they cannot be those of a server that starts while the journal is read.
-    const presentLog = newestLog(disk, directory)
-    for (const path of listJournals(disk, directory)) {
+    const presentLog = newestLogStartZxid(disk, directory)
+    for (const path of listJournalFiles(disk, directory)) {
       for (const line of Buffer.from(disk.readFile(path)).toString('utf8').split('\n')) {
         const before = lastLine
         // Ignore a file's header line, which is written together with the entry after it.
@@ -61,7 +61,7 @@ export function readJournals(disk: Disk, directories: readonly string[], session
  * Drops server events unless the reader may see them. A quota event reveals a path, so it is kept only for a query about that
  * path or a descendant.
  */
-export function readableEntries(entries: ServerEntry[], reader: Reader | null, path: string): ServerEntry[] {
+export function visibleJournalEntries(entries: ServerEntry[], reader: Reader | null, path: string): ServerEntry[] {
   if (reader === null || reader.journal === 'all') return entries
   const isAbout = (entry: ServerEntry): boolean =>
     entry.event !== 'over-quota' || new EncodedPathMatcher(entry.path, true).includes(path)
@@ -69,7 +69,7 @@ export function readableEntries(entries: ServerEntry[], reader: Reader | null, p
 }
 
 /** Keeps the newest `countMax` entries of each event type, so that frequent slow-disk events do not crowd out elections. */
-export function newestEntries(entries: readonly ServerEntry[], countMax: number): ServerEntry[] {
+export function newestEntriesPerEventType(entries: readonly ServerEntry[], countMax: number): ServerEntry[] {
   const counts = new Map<string, number>()
   const isKept = ({ event }: ServerEntry): boolean => {
     const count = (counts.get(event) ?? 0) + 1

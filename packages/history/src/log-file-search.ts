@@ -15,7 +15,7 @@ const TXN_DIGEST_SIZE = 12
 const NO_PATH_SUFFIX: PathEnding = { at: 0, mask: 0, bits: -1, isRecursive: false }
 
 /** The beginning or the end of a session. */
-export interface SessionEvent {
+export interface LoggedSessionEvent {
   readonly isEnd: boolean
   readonly sessionId: bigint
   readonly zxid: number
@@ -31,7 +31,7 @@ export interface SessionEvent {
 interface Findings {
   /** The file offsets of the candidates, ascending. */
   readonly offsets: number[]
-  readonly sessionEvents: SessionEvent[]
+  readonly sessionEvents: LoggedSessionEvent[]
   /** Each place where zxids are not consecutive: the zxid before, the zxid after, and the offset of the later entry. */
   readonly jumps: (readonly [number, number, number])[]
   /** -1 if the file has no complete entry. */
@@ -43,7 +43,7 @@ interface Findings {
 }
 
 /** The result of searching one log file. */
-export interface LogFileFindings extends Readonly<Findings> {
+export interface LogFileSearchResult extends Readonly<Findings> {
   /** The error that stopped the search; null if the file is intact. */
   readonly corruption: CorruptLogError | null
 }
@@ -59,7 +59,7 @@ export function searchLogFile(
   buffer: LogBuffer,
   nextZxid = -1,
   zxidMax: number = Number.POSITIVE_INFINITY,
-): LogFileFindings {
+): LogFileSearchResult {
   const found: Findings = {
     offsets: [],
     sessionEvents: [],
@@ -116,7 +116,7 @@ function isResumption({ buffer: { view }, start }: LogCursor): boolean {
   return txnCxid(view, start) === RESUMPTION_CXID
 }
 
-function sessionEventAt({ type, zxid, timeMs, buffer: { view }, start, end }: LogCursor): SessionEvent {
+function sessionEventAt({ type, zxid, timeMs, buffer: { view }, start, end }: LogCursor): LoggedSessionEvent {
   const isEnd = type === Op.closeSession
   const record = start + TXN_HEADER_SIZE
   return {

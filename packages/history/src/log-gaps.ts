@@ -7,14 +7,14 @@ export interface Gap {
 }
 
 /** The gaps that may hold a transaction after `fromZxid` and up to `toZxid`. */
-export function gapsWithin<Each extends Gap>(gaps: readonly Each[], fromZxid: number, toZxid: number): Each[] {
+export function logGapsInRange<Each extends Gap>(gaps: readonly Each[], fromZxid: number, toZxid: number): Each[] {
   return gaps.filter(({ afterZxid, beforeZxid }) => beforeZxid - 1 > fromZxid && afterZxid < toZxid)
 }
 
 /** The intersection of two members' gaps. */
-export function commonGaps<Each extends Gap>(local: readonly Each[], others: readonly Gap[]): Each[] {
+export function intersectLogGaps<Each extends Gap>(local: readonly Each[], others: readonly Gap[]): Each[] {
   return local.flatMap((gap) =>
-    gapsWithin(others, gap.afterZxid, gap.beforeZxid - 1).map((other) => ({
+    logGapsInRange(others, gap.afterZxid, gap.beforeZxid - 1).map((other) => ({
       ...gap,
       afterZxid: Math.max(gap.afterZxid, other.afterZxid),
       beforeZxid: Math.min(gap.beforeZxid, other.beforeZxid),

@@ -2,20 +2,26 @@
 // time.
 
 import { epochStart, hexText, isSuccessor } from '@tskeeper/protocol/basics'
-import type { Change } from './change.ts'
+import { ChangeAccessFilter, type Reader } from './change-access-filter.ts'
 import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import type { HistorySource } from './history-source.ts'
-import { readableEntries, readJournals, type ServerEntry } from './journal-reader.ts'
-import { type Gap, gapsWithin } from './log-gaps.ts'
-import { resolveMoment } from './log-times.ts'
+import { readJournals, type ServerEntry, visibleJournalEntries } from './journal-reader.ts'
+import { type Gap, logGapsInRange } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import { NodeHistory } from './node-history.ts'
-import { findOrigin, type NodeOrigin, readStoredNode, type StoredNode, snapshotsWithEndZxid } from './node-origin.ts'
 import type { HistoryPoint, Moment } from './point-in-time.ts'
-import { ReadableChanges, type Reader } from './readable-changes.ts'
-import { findReplacedHistory, type ReplacedHistory } from './replaced-history.ts'
-import { incidentsOf, isTakenOver, type ServerTrouble } from './server-incidents.ts'
+import { findPreRestoreHistory, type ReplacedHistory } from './pre-restore-history.ts'
+import { incidentsFromJournal, isTakenOver, type ServerTrouble } from './server-incidents.ts'
 import { clientsOf, type SessionClient } from './session-clients.ts'
 import type { SessionLife } from './session-lifetime.ts'
+import {
+  findOrigin,
+  type NodeInSnapshot,
+  type NodeOrigin,
+  readNodeFromSnapshot,
+  snapshotsWithEndZxid,
+} from './snapshot-node-lookup.ts'
+import { resolveMoment } from './time-to-zxid.ts'
 
 /**
  * Tolerance for matching server problems to a session, because journal entries are written slightly before or after the effect.
@@ -88,7 +94,7 @@ export async function explainNode(
   const { last } = changes
   const { reach } = history
   const logsBegin = reach?.zxid ?? Number.POSITIVE_INFINITY
-  const [laterGap] = gapsWithin(history.gaps, untilZxid, Number.POSITIVE_INFINITY)
+  const [laterGap] = logGapsInRange(history.gaps, untilZxid, Number.POSITIVE_INFINITY)
   if (reader !== null && last === null && laterGap !== undefined) {
     // The gap does not matter if the node has existed since then and still has its original ACL.
     const { firstList } = await reader.present(path, path)
@@ -99,7 +105,7 @@ export async function explainNode(
       return { ...changes, ...NOTHING_RECORDED, ...unknown, path, gaps }
     }
   }
-  let gaps: Gap[] = gapsWithin(history.gaps, last?.zxid ?? -1, untilZxid).map(({ afterZxid, beforeZxid }) => ({
+  let gaps: Gap[] = logGapsInRange(history.gaps, last?.zxid ?? -1, untilZxid).map(({ afterZxid, beforeZxid }) => ({
     afterZxid,
     beforeZxid,
   }))
@@ -109,15 +115,15 @@ export async function explainNode(
   let isContradicted = false
   // Check the logs against the snapshot, unless they have a newer change.
   if (snapshot !== undefined && (last === null || last.zxid <= snapshot.zxid)) {
-    const node = await readStoredNode(source, snapshot, path)
+    const node = await readNodeFromSnapshot(source, snapshot, path)
     isContradicted = last === null ? node !== null && node.changed.zxid >= logsBegin : !leadsTo(last, node)
     if (isContradicted || last === null) origin = node
     // Report a gap if the log that followed the snapshot is missing.
     if (reach !== null && snapshot.zxid < logsBegin && !isSuccessor(snapshot.zxid, logsBegin))
-      gaps.push(...gapsWithin([{ afterZxid: snapshot.zxid, beforeZxid: logsBegin }], snapshot.zxid, untilZxid))
+      gaps.push(...logGapsInRange([{ afterZxid: snapshot.zxid, beforeZxid: logsBegin }], snapshot.zxid, untilZxid))
     // The Stat proves that the gaps before the snapshot held no change.
     if (isContradicted || (node !== null && (node.aclVersion === 0 || last?.deed.type === 'acl-set')))
-      gaps = gapsWithin(gaps, snapshot.zxid, untilZxid)
+      gaps = logGapsInRange(gaps, snapshot.zxid, untilZxid)
   } else if (last === null && reach !== null && untilZxid < logsBegin) gaps.push({ afterZxid: 0, beforeZxid: logsBegin })
   else if (last === null) {
     origin = await findOrigin(source, path, logsBegin)
@@ -128,12 +134,12 @@ export async function explainNode(
     origin = await findOrigin(source, path, logsBegin)
   const session = last === null || isContradicted ? null : (history.sessions.get(last.sessionId) ?? null)
   const id = session === null ? '' : hexText(session.id)
-  const entries = readableEntries(readJournals(source.disk, source.journalDirectories, new Set([id])), reader, path)
+  const entries = visibleJournalEntries(readJournals(source.disk, source.journalDirectories, new Set([id])), reader, path)
   const explanation = {
     ...changes,
     ...(isContradicted ? { created: null, set: null, hasEarlierGap: false } : {}),
     ...{ path, origin, session, gaps, isContradicted, ...NOTHING_RECORDED },
-    replaced: last === null ? await findReplacedHistory(source, path, reader) : null,
+    replaced: last === null ? await findPreRestoreHistory(source, path, reader) : null,
     areTroublesHidden: reader?.journal === 'changes',
     reach,
   }
@@ -152,7 +158,7 @@ async function lastChanges(
   let created: Change | null = null
   for (const change of history.changes()) {
     const { type } = change.deed
-    const isBehindGap = last !== null && gapsWithin(history.gaps, change.zxid, last.zxid).length > 0
+    const isBehindGap = last !== null && logGapsInRange(history.gaps, change.zxid, last.zxid).length > 0
     if (type === 'created' || isBehindGap || (type === 'deleted' && last !== null)) history.stop()
     if (last === null) last = change
     else if (isBehindGap) continue
@@ -161,17 +167,17 @@ async function lastChanges(
     else if (type === 'set' && (last.deed.type !== 'deleted' || change.zxid !== last.zxid)) set ??= change
   }
   if (last === null) return { last, set, created }
-  if (reader !== null && gapsWithin(history.gaps, last.zxid, Number.POSITIVE_INFINITY).length > 0) {
+  if (reader !== null && logGapsInRange(history.gaps, last.zxid, Number.POSITIVE_INFINITY).length > 0) {
     // A gap may hide the ACL of older changes. Drop them, so that the caller falls back to the snapshot after the gap.
-    const readable = new ReadableChanges(source, path, false, reader)
+    const readable = new ChangeAccessFilter(source, path, false, reader)
     if ((await readable.visible(last).finally(() => readable.close())) === null) return { last: null, set: null, created: null }
   }
   const isWhole = created !== null || last.deed.type === 'created'
-  return { last, set, created, hasEarlierGap: !isWhole && gapsWithin(history.gaps, -1, last.zxid).length > 0 }
+  return { last, set, created, hasEarlierGap: !isWhole && logGapsInRange(history.gaps, -1, last.zxid).length > 0 }
 }
 
 /** Whether the node in a later snapshot matches the result of this change. */
-function leadsTo({ deed, zxid, timeMs }: Change, node: StoredNode | null): boolean {
+function leadsTo({ deed, zxid, timeMs }: Change, node: NodeInSnapshot | null): boolean {
   if (deed.type === 'deleted' || node === null) return deed.type === 'deleted' && node === null
   if (deed.type === 'acl-set') return node.aclVersion === deed.version && node.changed.zxid <= zxid
   return node.changed.zxid === zxid && node.changed.timeMs === timeMs && (deed.type === 'set' || node.aclVersion === 0)
@@ -220,7 +226,7 @@ function incidentsBefore(
   const heardMs = clients.at(-1)?.heardMs ?? endedMs - (timeoutMs ?? 0)
   const id = hexText(session.id)
   const isRecorded = entries.some((entry) => entry.event === 'expired' && entry.session === id)
-  return incidentsOf(entries)
+  return incidentsFromJournal(entries)
     .filter(({ fromMs, toMs }) => fromMs <= endedMs + MARGIN_MS && (toMs === null || toMs >= heardMs - MARGIN_MS))
     .map((incident) => (isTakenOver(incident, isRecorded ? null : endedMs) ? { ...incident, isTakenOver: true } : incident))
 }

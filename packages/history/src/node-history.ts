@@ -5,14 +5,14 @@ import { ByteReader, DecodeError, readTransaction, type Transaction } from '@tsk
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { ANY_ENTRY_LENGTH, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { type Change, changesOf } from './change.ts'
 import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
-import { type LogFileFindings, searchLogFile } from './log-file-search.ts'
-import { gapFinder } from './log-times.ts'
+import { type LogFileSearchResult, searchLogFile } from './log-file-search.ts'
+import { type Change, nodeChangesOfTransaction } from './node-change.ts'
 import { type HistoryPoint, isAfter, isBefore, type Moment } from './point-in-time.ts'
 import { type SessionLife, SessionLifetimeCollector } from './session-lifetime.ts'
+import { createLogGapDetector } from './time-to-zxid.ts'
 
 export interface NodeHistoryOptions {
   readonly source: HistorySource
@@ -83,7 +83,7 @@ export class NodeHistory {
   private *search(): Generator<Change, void, undefined> {
     const { source } = this.options
     const segments = historySegments(source)
-    const isGap = runNow(gapFinder(segments))
+    const isGap = runNow(createLogGapDetector(segments))
     for (const { logs, lastZxid: zxidMax, resumedZxid } of segments.toReversed()) {
       for (const { path } of logs.toReversed()) {
         const { isEnough } = this
@@ -116,7 +116,7 @@ export class NodeHistory {
     return since !== null && this.held === null && this.reach !== null && isBefore(this.reach, since)
   }
 
-  private *changesIn(path: string, findings: LogFileFindings): Generator<Change, void, undefined> {
+  private *changesIn(path: string, findings: LogFileSearchResult): Generator<Change, void, undefined> {
     const { sessionEvents, offsets, firstZxid, firstMs } = findings
     this.lives.addEnds(sessionEvents)
     if (sessionEvents.some(({ isEnd, hasPaths }) => isEnd && !hasPaths)) this.held ??= []
@@ -127,7 +127,7 @@ export class NodeHistory {
       for (let index = offsets.length - 1; cursor !== null && index >= 0 && !this.isEnough; index--) {
         const transaction = transactionAt(cursor, offsets[index] ?? 0)
         if (transaction.header.zxid >= newerZxid) continue
-        for (const change of changesOf(transaction, this.wanted).reverse()) {
+        for (const change of nodeChangesOfTransaction(transaction, this.wanted).reverse()) {
           if (this.held === null) yield* this.give(change)
           else this.hold(change, this.held)
         }

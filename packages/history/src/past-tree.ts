@@ -17,13 +17,13 @@ import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/sn
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { snapshotDigestZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import type { CreatedKind } from './change.ts'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { logRangeOf, replayLogRange } from './log-replay.ts'
-import { firstLoggedTransaction, resolveMoment, resolveQueryMoment } from './log-times.ts'
+import type { CreatedKind } from './node-change.ts'
 import { OutOfReachError } from './out-of-reach-error.ts'
 import type { Moment, ResolvedMoment } from './point-in-time.ts'
+import { firstLoggedTransaction, resolveMoment, resolveQueryMoment } from './time-to-zxid.ts'
 
 /** Error transactions have no digest, so up to this many transactions of an epoch are searched for one. */
 const LOOK_AHEAD_COUNT = 1000
@@ -86,7 +86,7 @@ export class PastTree {
     moment: Moment | null,
     { hasDigest = false }: { readonly hasDigest?: boolean } = {},
   ): Promise<PastTree> {
-    const wanted = zxidOf(source, moment)
+    const wanted = zxidAtMoment(source, moment)
     const tree = new PastTree(source, await loadBefore(source, wanted, hasDigest))
     tree.replay(wanted)
     if (wanted > tree.zxid && moment !== null) throw unreached(source, wanted, tree.zxid)
@@ -151,7 +151,7 @@ export class PastTree {
 
   /** Advances the tree to a later moment. Throws a `HistoryError` for an earlier one. */
   advance(moment: Moment | null): void {
-    const wanted = zxidOf(this.source, moment)
+    const wanted = zxidAtMoment(this.source, moment)
     if (wanted < this.zxid) {
       throw new HistoryError(
         `The second moment must not be before the first: ${hexText(wanted)} comes before ${hexText(this.zxid)}`,
@@ -237,7 +237,7 @@ export async function resolveTreeMoment(source: HistorySource, moment: Moment | 
 }
 
 /** The zxid of a moment; Infinity for the present. Throws `HistoryError` for a time that the logs do not cover. */
-export function zxidOf(source: HistorySource, moment: Moment | null): number {
+export function zxidAtMoment(source: HistorySource, moment: Moment | null): number {
   if (moment === null) return Number.POSITIVE_INFINITY
   return 'zxid' in moment ? moment.zxid : reached(source, resolveMoment(source, moment)).zxid
 }
@@ -281,7 +281,7 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
       const needsDigest = hasDigest || epochOf(segment.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)
-      const { database, digest, lastProcessedZxid } = await loadIntoNewDatabase(disk, file, needsDigest)
+      const { database, digest, lastProcessedZxid } = await loadSnapshotIntoNewDatabase(disk, file, needsDigest)
       const end = Math.max(digest?.zxid ?? 0, lastProcessedZxid ?? 0)
       const loaded = { segment, file, database, isExact: isFinished || file.zxid === 0 || (end > 0 && end <= wanted) }
       if (loaded.isExact) return loaded
@@ -313,17 +313,17 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
 }
 
 /** Loads a snapshot into a new database. Throws like `loadSnapshot`. */
-export async function loadIntoNewDatabase(
+export async function loadSnapshotIntoNewDatabase(
   disk: Disk,
   file: StoredFile,
   isDigestEnabled: boolean,
 ): Promise<SnapshotSummary & { readonly database: Database }> {
-  const database = newDatabase(isDigestEnabled)
+  const database = createOfflineDatabase(isDigestEnabled)
   return { ...(await loadSnapshot(disk, file, new DatabaseRestorer(database))), database }
 }
 
 /** An empty database for the files of a server whose settings are unknown. */
-export function newDatabase(isDigestEnabled: boolean): Database {
+export function createOfflineDatabase(isDigestEnabled: boolean): Database {
   return new Database({
     hashSeed: 0,
     isDigestEnabled,

@@ -1,18 +1,18 @@
 // The types of history queries and their answers. They are the same for a directory and for a running server.
 
-import type { Change } from './change.ts'
 import type { ChangePage, ChangePageRequest } from './change-page.ts'
 import type { EnsemblePast } from './ensemble-events.ts'
 import type { ServerEntry } from './journal-reader.ts'
+import type { Change } from './node-change.ts'
 import type { NodeStory } from './node-explanation.ts'
 import type { LogGap } from './node-history.ts'
-import type { NodeOrigin } from './node-origin.ts'
-import type { NodeVersion, VersionRequest } from './node-version.ts'
+import type { NodeVersion, NodeVersionRequest } from './node-version.ts'
 import type { PastNode } from './past-tree.ts'
 import type { HistoryPoint, Moment, ResolvedMoment } from './point-in-time.ts'
-import type { ReplacedFolder } from './replaced-history.ts'
+import type { ReplacedFolder } from './pre-restore-history.ts'
 import type { SessionClient } from './session-clients.ts'
 import type { SessionLife } from './session-lifetime.ts'
+import type { NodeOrigin } from './snapshot-node-lookup.ts'
 import type { NodeDifference } from './tree-difference.ts'
 
 export type Question =
@@ -35,16 +35,16 @@ export type Question =
    */
   | { readonly ask: 'journal'; readonly sessions: readonly string[]; readonly path?: string; readonly countMax?: number }
   | ({ readonly ask: 'page' } & ChangePageRequest)
-  | ({ readonly ask: 'version' } & VersionRequest)
+  | ({ readonly ask: 'version' } & NodeVersionRequest)
   | { readonly ask: 'ensemble'; readonly sinceMs: number }
   | { readonly ask: 'difference'; readonly path: string; readonly from: Moment; readonly to: Moment | null }
 
 /** The fields of queries that hold a moment. */
-export const MOMENT_FIELDS = ['since', 'until', 'at', 'from', 'to', 'start'] as const
+export const QUERY_POINT_IN_TIME_FIELDS = ['since', 'until', 'at', 'from', 'to', 'start'] as const
 
 export type AnswerItem =
   /** Comes first, once per moment in the query. For the present, it is sent only if the files may be outdated. */
-  | { readonly item: 'moment'; readonly name: (typeof MOMENT_FIELDS)[number]; readonly moment: ResolvedMoment }
+  | { readonly item: 'moment'; readonly name: (typeof QUERY_POINT_IN_TIME_FIELDS)[number]; readonly moment: ResolvedMoment }
   | { readonly item: 'change'; readonly change: Change }
   /** Follows the changes of a node that is older than the logs. */
   | { readonly item: 'origin'; readonly origin: NodeOrigin }

@@ -18,9 +18,9 @@ import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogRange, logRangeOf, readLogRange, replayLogRange } from './log-replay.ts'
-import { loadIntoNewDatabase, newDatabase } from './past-tree.ts'
-import { lastReplacedFolder } from './replaced-history.ts'
-import { collectTreeStatistics, compareTrees, differsAfterSameWrite, type TreeStatistics } from './tree-verification.ts'
+import { createOfflineDatabase, loadSnapshotIntoNewDatabase } from './past-tree.ts'
+import { lastPreRestoreFolder } from './pre-restore-history.ts'
+import { collectTreeStatistics, compareTrees, nodeDiffersAtSameMzxid, type TreeStatistics } from './tree-verification.ts'
 
 const PROGRESS_INTERVAL = 50_000
 const DISPLAYED_PATHS_MAX = 5
@@ -69,7 +69,7 @@ export interface ReplayHooks {
   collect(): void
 }
 
-export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Promise<ReplayReport> {
+export async function verifyHistoryByReplay(source: HistorySource, hooks: ReplayHooks): Promise<ReplayReport> {
   const report = new ReplayReport()
   let period: Period | null = null
   for (const segment of historySegments(source)) {
@@ -79,7 +79,7 @@ export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Pr
     period = null
     report.skipped.push(gapText(segment.lastZxid, segment.resumedZxid))
   }
-  const replaced = lastReplacedFolder(source)
+  const replaced = lastPreRestoreFolder(source)
   if (replaced !== null) report.skipped.push(`the history before the last restore, which is in ${replaced.path}`)
   return report
 }
@@ -116,7 +116,7 @@ class SegmentCheck {
     const { disk, snapshots, logs } = this.segment
     this.tree = await this.load(snapshots)
     if (this.tree === null && [1, epochStart(1) + 1].includes(logs[0]?.zxid ?? 0)) {
-      this.tree = { database: newDatabase(true), file: null, heldZxid: 0, agreedZxid: 0 }
+      this.tree = { database: createOfflineDatabase(true), file: null, heldZxid: 0, agreedZxid: 0 }
       this.tree.database.createReservedNodes()
     }
     while (this.tree !== null) this.tree = await this.follow(this.tree)
@@ -182,7 +182,7 @@ class SegmentCheck {
     const shown = new Set<string>()
     const inspect: OnLogEntry = (bytes, start, end, zxid) => {
       if (zxid <= next.database.lastZxid || shown.size >= DISPLAYED_PATHS_MAX) return
-      for (const path of pathsIn(bytes, start, end)) if (differsAfterSameWrite(database, next.database, path)) shown.add(path)
+      for (const path of pathsIn(bytes, start, end)) if (nodeDiffersAtSameMzxid(database, next.database, path)) shown.add(path)
     }
     this.replay(tree, next.heldZxid, false, inspect)
     if (database.lastZxid !== next.heldZxid) return null
@@ -340,7 +340,7 @@ class SegmentCheck {
   private async load(files: readonly StoredFile[]): Promise<Tree | null> {
     for (const file of files) {
       this.hooks.collect()
-      const summary = await this.readSnapshot(file, () => loadIntoNewDatabase(this.segment.disk, file, true))
+      const summary = await this.readSnapshot(file, () => loadSnapshotIntoNewDatabase(this.segment.disk, file, true))
       if (summary === null) continue
       const { database } = summary
       // Check the nodes' zxids, too: a learner's copy of a fuzzy snapshot holds later changes than its trailing sections state.

@@ -16,8 +16,8 @@ import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-l
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historySegmentsJob } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
-import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './point-in-time.ts'
+import { createLogGapDetector } from './time-to-zxid.ts'
 
 /** The size of one read. Files are closed between reads, because the caller may abandon the job. */
 const STEP_BYTES = 256 * 1024
@@ -73,7 +73,7 @@ export class RestorableRangeSearch {
       if (next <= previous + 1) return false
       if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))
         return true
-      const isGapInFiles = yield* gapFinder(segments)
+      const isGapInFiles = yield* createLogGapDetector(segments)
       return yield* isGapInFiles(previous, next)
     }
     const gaps: HistoryGap[] = []

@@ -11,8 +11,8 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historySegmentsJob } from './history-segments.ts'
-import { firstInLog } from './log-times.ts'
 import type { HistoryPoint } from './point-in-time.ts'
+import { firstTransactionInLogFile } from './time-to-zxid.ts'
 
 /**
  * One snapshot is kept per this multiple of its size in logs. Building a past tree then takes at most a few times as long as a
@@ -127,7 +127,7 @@ function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numb
 /** The first transaction of the log that was open at `timeMs`. */
 function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJob<HistoryPoint | null> {
   for (const { path } of logs.toReversed()) {
-    const first = yield* firstInLog(disk, path)
+    const first = yield* firstTransactionInLogFile(disk, path)
     if (first !== null && first.timeMs <= timeMs) return first
   }
   return null
@@ -137,11 +137,11 @@ function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJo
  * The age up to which earlier segments must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
  * a segment, because a time is resolved to that write.
  */
-export function segmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
-  return runNow(findSegmentRetentionHours(store, retainHours))
+export function historySegmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
+  return runNow(historySegmentRetentionHoursJob(store, retainHours))
 }
 
-export function* findSegmentRetentionHours(
+export function* historySegmentRetentionHoursJob(
   { disk, directories, clock }: Omit<HistoryStore, 'logger'>,
   retainHours: number,
 ): DiskJob<number> {

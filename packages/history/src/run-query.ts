@@ -3,23 +3,23 @@
 import { maskAcl } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { childPath } from '@tskeeper/protocol/server'
-import type { Change } from './change.ts'
+import { ChangeAccessFilter, lastZxidWithUnknownAcls, type Reader } from './change-access-filter.ts'
 import { readChangePage } from './change-page.ts'
 import { readEnsembleEvents } from './ensemble-events.ts'
 import type { HistorySource } from './history-source.ts'
-import { newestEntries, readableEntries, readJournals } from './journal-reader.ts'
-import { gapsWithin } from './log-gaps.ts'
-import { resolveQueryMoment } from './log-times.ts'
+import { newestEntriesPerEventType, readJournals, visibleJournalEntries } from './journal-reader.ts'
+import { logGapsInRange } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import { explainNode } from './node-explanation.ts'
 import { NodeHistory } from './node-history.ts'
-import { findOrigin } from './node-origin.ts'
-import { findVersion } from './node-version.ts'
+import { findNodeVersion } from './node-version.ts'
 import { type PastNode, PastTree, resolveTreeMoment } from './past-tree.ts'
 import type { Moment } from './point-in-time.ts'
-import { type AnswerItem, MOMENT_FIELDS, type Question } from './query.ts'
-import { ReadableChanges, type Reader, unknownAclsUpTo } from './readable-changes.ts'
-import { lastReplacedFolder } from './replaced-history.ts'
+import { lastPreRestoreFolder } from './pre-restore-history.ts'
+import { type AnswerItem, QUERY_POINT_IN_TIME_FIELDS, type Question } from './query.ts'
 import { clientsOf } from './session-clients.ts'
+import { findOrigin } from './snapshot-node-lookup.ts'
+import { resolveQueryMoment } from './time-to-zxid.ts'
 import { compareMoments } from './tree-difference.ts'
 
 /** Runs a history query. A null `reader` is unrestricted. Throws `HistoryError`, `CorruptLogError` or `CorruptSnapshotError`. */
@@ -34,7 +34,7 @@ export async function* answer(source: HistorySource, query: Question, reader: Re
 async function* withZxids(source: HistorySource, query: Question): AsyncGenerator<AnswerItem, Question> {
   const settle = query.ask === 'tree' || query.ask === 'difference' ? resolveTreeMoment : resolveQueryMoment
   const pinned = { ...query }
-  for (const name of MOMENT_FIELDS) {
+  for (const name of QUERY_POINT_IN_TIME_FIELDS) {
     const given = Reflect.get(query, name) as Moment | null | undefined
     const isTime = given !== undefined && given !== null && !('zxid' in given)
     // `since` and `start` are inclusive bounds, so a zxid there need not match a transaction.
@@ -58,7 +58,7 @@ function queryItems(source: HistorySource, query: Question, reader: Reader | nul
     case 'page':
       return queryOnce(async () => ({ item: 'page', page: await readChangePage(source, query, reader) }))
     case 'version':
-      return queryOnce(async () => ({ item: 'version', version: await findVersion(source, query, reader) }))
+      return queryOnce(async () => ({ item: 'version', version: await findNodeVersion(source, query, reader) }))
     case 'ensemble':
       return queryOnce(async () => ({ item: 'ensemble', past: readEnsembleEvents(source, query.sinceMs) }))
     case 'tree':
@@ -86,7 +86,7 @@ async function* queryChanges(
   // Hidden changes must not count towards the limit, so the loop below enforces it for restricted readers.
   const countMax = reader === null ? wantedCount : Number.POSITIVE_INFINITY
   const history = new NodeHistory({ source, path, isRecursive, since, until, countMax })
-  const readable = new ReadableChanges(source, path, isRecursive, reader)
+  const readable = new ChangeAccessFilter(source, path, isRecursive, reader)
   const visibleIds = new Set<bigint>()
   let oldest: Change | null = null
   let count = 0
@@ -109,7 +109,7 @@ async function* queryChanges(
   }
   const sinceZxid = Math.max(since !== null && 'zxid' in since ? since.zxid : 0, count >= wantedCount ? (oldest?.zxid ?? 0) : 0)
   const untilZxid = until !== null && 'zxid' in until ? until.zxid : Number.POSITIVE_INFINITY
-  for (const gap of gapsWithin(history.gaps, sinceZxid - 1, untilZxid)) yield { item: 'gap', gap }
+  for (const gap of logGapsInRange(history.gaps, sinceZxid - 1, untilZxid)) yield { item: 'gap', gap }
   const sessions = [...history.sessions.values()].filter(({ id }) => visibleIds.has(id))
   const ids = new Set(sessions.map(({ id }) => hexText(id)))
   const journal = ids.size === 0 ? [] : readJournals(source.disk, source.journalDirectories, ids)
@@ -118,10 +118,10 @@ async function* queryChanges(
     // The ACL is known throughout if the node predates the searched range and still has its original ACL.
     const { firstList } = await reader.present(path, path)
     const isKnown = !isRecursive && firstList !== null && firstList.zxid < Math.max(history.reach?.zxid ?? 0, sinceZxid + 1)
-    const zxid = isKnown ? null : unknownAclsUpTo(source, history, sinceZxid)
+    const zxid = isKnown ? null : lastZxidWithUnknownAcls(source, history, sinceZxid)
     if (zxid !== null) yield { item: 'unknown-acls', zxid }
   }
-  yield { item: 'reach', reach: history.reach, replaced: lastReplacedFolder(source) }
+  yield { item: 'reach', reach: history.reach, replaced: lastPreRestoreFolder(source) }
 }
 
 async function* queryJournal(
@@ -130,8 +130,8 @@ async function* queryJournal(
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const ids = reader === null || reader.journal === 'all' ? new Set(sessions) : await authorsAmong(source, sessions, path, reader)
-  const entries = readableEntries(readJournals(source.disk, source.journalDirectories, ids), reader, path)
-  yield { item: 'journal', entries: countMax === undefined ? entries : newestEntries(entries, countMax) }
+  const entries = visibleJournalEntries(readJournals(source.disk, source.journalDirectories, ids), reader, path)
+  yield { item: 'journal', entries: countMax === undefined ? entries : newestEntriesPerEventType(entries, countMax) }
 }
 
 /** The sessions that made a change at or below `path` which the reader may see. */
@@ -145,7 +145,7 @@ async function authorsAmong(
   const found = new Set<string>()
   if (wanted.size === 0) return found
   const history = new NodeHistory({ source, path, isRecursive: true })
-  const readable = new ReadableChanges(source, path, true, reader)
+  const readable = new ChangeAccessFilter(source, path, true, reader)
   try {
     for (const change of history.changes()) {
       const id = hexText(change.sessionId)
@@ -164,7 +164,7 @@ async function* queryExplanation(
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const story = await explainNode(source, path, until, reader)
-  const readable = new ReadableChanges(source, path, false, reader)
+  const readable = new ChangeAccessFilter(source, path, false, reader)
   try {
     const last = story.last && (await readable.visible(story.last))
     const set = story.set && (await readable.visible(story.set))
@@ -187,7 +187,7 @@ async function* queryTree(
 ): AsyncGenerator<AnswerItem> {
   const tree = await PastTree.open(source, at)
   yield { item: 'tree', zxid: tree.zxid, isExact: tree.isExact, hasNode: tree.acl(path) !== null }
-  const readable = new ReadableChanges(source, path, isDeep, reader)
+  const readable = new ChangeAccessFilter(source, path, isDeep, reader)
   const waiting = [path]
   let isAnyDenied = false
   try {
@@ -215,7 +215,7 @@ async function* queryDifference(
 ): AsyncGenerator<AnswerItem> {
   const { nodes, zxid, isExact, moments } = await compareMoments(source, path, from, to)
   yield { item: 'tree', zxid, isExact }
-  const readable = new ReadableChanges(source, path, true, reader)
+  const readable = new ChangeAccessFilter(source, path, true, reader)
   const mayKnow = async (name: string): Promise<boolean> => {
     for (const above of readable.ancestorsOf(name)) {
       for (const moment of moments) {

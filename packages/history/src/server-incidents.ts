@@ -22,7 +22,7 @@ export interface ServerTrouble {
 }
 
 /** Returns all problems, sorted by start time. `entries` must be sorted by time. */
-export function incidentsOf(entries: readonly ServerEntry[]): ServerTrouble[] {
+export function incidentsFromJournal(entries: readonly ServerEntry[]): ServerTrouble[] {
   const incidents: ServerTrouble[] = []
   const open = new Map<string, ServerTrouble>()
   const begin = (incident: ServerTrouble): void => {

@@ -23,7 +23,7 @@ export function formatClientAddress({ client }: SessionClient): string {
 }
 
 /** Groups the session events by hexadecimal session id. */
-export function entriesBySession(entries: readonly ServerEntry[]): Map<string, ServerEntry[]> {
+export function journalEntriesBySession(entries: readonly ServerEntry[]): Map<string, ServerEntry[]> {
   const sessions = new Map<string, ServerEntry[]>()
   for (const entry of entries) {
     if (!('session' in entry)) continue

@@ -1,6 +1,6 @@
 // Tracks the start and end of sessions from their transactions.
 
-import type { SessionEvent } from './log-file-search.ts'
+import type { LoggedSessionEvent } from './log-file-search.ts'
 
 /** `closed`: the client requested the end. `expired`: the servers ended the session, which shows as cxid 0 in the log. */
 export type SessionEndReason = 'closed' | 'expired'
@@ -21,7 +21,7 @@ export class SessionLifetimeCollector {
   /** The sessions passed to `want`. */
   readonly wanted: Map<bigint, SessionLife> = new Map()
   /** The end events of sessions whose start has not been read yet. */
-  private readonly ends = new Map<bigint, SessionEvent>()
+  private readonly ends = new Map<bigint, LoggedSessionEvent>()
   private openCount = 0
 
   /** Whether the start of a wanted session has not been found yet. */
@@ -30,12 +30,12 @@ export class SessionLifetimeCollector {
   }
 
   /** Records the session ends of a log. Call it before `want` for that log. */
-  addEnds(events: readonly SessionEvent[]): void {
+  addEnds(events: readonly LoggedSessionEvent[]): void {
     for (const event of events) if (event.isEnd) this.ends.set(event.sessionId, event)
   }
 
   /** The session's end event in the logs read so far, or null. */
-  endOf(sessionId: bigint): SessionEvent | null {
+  endOf(sessionId: bigint): LoggedSessionEvent | null {
     return this.ends.get(sessionId) ?? null
   }
 
@@ -55,7 +55,7 @@ export class SessionLifetimeCollector {
   }
 
   /** Records the session starts of a log. Call it after all `want` calls for that log. */
-  addBeginnings(events: readonly SessionEvent[]): void {
+  addBeginnings(events: readonly LoggedSessionEvent[]): void {
     for (const { isEnd, sessionId, timeMs, timeoutMs } of events) {
       if (isEnd) continue
       this.ends.delete(sessionId)

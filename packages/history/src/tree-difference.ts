@@ -6,7 +6,7 @@ import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { NodeHistory } from './node-history.ts'
-import { type PastNode, PastTree, zxidOf } from './past-tree.ts'
+import { type PastNode, PastTree, zxidAtMoment } from './past-tree.ts'
 import type { Moment } from './point-in-time.ts'
 
 /** A node that differs between two moments. */
@@ -44,7 +44,7 @@ export async function compareMoments(
   to: Moment | null,
 ): Promise<TreeDifference> {
   let tree = await PastTree.open(source, from)
-  const until = to && { zxid: zxidOf(source, to) }
+  const until = to && { zxid: zxidAtMoment(source, to) }
   const untilZxid = until?.zxid ?? Number.POSITIVE_INFINITY
   const isAcrossGap = historySegments(source).some(({ lastZxid }) => tree.zxid <= lastZxid && lastZxid < untilZxid)
   const paths = isAcrossGap ? pathsBelow(tree, path) : touchedPaths(source, path, tree, until)
@@ -107,12 +107,12 @@ function isSameNode(left: PastNode | null, right: PastNode | null): boolean {
 /** Which of `data`, `owner` and `acl` differ. */
 export function differingFields(left: PastNode, right: PastNode): string[] {
   const fields: string[] = []
-  if (!isSameData(left.data, right.data)) fields.push('data')
+  if (!isSameNodeData(left.data, right.data)) fields.push('data')
   if (left.stat.ephemeralOwner !== right.stat.ephemeralOwner) fields.push('owner')
   if (JSON.stringify(left.acl) !== JSON.stringify(right.acl)) fields.push('acl')
   return fields
 }
 
-export function isSameData(left: Uint8Array | null, right: Uint8Array | null): boolean {
+export function isSameNodeData(left: Uint8Array | null, right: Uint8Array | null): boolean {
   return left === null || right === null ? left === right : Buffer.compare(left, right) === 0
 }

@@ -2,7 +2,7 @@
 
 import { type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
-import { isSameData } from './tree-difference.ts'
+import { isSameNodeData } from './tree-difference.ts'
 
 /** The top 24 bits of the owner of a TTL node that Apache's 3.5.3 has made. */
 const OLD_TTL_BITS = -0x800000n
@@ -42,8 +42,8 @@ export function compareTrees(one: Database, other: Database, take: (path: string
     one.tree.nodes.writeStat(node, stats)
     const half = stats.position
     other.tree.nodes.writeStat(twin, stats)
-    const isSameStat = isSameData(stats.bytes.subarray(0, half), stats.bytes.subarray(half, 2 * half))
-    if (!isSameStat || !isSameData(one.tree.data(node), other.tree.data(twin)))
+    const isSameStat = isSameNodeData(stats.bytes.subarray(0, half), stats.bytes.subarray(half, 2 * half))
+    if (!isSameStat || !isSameNodeData(one.tree.data(node), other.tree.data(twin)))
       take(path, Math.max(changedZxidOf(one, node), changedZxidOf(other, twin)))
   })
   forEachNode(other, (node) => {
@@ -53,7 +53,7 @@ export function compareTrees(one: Database, other: Database, take: (path: string
 }
 
 /** Whether the node differs between the trees although the same transaction wrote it last. This check is valid for fuzzy snapshots, too. */
-export function differsAfterSameWrite(one: Database, other: Database, path: string): boolean {
+export function nodeDiffersAtSameMzxid(one: Database, other: Database, path: string): boolean {
   const [left, right] = [one, other].map(({ tree }) => {
     const node = tree.findPath(path)
     if (node === 0 || path.startsWith('/zookeeper/')) return null
@@ -62,7 +62,7 @@ export function differsAfterSameWrite(one: Database, other: Database, path: stri
     return { zxid: nodes.getNumber(node, NodeField.MZXID), stamp, data: tree.data(node) }
   })
   if (!left || !right || left.zxid !== right.zxid) return false
-  return left.stamp !== right.stamp || !isSameData(left.data, right.data)
+  return left.stamp !== right.stamp || !isSameNodeData(left.data, right.data)
 }
 
 function changedZxidOf({ tree: { nodes } }: Database, node: number): number {

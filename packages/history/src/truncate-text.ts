@@ -9,12 +9,12 @@ const LOG_TEXT_LENGTH_MAX = 8192
  * the client or the cause last.
  */
 export function truncateMiddle(text: string, lengthMax: number = LOG_TEXT_LENGTH_MAX): string {
-  if (text.length <= lengthMax) return copyText(text)
+  if (text.length <= lengthMax) return copyStringUnshared(text)
   const half = lengthMax >> 1
-  return copyText(`${text.slice(0, half)}[${text.length - 2 * half} characters cut]${text.slice(-half)}`)
+  return copyStringUnshared(`${text.slice(0, half)}[${text.length - 2 * half} characters cut]${text.slice(-half)}`)
 }
 
 /** Copies a string, because in V8 a slice keeps its whole parent alive. A lone surrogate becomes U+FFFD. */
-export function copyText(text: string): string {
+export function copyStringUnshared(text: string): string {
   return Buffer.from(text).toString()
 }

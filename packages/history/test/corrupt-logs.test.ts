@@ -10,8 +10,8 @@ import { expect, test } from 'vitest'
 import { EncodedPathMatcher } from '../src/encoded-path-matcher.ts'
 import { openHistory } from '../src/history-source.ts'
 import { searchLogFile } from '../src/log-file-search.ts'
-import { resolveMoment } from '../src/log-times.ts'
 import { NodeHistory } from '../src/node-history.ts'
+import { resolveMoment } from '../src/time-to-zxid.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const DAMAGED = `${import.meta.dirname}/../../storage/test/golden/damaged`

@@ -2,9 +2,9 @@ import { SeededRandom } from '@tskeeper/core'
 import { Op, RESUMPTION_CXID, type Transaction, type TxnBody, utf8Bytes } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { expect, test } from 'vitest'
-import { type Change, changesOf } from '../src/change.ts'
 import { EncodedPathMatcher } from '../src/encoded-path-matcher.ts'
 import { openHistory } from '../src/history-source.ts'
+import { type Change, nodeChangesOfTransaction } from '../src/node-change.ts'
 import { NodeHistory, type NodeHistoryOptions } from '../src/node-history.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
@@ -210,7 +210,7 @@ test('random logs give the same changes as reading every transaction', () => {
     for (const isRecursive of [false, true]) {
       const wanted = new EncodedPathMatcher(path, isRecursive)
       const expected = all
-        .flatMap((each) => changesOf(each, wanted))
+        .flatMap((each) => nodeChangesOfTransaction(each, wanted))
         .reverse()
         .map(factsOf)
       expect(expected.length).toBeGreaterThan(30)

@@ -11,9 +11,9 @@ import { readChangePage } from '../src/change-page.ts'
 import { storyPieces } from '../src/explanation-text.ts'
 import type { HistorySource } from '../src/history-source.ts'
 import { explainNode } from '../src/node-explanation.ts'
-import { findOrigin } from '../src/node-origin.ts'
-import { findVersion } from '../src/node-version.ts'
+import { findNodeVersion } from '../src/node-version.ts'
 import { PastTree } from '../src/past-tree.ts'
+import { findOrigin } from '../src/snapshot-node-lookup.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const OPEN = [{ perms: 31, scheme: 'world', id: 'anyone' }]
@@ -111,7 +111,7 @@ test('after a purge, when the logs begin before the oldest snapshot, readers sti
   }
   expect(await seenBy(true)).toEqual([11, 1])
   expect(await seenBy(false)).toEqual([])
-  expect(await findVersion(source, { path: '/n1', zxid: 1, part: 0, needsShape: true }, null)).toEqual({
+  expect(await findNodeVersion(source, { path: '/n1', zxid: 1, part: 0, needsShape: true }, null)).toEqual({
     data: null,
     shape: { kind: 'persistent', acl: OPEN },
   })
@@ -123,7 +123,7 @@ const setAcl = (zxid: number, acl: typeof OPEN, version = 1): Transaction =>
 const setData = (zxid: number): Transaction =>
   transaction(zxid, 1n, { type: Op.setData, txn: { path: '/n1', data: Buffer.from('secret'), version: 1 } })
 const shapeAt = async (source: HistorySource, zxid: number): Promise<unknown> =>
-  (await findVersion(source, { path: '/n1', zxid, part: 0, needsShape: true }, null))?.shape
+  (await findNodeVersion(source, { path: '/n1', zxid, part: 0, needsShape: true }, null))?.shape
 
 test('a version does not get the ACL or the kind from before a gap', async () => {
   const txn = { path: '/n1', data: null, acl: OPEN, ephemeral: true, parentCVersion: 3 }

@@ -1,7 +1,7 @@
 // Starts a standalone server or an ensemble member, as the configuration says. Optional features are imported dynamically, so
 // that servers without them do not load their code.
 
-import { Journal } from '@tskeeper/history/journal'
+import { EventJournal } from '@tskeeper/history/event-journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
@@ -76,7 +76,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     ownFiles = new PinnedFiles(disk, directories)
     const server = config.isDistributed ? localMember(config).id : 0
     const journal = config.isJournalKept
-      ? new Journal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
+      ? new EventJournal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
       : null
     if (!config.isDistributed) checkForMisplacedData({ disk, directories, logger })
     tracing = await tracingOf(config, server, options.runtime, logger)

@@ -3,7 +3,7 @@
 
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { retainedHistory, segmentRetentionHours } from '@tskeeper/history/retention'
+import { historySegmentRetentionHours, retainedHistory } from '@tskeeper/history/retention'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { hoursOf } from '@tskeeper/server/internal/config/index'
 import { isSameDirectory } from '@tskeeper/server/internal/tools'
@@ -111,7 +111,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   }
   const clock = { nowMs: () => Date.now() }
   const historyRetainHours = whileFilesMove(() =>
-    segmentRetentionHours({ disk, directories, clock }, retention?.historyRetainHours ?? 0),
+    historySegmentRetentionHours({ disk, directories, clock }, retention?.historyRetainHours ?? 0),
   )
   const results = [
     whileFilesMove(() => purge({ ...common, ...spare, snapshotDirectory, logDirectory, retainCount: count })),

@@ -1,6 +1,6 @@
 // `tskeeper history`: lists the changes of a node, newest first, and the sessions that made them.
 
-import type { Change } from '@tskeeper/history/change'
+import type { Change } from '@tskeeper/history/node-change'
 import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type CommandLine, readCommandLine } from '../command/command-line.ts'

@@ -1,13 +1,13 @@
 // The output of `history --json` and `why --json`: one object per line, in the same formats as the shell's `--json`.
 
-import type { Change, Deed } from '@tskeeper/history/change'
+import type { Change, Deed } from '@tskeeper/history/node-change'
 import type { NodeStory } from '@tskeeper/history/node-explanation'
 import type { LogGap } from '@tskeeper/history/node-history'
-import type { NodeOrigin } from '@tskeeper/history/node-origin'
 import type { HistoryPoint } from '@tskeeper/history/point-in-time'
 import type { AnswerItem } from '@tskeeper/history/query'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-lifetime'
+import type { NodeOrigin } from '@tskeeper/history/snapshot-node-lookup'
 import { hexText } from '@tskeeper/protocol/basics'
 import { aclJson, dataJson, type JsonValue } from '../text/json-values.ts'
 

@@ -1,14 +1,14 @@
 // The text output of `history`: one line for each change and each session.
 
-import type { Change, Deed } from '@tskeeper/history/change'
 import { shownData } from '@tskeeper/history/data-preview'
+import type { Change, Deed } from '@tskeeper/history/node-change'
 import type { LogGap } from '@tskeeper/history/node-history'
-import type { NodeOrigin } from '@tskeeper/history/node-origin'
 import type { HistoryPoint } from '@tskeeper/history/point-in-time'
+import { isFromLeader, placeText } from '@tskeeper/history/pre-restore-history'
 import type { AnswerItem } from '@tskeeper/history/query'
-import { isFromLeader, placeText } from '@tskeeper/history/replaced-history'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-lifetime'
+import type { NodeOrigin } from '@tskeeper/history/snapshot-node-lookup'
 import { formatAcl } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { durationText, timeText } from '../text/time-arguments.ts'

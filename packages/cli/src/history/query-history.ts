@@ -1,6 +1,6 @@
 // Runs a history query against a data directory or a running server. Both give answers in the same format.
 
-import type { Answer } from '@tskeeper/history/combine-results'
+import type { Answer } from '@tskeeper/history/merge-member-results'
 import { isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'

@@ -1,8 +1,8 @@
 // Queries several running servers, one after another until the combined answer is complete. Then asks all of them for the journal
 // entries of the sessions involved.
 
-import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
+import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/merge-member-results'
 import { withJournal } from '@tskeeper/history/node-explanation'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import type { AnswerItem, Question } from '@tskeeper/history/query'

@@ -3,7 +3,7 @@
 import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import { shownData } from '@tskeeper/history/data-preview'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { isSameData } from '@tskeeper/history/tree-difference'
+import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, childPath, PIN_NAME, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
@@ -95,7 +95,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
       const isLocked = live.acl.some(hasMaskedPasswordHash)
       const acl = isLocked ? node.acl.map(maskPasswordHash) : node.acl
       const wouldReveal = isLocked && hasNewReaders(acl, live.acl)
-      if (!isSameData(node.data, live.data) && !QUOTA_USAGE.test(path) && !wouldReveal)
+      if (!isSameNodeData(node.data, live.data) && !QUOTA_USAGE.test(path) && !wouldReveal)
         changes.push({ type: 'set', path, past: node, now: live })
       if (isSameAcl(acl, live.acl)) continue
       if (isLocked) locked.push(path)

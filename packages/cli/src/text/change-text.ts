@@ -1,6 +1,6 @@
 // Shows the differing parts of two values on one line. Time and output are bounded for values of any size.
 
-import { shownData, textOf } from '@tskeeper/history/data-preview'
+import { decodeUtf8OrNull, shownData } from '@tskeeper/history/data-preview'
 import { type Acl, formatAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { diffArrays } from 'diff'
@@ -35,7 +35,7 @@ export function isDisplayTruncated(data: Uint8Array | null): boolean {
 export function dataChangeText(before: Uint8Array | null, after: Uint8Array | null): string {
   if (!before?.length || !after?.length || !(isDisplayTruncated(before) || isDisplayTruncated(after)))
     return pairText(shownData(before), shownData(after))
-  const [oldText, newText] = [textOf(before), textOf(after)]
+  const [oldText, newText] = [decodeUtf8OrNull(before), decodeUtf8OrNull(after)]
   const isText = oldText !== null && newText !== null
   const [old, fresh] = isText
     ? [oldText, newText]

@@ -2,7 +2,7 @@
 // milliseconds.
 
 import type { NodeValue, Stat } from '@tskeeper/client'
-import { textOf } from '@tskeeper/history/data-preview'
+import { decodeUtf8OrNull } from '@tskeeper/history/data-preview'
 import { type Acl, formatPerms } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 
@@ -39,7 +39,7 @@ export interface NodeDataJson {
 
 export function dataJson(value: Pick<NodeValue, 'data' | 'isNull'>): NodeDataJson {
   if (value.isNull) return { data: null, encoding: null }
-  const text = textOf(value.data)
+  const text = decodeUtf8OrNull(value.data)
   return text === null ? { data: encodeBase64(value.data), encoding: 'base64' } : { data: text, encoding: 'utf8' }
 }
 

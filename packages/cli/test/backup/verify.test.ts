@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
-import { newDatabase } from '@tskeeper/history/past-tree'
+import { createOfflineDatabase } from '@tskeeper/history/past-tree'
 import { epochOf, epochStart, hexText } from '@tskeeper/protocol/basics'
 import { ByteWriter, OPEN_ACL, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
 import { openBackup } from '@tskeeper/server/internal/offline/backup-reader'
@@ -25,7 +25,7 @@ import { FakeEnvironment } from '../fake-environment.ts'
 class History {
   readonly root = mkdtempSync(join(tmpdir(), 'tskeeper-verify-'))
   readonly directory = join(this.root, 'version-2')
-  readonly database = newDatabase(true)
+  readonly database = createOfflineDatabase(true)
   readonly snapshots: string[] = []
   readonly logs: Transaction[][] = [[]]
   readonly random: SeededRandom

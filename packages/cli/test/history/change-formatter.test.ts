@@ -1,4 +1,4 @@
-import type { Change } from '@tskeeper/history/change'
+import type { Change } from '@tskeeper/history/node-change'
 import { expect, test } from 'vitest'
 import { ChangeFormatter } from '../../src/history/history-command.ts'
 

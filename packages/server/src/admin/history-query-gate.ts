@@ -2,8 +2,8 @@
 // may need as much memory as the live tree, so only one runs at a time.
 
 import { type Database, NodeField } from '@tskeeper/core'
+import type { ListInForce } from '@tskeeper/history/change-access-filter'
 import type { Question } from '@tskeeper/history/query'
-import type { ListInForce } from '@tskeeper/history/readable-changes'
 import { Perm, parentPath } from '@tskeeper/protocol/server'
 import type { Access } from '../security/auth/access.ts'
 import { HistoryQueryQueue } from './history-query-queue.ts'

@@ -3,10 +3,10 @@
 // This module contains both sides: the main thread calls `askInThread`, and the worker runs `answerInThread`. The worker sends
 // its permission checks back to the main thread, which has the current ACLs.
 
+import type { Present, Reader } from '@tskeeper/history/change-access-filter'
 import { HistoryError, openHistory } from '@tskeeper/history/history-source'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
-import type { Present, Reader } from '@tskeeper/history/readable-changes'
 import { formatResultLine } from '@tskeeper/history/result-json'
 import { answer } from '@tskeeper/history/run-query'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'

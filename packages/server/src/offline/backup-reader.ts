@@ -9,7 +9,7 @@ import {
   type SnapshotAclList,
   type SnapshotTarget,
 } from '@tskeeper/core'
-import { versionDirectory } from '@tskeeper/history/history-source'
+import { resolveVersion2Directory } from '@tskeeper/history/history-source'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
@@ -113,11 +113,11 @@ export async function openBackup(
       throw new UnusableSnapshotError('it is a snapshot file, which holds only one moment: specify a directory with logs')
     const file = await validateSnapshot(path, null, isEndRequired)
     if (logPath === null) return file
-    const logs = versionDirectory(disk, logPath)
+    const logs = resolveVersion2Directory(disk, logPath)
     return save(await replayOntoSnapshotFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
   }
-  const directory = versionDirectory(disk, path)
-  const logDirectory = logPath === null ? ownLogDirectory(disk, directory) : versionDirectory(disk, logPath)
+  const directory = resolveVersion2Directory(disk, path)
+  const logDirectory = logPath === null ? ownLogDirectory(disk, directory) : resolveVersion2Directory(disk, logPath)
   if (listStoredFiles(disk, directory, SNAPSHOT_PREFIX).length === 0) {
     const hasLogs = listStoredFiles(disk, directory, LOG_PREFIX).length > 0
     throw new UnusableSnapshotError(

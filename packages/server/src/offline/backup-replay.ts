@@ -5,9 +5,9 @@ import { byteAreaOf, type Database, DatabaseRestorer } from '@tskeeper/core'
 import { HistoryError } from '@tskeeper/history/history-source'
 import { readLogRange, replayLogRange } from '@tskeeper/history/log-replay'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import { loadIntoNewDatabase, newDatabase, PastTree } from '@tskeeper/history/past-tree'
+import { createOfflineDatabase, loadSnapshotIntoNewDatabase, PastTree } from '@tskeeper/history/past-tree'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
-import { lastReplacedFolder } from '@tskeeper/history/replaced-history'
+import { lastPreRestoreFolder } from '@tskeeper/history/pre-restore-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import { loadDiskRecord } from '@tskeeper/storage/directory/disk-inspection'
@@ -48,7 +48,7 @@ export async function replayDirectory(
   if (moment !== null) {
     const source = { disk, snapshotDirectory: directory, logDirectory, journalDirectories: [], clock: WALL_CLOCK }
     const { tree, moment: resolved } = await PastTree.at(source, moment, { hasDigest: true }).catch((error: unknown) => {
-      const earlier = error instanceof OutOfReachError ? lastReplacedFolder(source) : null
+      const earlier = error instanceof OutOfReachError ? lastPreRestoreFolder(source) : null
       if (earlier === null) throw error
       const logs = earlier.logPath === null ? '' : ` --logs ${earlier.logPath}`
       throw new HistoryError(`${messageOf(error)}. The history from before the last restore is in ${earlier.path}${logs}`)
@@ -73,10 +73,10 @@ export async function replayDirectory(
       record: record && { ...record, floor: 0 },
       target: {
         createForSnapshot() {
-          const restored = newDatabase(true)
+          const restored = createOfflineDatabase(true)
           return { database: restored, target: new DatabaseRestorer(restored) }
         },
-        createFresh: () => newDatabase(true),
+        createFresh: () => createOfflineDatabase(true),
         replay(restored, bytes, start, end) {
           const { view } = byteAreaOf(bytes)
           restored.apply(bytes, view, start, end)
@@ -109,7 +109,7 @@ export async function replayDirectory(
  * written then. The digests show whether it does.
  */
 async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<ReplayedBackup> {
-  const { database, digest } = await loadIntoNewDatabase(disk, snapshot, true)
+  const { database, digest } = await loadSnapshotIntoNewDatabase(disk, snapshot, true)
   if (digest !== null && digest.zxid >= log.zxid - 1) {
     const { entryCount, lastZxid } = replayLogRange({ disk, directory, afterZxid: log.zxid - 1 }, database)
     if (lastZxid > digest.zxid && database.digestMismatchCount === 0) return { database, replayedCount: entryCount }

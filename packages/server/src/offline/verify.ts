@@ -3,8 +3,8 @@
 
 import { basename, dirname } from 'node:path'
 import { isMembershipKey } from '@tskeeper/core'
-import { HistoryError, type HistorySource, openHistory, versionDirectory } from '@tskeeper/history/history-source'
-import { checkReplay, ReplayReport } from '@tskeeper/history/replay-check'
+import { HistoryError, type HistorySource, openHistory, resolveVersion2Directory } from '@tskeeper/history/history-source'
+import { ReplayReport, verifyHistoryByReplay } from '@tskeeper/history/replay-check'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
 import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
@@ -100,7 +100,7 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
     }
   }
   const { config } = stage(source, options, lines)
-  const report = await checkReplay(source, { progress, collect })
+  const report = await verifyHistoryByReplay(source, { progress, collect })
   const settings = neededSettings(report, configPath === null ? null : config)
   const assumed = new Map([
     ...lines,
@@ -133,13 +133,13 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   if (!disk.exists(path)) throw new HistoryError(`There is nothing at ${path}`)
   if (!isDirectory(disk, path)) {
     const snapshot = asStoredFile(disk, { path, zxid: (await openBackup(path, null, '', null, options.isPiped)).zxid })
-    const logFiles = logPath === null ? [] : listStoredFiles(disk, versionDirectory(disk, logPath), LOG_PREFIX)
+    const logFiles = logPath === null ? [] : listStoredFiles(disk, resolveVersion2Directory(disk, logPath), LOG_PREFIX)
     const overlay = new OverlayDisk(disk)
     for (const file of [snapshot, ...logFiles]) overlay.link(file.path, `${BACKUP_DIRECTORY}/${VERSION_DIRECTORY}/${file.name}`)
     return openHistory(overlay, BACKUP_DIRECTORY, null)
   }
   const [data = '', logs = ''] = ['dataDir', 'dataLogDir'].map((key) => lines.get(key)?.trim())
-  const directory = versionDirectory(disk, path)
+  const directory = resolveVersion2Directory(disk, path)
   const isApart = logs !== '' && logs !== data
   const isOriginal = isConfigured(disk, directory, options, lines)
   const ownLogs = isApart && isOriginal ? resolvePath(workingDirectory, logs) : ownLogDirectory(disk, directory)
@@ -164,7 +164,7 @@ function isConfigured(
   lines: ReadonlyMap<string, string>,
 ): boolean {
   const dataDir = lines.get('dataDir')?.trim()
-  return !!dataDir && isSameDirectory(directory, versionDirectory(disk, resolvePath(workingDirectory, dataDir)))
+  return !!dataDir && isSameDirectory(directory, resolveVersion2Directory(disk, resolvePath(workingDirectory, dataDir)))
 }
 
 interface Stage {

@@ -1,7 +1,7 @@
 // Deletes old files at the start and then periodically, if autopurge is enabled. A purge chooses its files first and removes them one
 // by one, so it must end as soon as the history changes: its choice may then include files that a start needs.
 
-import { findRetainedFiles, findSegmentRetentionHours } from '@tskeeper/history/retention'
+import { findRetainedFiles, historySegmentRetentionHoursJob } from '@tskeeper/history/retention'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
@@ -86,7 +86,7 @@ export class PurgeSchedule {
       const surplus = yield* findPurgeableFiles({ ...store, ...directories, retainCount: config.autopurgeSnapRetainCount })
       const spared = config.historyRetainHours > 0 ? yield* findRetainedFiles(retention, surplus) : undefined
       const { failed } = yield* removePurgeableFiles(store, surplus, spared)
-      const historyRetainHours = yield* findSegmentRetentionHours(store, config.historyRetainHours)
+      const historyRetainHours = yield* historySegmentRetentionHoursJob(store, config.historyRetainHours)
       yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
       metrics.backgroundTasks.succeeded('purge', logger)

@@ -12,7 +12,7 @@ import {
   type SnapshotTarget,
   TransactionPreparer,
 } from '@tskeeper/core'
-import type { Journal } from '@tskeeper/history/journal'
+import type { EventJournal } from '@tskeeper/history/event-journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { archiveContinuationOf, continuationOf, type HistoryContinuation } from '@tskeeper/storage/directory/earlier-history'
@@ -55,7 +55,7 @@ export const OPEN_ROOT_ADVICE =
 
 export interface ReplicaDeps extends DiskIntegrityDeps {
   /** Null if the journal is disabled. */
-  readonly journal: Journal | null
+  readonly journal: EventJournal | null
 }
 
 /** The old history, whose files must be quarantined. */

@@ -1,5 +1,5 @@
 import { addIdentity, type Identity } from '@tskeeper/core'
-import { copyText } from '@tskeeper/history/truncate-text'
+import { copyStringUnshared } from '@tskeeper/history/truncate-text'
 import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
 import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslRequest } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -123,7 +123,7 @@ export class ClientAuthentication {
     const before = connection.identities
     const identities = [...before]
     // A digest user name is a slice of the string with the password. Copying it lets that string be collected.
-    for (const identity of added) addIdentity(identities, { ...identity, id: copyText(identity.id) })
+    for (const identity of added) addIdentity(identities, { ...identity, id: copyStringUnshared(identity.id) })
     if (identities.length === before.length) return true
     const length = identities.reduce((sum, { id }) => sum + id.length, 0)
     if (identities.length > IDENTITIES_MAX || length > IDENTITIES_LENGTH_MAX) return false

@@ -1,7 +1,7 @@
 // Records client events in the journal: each session's address, its users, and when its client was last active.
 
 import { type AclSchemes, type Identity, type Session, whoAmI } from '@tskeeper/core'
-import type { Journal } from '@tskeeper/history/journal'
+import type { EventJournal } from '@tskeeper/history/event-journal'
 import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -16,11 +16,11 @@ const USERS_MAX = 8
 const USER_LENGTH_MAX = 256
 
 export class SessionJournal {
-  private readonly journal: Journal
+  private readonly journal: EventJournal
   private readonly schemes: AclSchemes
   private readonly clock: Clock
 
-  constructor(journal: Journal, schemes: AclSchemes, clock: Clock) {
+  constructor(journal: EventJournal, schemes: AclSchemes, clock: Clock) {
     this.journal = journal
     this.schemes = schemes
     this.clock = clock

@@ -1,4 +1,4 @@
-import type { Journal } from '@tskeeper/history/journal'
+import type { EventJournal } from '@tskeeper/history/event-journal'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -48,7 +48,7 @@ export interface ServerDeps extends StartOptions {
   /** Null if the configuration does not enable the audit log. */
   readonly auditLog: AuditLog | null
   /** Null if the journal is disabled. */
-  readonly journal: Journal | null
+  readonly journal: EventJournal | null
   readonly ownFiles: PinnedFiles
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null

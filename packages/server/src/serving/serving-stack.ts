@@ -12,7 +12,7 @@ import {
   type Steps,
   YIELD_TO_EVENT_LOOP,
 } from '@tskeeper/core'
-import type { Journal } from '@tskeeper/history/journal'
+import type { EventJournal } from '@tskeeper/history/event-journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
 import { IncrementalReplies } from '../connections/incremental-replies.ts'
@@ -51,7 +51,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   /** Null if the server keeps no audit log. */
   readonly auditLog: AuditLog | null
   /** Null if the journal is disabled. */
-  readonly journal: Journal | null
+  readonly journal: EventJournal | null
   readonly database: Database
   /** The server id, which becomes the top byte of its session ids. */
   readonly serverId: number

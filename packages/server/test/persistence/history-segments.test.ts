@@ -1,14 +1,14 @@
 // The history that a member keeps when a snapshot replaces its tree, and how queries handle the resulting gap.
 
+import type { Reader } from '@tskeeper/history/change-access-filter'
 import { storyPieces } from '@tskeeper/history/explanation-text'
 import { historySegments } from '@tskeeper/history/history-segments'
 import { openHistory } from '@tskeeper/history/history-source'
 import { explainNode, isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem } from '@tskeeper/history/query'
-import type { Reader } from '@tskeeper/history/readable-changes'
 import { RestorableRangeSearch } from '@tskeeper/history/restorable-range'
-import { segmentRetentionHours } from '@tskeeper/history/retention'
+import { historySegmentRetentionHours } from '@tskeeper/history/retention'
 import { answer } from '@tskeeper/history/run-query'
 import { compareMoments } from '@tskeeper/history/tree-difference'
 import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
@@ -257,9 +257,9 @@ test('an archive has a gap if the snapshot of a new epoch holds a write that it 
 test('an earlier part outlasts the retention while it has the last write before that period', async () => {
   const disk = await catchUp(memberWith(OWN), OWN)
   const store = { disk, directories: locateDirectories('/data', '/data'), clock: { nowMs: () => timeOf(EPOCH) + 5 * 3_600_000 } }
-  expect(segmentRetentionHours(store, 1)).toBe(5)
+  expect(historySegmentRetentionHours(store, 1)).toBe(5)
   putLog(disk, EPOCH + 4, logBytes([set(EPOCH + 4, '/a')]))
-  expect(segmentRetentionHours(store, 1)).toBe(1)
+  expect(historySegmentRetentionHours(store, 1)).toBe(1)
 })
 
 test('a Snappy snapshot that ends inside a block does not count as restorable, because it cannot be loaded', async () => {

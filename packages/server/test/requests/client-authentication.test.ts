@@ -1,4 +1,4 @@
-import { listJournals } from '@tskeeper/history/journal'
+import { listJournalFiles } from '@tskeeper/history/event-journal'
 import { ByteWriter, ErrorCode, Op, utf8Bytes, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { bareRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
@@ -40,7 +40,7 @@ test('the journal records the first eight users of a connection with truncated n
   const client = server.connect()
   for (let count = 0; count < 100; count++) logIn(server, client, `${count >> 1}`.padEnd(1000, 'u'))
   await server.stop()
-  const [path = ''] = listJournals(server.disk, '/data/version-2')
+  const [path = ''] = listJournalFiles(server.disk, '/data/version-2')
   const text = new TextDecoder().decode(server.disk.readFile(path))
   expect(text.match(/"event":"login"/g)).toHaveLength(8)
   expect(text.length).toBeLessThan(12_000)

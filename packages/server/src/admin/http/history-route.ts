@@ -1,5 +1,5 @@
 // `/history?question=...`: the history queries of commands such as `tskeeper why --admin`. The caller sees only what
-// `readable-changes.ts` in the history package allows.
+// `change-access-filter.ts` in the history package allows.
 
 import type { Moment } from '@tskeeper/history/point-in-time'
 import type { Question } from '@tskeeper/history/query'

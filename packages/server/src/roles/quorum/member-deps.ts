@@ -1,4 +1,4 @@
-import type { Journal } from '@tskeeper/history/journal'
+import type { EventJournal } from '@tskeeper/history/event-journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { Replica } from '../../persistence/replica.ts'
@@ -20,7 +20,7 @@ export interface MemberDeps {
   readonly replica: Replica
   readonly endpoints: Endpoints
   readonly auditLog: AuditLog | null
-  readonly journal: Journal | null
+  readonly journal: EventJournal | null
   readonly serverId: number
   readonly membership: EnsembleMembership
   /** Called on a fatal error. The server must stop. */

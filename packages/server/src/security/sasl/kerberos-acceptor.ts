@@ -1,7 +1,7 @@
 // Accepts Kerberos logins. Steps wait here instead of in the library's process, so that those of closed connections can be dropped,
 // and so that a burst of logins on one port does not delay the logins on another.
 
-import { copyText, truncateMiddle } from '@tskeeper/history/truncate-text'
+import { copyStringUnshared, truncateMiddle } from '@tskeeper/history/truncate-text'
 import { SaslError } from '@tskeeper/protocol/sasl'
 import type { KerberosLibrary, ServiceKey } from './kerberos-package.ts'
 import { type SaslServerExchange, type SaslToken, TemporarySaslError } from './mechanism.ts'
@@ -76,6 +76,6 @@ export class KerberosAcceptor {
 
 /** Rethrows an error of the Kerberos library as a `SaslError`. */
 export function throwSaslError(error: Error & { readonly isTemporary?: boolean }): never {
-  const reason = copyText(truncateMiddle(error.message, REASON_LENGTH_MAX))
+  const reason = copyStringUnshared(truncateMiddle(error.message, REASON_LENGTH_MAX))
   throw error.isTemporary === true ? new TemporarySaslError(reason) : new SaslError(reason)
 }

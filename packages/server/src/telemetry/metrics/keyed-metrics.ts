@@ -1,4 +1,4 @@
-import { copyText } from '@tskeeper/history/truncate-text'
+import { copyStringUnshared } from '@tskeeper/history/truncate-text'
 import { SET_PRECISION_BITS, Summary } from './summary.ts'
 
 /** The maximum number of keys in a set. Clients choose the names, so without a limit they could exhaust the memory. */
@@ -52,7 +52,7 @@ export function keyOrOverflow(known: ReadonlyMap<string, unknown>, key: string):
   if (key.length > KEY_LENGTH_MAX) return OVERFLOW_KEY
   const name = metricKey(key)
   if (known.has(name)) return name
-  return known.size < SET_KEYS_MAX ? copyText(name) : OVERFLOW_KEY
+  return known.size < SET_KEYS_MAX ? copyStringUnshared(name) : OVERFLOW_KEY
 }
 
 /**

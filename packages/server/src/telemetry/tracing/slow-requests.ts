@@ -1,7 +1,7 @@
 // Keeps the slowest requests until the exporter takes them. This must stay cheap on an overloaded server where every request is
 // slow, so callers check `wants`, a single comparison, before they build a `SlowRequest`.
 
-import { copyText } from '@tskeeper/history/truncate-text'
+import { copyStringUnshared } from '@tskeeper/history/truncate-text'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, errorName, opName, standsFor } from '@tskeeper/protocol/server'
 import type { TracingSettings } from '../../config/tracing-settings.ts'
@@ -115,6 +115,6 @@ export class SlowRequests {
 
 function beginningOf(path: string, depth: number): string {
   const names = path.slice(0, PATH_LENGTH_MAX).split('/', depth + 1)
-  // Truncation can split a surrogate pair, and a collector might then reject the whole batch. `copyText` repairs such a pair.
-  return copyText(names.join('/'))
+  // Truncation can split a surrogate pair, and a collector might then reject the whole batch. `copyStringUnshared` repairs such a pair.
+  return copyStringUnshared(names.join('/'))
 }

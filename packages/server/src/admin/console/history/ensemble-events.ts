@@ -2,8 +2,8 @@
 
 import type { EnsemblePast } from '@tskeeper/history/ensemble-events'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { incidentsOf, type ServerTrouble } from '@tskeeper/history/server-incidents'
-import { clientsOf, entriesBySession } from '@tskeeper/history/session-clients'
+import { incidentsFromJournal, type ServerTrouble } from '@tskeeper/history/server-incidents'
+import { clientsOf, journalEntriesBySession } from '@tskeeper/history/session-clients'
 import type { EndedSession, EventKind, TimelineReply } from '../api.ts'
 import { findExpiryCause } from './expiry-cause.ts'
 import { clientView } from './history-views.ts'
@@ -64,7 +64,7 @@ function belongsTo(event: Draft, server: number, timeMs: number): boolean {
 function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draft> {
   const drafts = new Map<ServerTrouble, Draft>()
   let leaderless: { readonly event: Draft; readonly toMs: number | null } | null = null
-  for (const incident of withoutShutdowns(incidentsOf(entries))) {
+  for (const incident of withoutShutdowns(incidentsFromJournal(entries))) {
     const { server, ...kind } = incident
     const { type, fromMs, toMs } = kind
     const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < TOGETHER_MS
@@ -114,7 +114,7 @@ function attachExpiredSessions(
   incidents: ReadonlyMap<ServerTrouble, Draft>,
 ): Draft[] {
   const drafts: Draft[] = []
-  const journalBySession = entriesBySession(entries)
+  const journalBySession = journalEntriesBySession(entries)
   const surroundings = {
     incidents: [...incidents.keys()],
     joins: entries.filter((entry) => entry.event === 'joined'),

@@ -5,7 +5,7 @@ import type { ChangePageRequest } from '@tskeeper/history/change-page'
 import { storyPieces } from '@tskeeper/history/explanation-text'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { withJournal } from '@tskeeper/history/node-explanation'
-import { entriesBySession } from '@tskeeper/history/session-clients'
+import { journalEntriesBySession } from '@tskeeper/history/session-clients'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
 import {
@@ -42,7 +42,7 @@ async function readHistory(deps: ConsoleDeps, members: MemberQueryClient, call: 
   const { page, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))
   const { entries, absent } = sessions.length === 0 ? { entries: [], absent: [] } : await gatherJournals(members, call, sessions)
-  const journalBySession = entriesBySession(entries)
+  const journalBySession = journalEntriesBySession(entries)
   const { changes, reach, gaps, ...rest } = page
   return {
     ...rest,

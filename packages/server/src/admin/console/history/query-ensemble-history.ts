@@ -1,4 +1,4 @@
-import { combineAnswers, isWhole } from '@tskeeper/history/combine-results'
+import { combineAnswers, isWhole } from '@tskeeper/history/merge-member-results'
 import type { Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'

@@ -1,5 +1,5 @@
 import { maskAcl } from '@tskeeper/core'
-import type { Answer } from '@tskeeper/history/combine-results'
+import type { Answer } from '@tskeeper/history/merge-member-results'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { formatResultLine, parseAnswerLine } from '@tskeeper/history/result-json'
 import type { ConsoleDeps, ReadOnlyCall } from '../api-call.ts'

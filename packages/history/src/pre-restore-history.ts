@@ -3,10 +3,10 @@
 import { nearestExistingPath } from '@tskeeper/core'
 import { parentPath } from '@tskeeper/protocol/server'
 import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
-import { directoriesOf } from './history-segments.ts'
+import type { Reader } from './change-access-filter.ts'
+import { dataDirectoriesOfSource } from './history-segments.ts'
 import { type HistorySource, openHistory } from './history-source.ts'
 import { PastTree } from './past-tree.ts'
-import type { Reader } from './readable-changes.ts'
 
 export interface ReplacedFolder {
   /** The folder to use as `dataDir`, and the one for `dataLogDir` if the logs are separate. */
@@ -22,19 +22,21 @@ export interface ReplacedHistory extends ReplacedFolder {
 }
 
 /** The folder with the data that the last restore replaced; null if there is none. */
-export function lastReplacedFolder(source: HistorySource): ReplacedFolder | null {
-  const folder = listQuarantineFolders(source.disk, directoriesOf(source)).findLast(({ name }) => /-restore(-\d+)?$/.test(name))
+export function lastPreRestoreFolder(source: HistorySource): ReplacedFolder | null {
+  const folder = listQuarantineFolders(source.disk, dataDirectoriesOfSource(source)).findLast(({ name }) =>
+    /-restore(-\d+)?$/.test(name),
+  )
   const [path, logPath = null] = folder?.paths ?? []
   return folder === undefined || path === undefined ? null : { path, logPath, replacedMs: folder.createdMs }
 }
 
-/** Like `lastReplacedFolder`, but also tells whether `path` existed. Null if the reader was not allowed to list its parent then. */
-export async function findReplacedHistory(
+/** Like `lastPreRestoreFolder`, but also tells whether `path` existed. Null if the reader was not allowed to list its parent then. */
+export async function findPreRestoreHistory(
   source: HistorySource,
   path: string,
   reader: Reader | null,
 ): Promise<ReplacedHistory | null> {
-  const folder = lastReplacedFolder(source)
+  const folder = lastPreRestoreFolder(source)
   if (folder === null) return null
   const tree = await PastTree.open(openHistory(source.disk, folder.path, folder.logPath), null)
   const above = nearestExistingPath(parentPath(path), (each) => tree.acl(each) !== null)

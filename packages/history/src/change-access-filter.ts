@@ -4,13 +4,13 @@
 
 import { maskAcl } from '@tskeeper/core'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'
-import type { Change } from './change.ts'
 import { historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
-import { gapsWithin } from './log-gaps.ts'
+import { logGapsInRange } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import { NodeHistory } from './node-history.ts'
-import { type NodeOrigin, snapshotsWithEndZxid } from './node-origin.ts'
 import { PastTree } from './past-tree.ts'
+import { type NodeOrigin, snapshotsWithEndZxid } from './snapshot-node-lookup.ts'
 
 /** An ACL and the zxid at which it took effect. */
 export interface ListInForce {
@@ -45,7 +45,7 @@ export interface Reader {
 }
 
 /** Filters changes by a reader's permissions. The caller must call `close`. */
-export class ReadableChanges {
+export class ChangeAccessFilter {
   private readonly source: HistorySource
   private readonly top: string
   private readonly reader: Reader | null
@@ -162,7 +162,7 @@ export class ReadableChanges {
   /** Whether the logs lack transactions between these two, any of which may have changed an ACL. */
   private hasGap(fromZxid: number, toZxid: number): boolean {
     while (this.readZxid > fromZxid) this.readOne()
-    return gapsWithin(this.history.gaps, fromZxid, toZxid).length > 0
+    return logGapsInRange(this.history.gaps, fromZxid, toZxid).length > 0
   }
 
   private readOne(): void {
@@ -181,7 +181,7 @@ export class ReadableChanges {
    */
   private async listBeforeLogs(path: string, zxid: number): Promise<readonly Acl[] | null> {
     const afterZxid = this.history.gaps.find((gap) => gap.afterZxid < zxid)?.afterZxid ?? -1
-    if (this.earliest?.afterZxid !== afterZxid) this.earliest = { afterZxid, tree: earliestTree(this.source, afterZxid) }
+    if (this.earliest?.afterZxid !== afterZxid) this.earliest = { afterZxid, tree: earliestTreeAfterGap(this.source, afterZxid) }
     const tree = await this.earliest.tree
     const lists = this.lists.get(path) ?? []
     const oldest = lists[firstUpTo(lists, afterZxid) - 1]
@@ -191,7 +191,7 @@ export class ReadableChanges {
 }
 
 /** The oldest tree after the gap that follows `afterZxid`, or of the whole history for -1. */
-export async function earliestTree(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
+export async function earliestTreeAfterGap(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
   if (afterZxid < 0 && historySegments(source).length === 1) return PastTree.earliest(source)
   const zxid = firstTreeAfter(source, afterZxid)
   try {
@@ -210,7 +210,7 @@ function firstTreeAfter(source: HistorySource, afterZxid: number): number {
  * The last zxid for which ACLs may be unknown, so that a restricted reader may miss changes; null if the search did not go back
  * that far. The result must depend only on the files. If it depended on hidden changes, it would reveal unreadable nodes.
  */
-export function unknownAclsUpTo(source: HistorySource, { gaps, reach }: NodeHistory, sinceZxid: number): number | null {
+export function lastZxidWithUnknownAcls(source: HistorySource, { gaps, reach }: NodeHistory, sinceZxid: number): number | null {
   const zxid = firstTreeAfter(source, gaps[0]?.afterZxid ?? -1)
   return reach === null || zxid < Math.max(reach.zxid, sinceZxid) ? null : Math.min(zxid, Number.MAX_SAFE_INTEGER)
 }

@@ -2,7 +2,7 @@ import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../protocol/test/basics/recording-logger.ts'
-import { Journal, listJournals } from '../src/journal.ts'
+import { EventJournal, listJournalFiles } from '../src/event-journal.ts'
 import type { JournalEvent } from '../src/journal-event.ts'
 import { readJournals, type ServerEntry } from '../src/journal-reader.ts'
 import { clientsOf } from '../src/session-clients.ts'
@@ -20,9 +20,9 @@ class Fixture {
     this.disk.scheduleCall = this.disk.scheduleSync = (done) => this.timers.soon(done)
   }
 
-  journal(fileBytes?: number): Journal {
+  journal(fileBytes?: number): EventJournal {
     const { disk, clock, timers, logger } = this
-    return new Journal({
+    return new EventJournal({
       disk,
       directory: DIRECTORY,
       server: 2,
@@ -47,7 +47,7 @@ test('events are written in the background once the journal is open, with the id
   const journal = fixture.journal()
   journal.record({ event: 'start', server: 2, version: '1' })
   fixture.timers.run()
-  expect(listJournals(fixture.disk, DIRECTORY)).toEqual([])
+  expect(listJournalFiles(fixture.disk, DIRECTORY)).toEqual([])
   fixture.clock.advance(5)
   journal.open()
   journal.record(connected('0x1', 'a:1'))
@@ -65,14 +65,14 @@ test('after a restart the journal appends to the same file, even after an incomp
   first.open()
   first.record(connected('0x1', 'a:1'))
   first.close()
-  const [path = ''] = listJournals(fixture.disk, DIRECTORY)
+  const [path = ''] = listJournalFiles(fixture.disk, DIRECTORY)
   const file = fixture.disk.open(path, 'update')
   file.truncate(file.size() - 9)
   const second = fixture.journal()
   second.open()
   second.record(connected('0x1', 'b:2', false))
   second.close()
-  expect(listJournals(fixture.disk, DIRECTORY)).toEqual([path])
+  expect(listJournalFiles(fixture.disk, DIRECTORY)).toEqual([path])
   expect(fixture.entries('0x1').map((entry) => ('client' in entry ? entry.client : entry.event))).toEqual(['server', 'b:2'])
 })
 
@@ -86,7 +86,7 @@ test('old files make room for new ones', () => {
     journal.record({ event: 'looking', why: `${count} ${long}` })
     fixture.timers.run()
   }
-  const paths = listJournals(fixture.disk, DIRECTORY)
+  const paths = listJournalFiles(fixture.disk, DIRECTORY)
   expect(paths.length).toBe(16)
   const entries = fixture.entries().filter(({ event }) => event === 'looking')
   expect(entries.length).toBeGreaterThan(40)
@@ -148,7 +148,7 @@ test('the files stay within 64 MiB even with writes of the maximum size', () => 
     fixture.clock.advance(1000)
     for (let line = 0; line < 330; line++) journal.record({ event: 'over-quota', path: '€'.repeat(1000) })
     fixture.timers.run()
-    const sizes = listJournals(fixture.disk, DIRECTORY).map((path) => fixture.disk.size(path))
+    const sizes = listJournalFiles(fixture.disk, DIRECTORY).map((path) => fixture.disk.size(path))
     largest = Math.max(
       largest,
       sizes.reduce((sum, size) => sum + size, 0),

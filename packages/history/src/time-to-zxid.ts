@@ -26,20 +26,22 @@ const POLL_MS = 50
 /** The first transaction of the logs; null if there is none. */
 export function firstLoggedTransaction(source: HistorySource): HistoryPoint | null {
   for (const { path } of historySegments(source).flatMap(({ logs }) => logs)) {
-    const first = runNow(firstInLog(source.disk, path))
+    const first = runNow(firstTransactionInLogFile(source.disk, path))
     if (first !== null) return first
   }
   return null
 }
 
 /** The first transaction of a log; null if the log is empty or that entry is corrupt. */
-export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
+export function* firstTransactionInLogFile(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
   const first = (yield* io(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
   return first instanceof CorruptLogError ? null : first
 }
 
 /** Returns a function that tells whether transactions are missing between two adjacent log entries. */
-export function* gapFinder(segments: readonly HistorySegment[]): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
+export function* createLogGapDetector(
+  segments: readonly HistorySegment[],
+): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
   const epochGaps: EpochGaps[] = []
   for (const { disk, snapshotDirectory } of segments)
     epochGaps.push(new EpochGaps(disk, snapshotDirectory, [], yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)))
@@ -96,7 +98,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   // Only an ensemble member can be outdated. A standalone server commits all that it logs, and misses nothing while it is down.
   const isOutdated = isSilent(source) && source.disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
   const segments = historySegments(source)
-  const isGap = runNow(gapFinder(segments))
+  const isGap = runNow(createLogGapDetector(segments))
   const nowMs = source.clock?.nowMs() ?? Number.POSITIVE_INFINITY
   const search = new MomentSearch(moment ?? { zxid: ZXID_MAX }, nowMs + SKEW_MAX_MS)
   search.run(source.disk, segments)
@@ -162,7 +164,7 @@ class MomentSearch {
    */
   run(disk: Disk, segments: readonly HistorySegment[]): void {
     const files = segments.flatMap(({ logs, lastZxid }) =>
-      logs.map(({ path }) => ({ path, lastZxid, first: runNow(firstInLog(disk, path)) })),
+      logs.map(({ path }) => ({ path, lastZxid, first: runNow(firstTransactionInLogFile(disk, path)) })),
     )
     const isLater = files.map(({ first }) => (first === null ? null : isAfter(first, this.moment)))
     const holds = (index: number): boolean =>

@@ -32,7 +32,7 @@ export interface Change {
 }
 
 /** The transaction's changes to the paths that match `wanted`, in execution order. */
-export function changesOf({ header, body }: Transaction, wanted: EncodedPathMatcher): Change[] {
+export function nodeChangesOfTransaction({ header, body }: Transaction, wanted: EncodedPathMatcher): Change[] {
   const { zxid, time: timeMs, clientId: sessionId } = header
   const changes: Change[] = []
   const add = (path: string | null, deed: Deed | null): void => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Answer, combineAnswers } from '../src/combine-results.ts'
+import { type Answer, combineAnswers } from '../src/merge-member-results.ts'
 
 const reach = { zxid: 1, timeMs: 0 }
 const change = (zxid: number) => ({ zxid, part: 0, deed: { type: 'deleted' } })

@@ -31,7 +31,7 @@ const PAUSE_MIN_MS = 1000
 /** At most one quota event is recorded per interval. */
 const QUOTA_INTERVAL_MS = 60_000
 
-export interface JournalDeps {
+export interface EventJournalDeps {
   readonly disk: Disk
   /** The log directory. */
   readonly directory: string
@@ -44,10 +44,10 @@ export interface JournalDeps {
   readonly fileBytes?: number
 }
 
-export class Journal {
+export class EventJournal {
   /** Why the journal is off, or null. */
   problem: string | null = null
-  private readonly deps: JournalDeps
+  private readonly deps: EventJournalDeps
   private readonly queue = new DiskQueue()
   private lines: string[] = []
   private waitingBytes = 0
@@ -66,7 +66,7 @@ export class Journal {
   private isWritingHeartbeat = false
   private lastQuotaMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: JournalDeps) {
+  constructor(deps: EventJournalDeps) {
     this.deps = deps
     this.fileBytesMax = deps.fileBytes ?? FILE_BYTES
   }
@@ -90,7 +90,7 @@ export class Journal {
   /** Records a start or a stop, together with the newest log. If that changes after a stop, another server has used the directory. */
   recordRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
     try {
-      this.record({ ...event, log: newestLog(this.deps.disk, this.deps.directory) })
+      this.record({ ...event, log: newestLogStartZxid(this.deps.disk, this.deps.directory) })
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.record(event)
@@ -258,12 +258,12 @@ function boundTexts(_key: string, value: unknown): unknown {
 }
 
 /** The first zxid of the newest log; 0 if there is none. Every server, Apache's too, begins a new log after its start. */
-export function newestLog(disk: Disk, directory: string): number {
+export function newestLogStartZxid(disk: Disk, directory: string): number {
   return listFilesWithPrefix(disk, directory, LOG_PREFIX).reduce((newest, { zxid }) => Math.max(newest, zxid), 0)
 }
 
 /** The paths of the journal files in a directory, oldest first. */
-export function listJournals(disk: Disk, directory: string): string[] {
+export function listJournalFiles(disk: Disk, directory: string): string[] {
   return runNow(journalPaths(disk, directory))
 }
 

@@ -4,7 +4,7 @@ import { Op, type Transaction } from '@tskeeper/protocol/server'
 import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
 import { expect, test } from 'vitest'
 import type { HistorySource } from '../src/history-source.ts'
-import { resolveMoment, resolveQueryMoment } from '../src/log-times.ts'
+import { resolveMoment, resolveQueryMoment } from '../src/time-to-zxid.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const HOUR = 3600

@@ -1,9 +1,9 @@
 // Merges the answers of several members to the same query. Each member has already checked the reader's permissions.
 
 import { epochStart } from '@tskeeper/protocol/basics'
-import type { Change } from './change.ts'
 import type { ChangePage } from './change-page.ts'
-import { commonGaps, type Gap, gapsWithin } from './log-gaps.ts'
+import { type Gap, intersectLogGaps, logGapsInRange } from './log-gaps.ts'
+import type { Change } from './node-change.ts'
 import type { NodeStory } from './node-explanation.ts'
 import type { HistoryPoint } from './point-in-time.ts'
 import type { AnswerItem, Question } from './query.ts'
@@ -116,7 +116,7 @@ function combineExplanations(left: NodeStory, right: NodeStory): NodeStory {
   const [leftZxid = -1, rightZxid = -1] = [left.last?.zxid, right.last?.zxid]
   const isFuller = left.created === null && (right.created !== null || zxidOf(right.reach) < zxidOf(left.reach))
   const [story, other] = rightZxid > leftZxid || (rightZxid === leftZxid && isFuller) ? [right, left] : [left, right]
-  return { ...story, gaps: commonGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
+  return { ...story, gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
 }
 
 /** Merges two lists of changes, newest first. For each transaction it takes the list that shows more of its changes. */
@@ -136,8 +136,8 @@ function remainingGaps<Each extends Gap>(
   [rightGaps, rightBeginZxid]: readonly [readonly Each[], number],
 ): Each[] {
   const gaps = [
-    ...commonGaps(leftGaps, [...rightGaps, before(rightBeginZxid)]),
-    ...commonGaps(rightGaps, [before(leftBeginZxid)]),
+    ...intersectLogGaps(leftGaps, [...rightGaps, before(rightBeginZxid)]),
+    ...intersectLogGaps(rightGaps, [before(leftBeginZxid)]),
   ]
   return gaps.sort((one, other) => other.afterZxid - one.afterZxid)
 }
@@ -154,11 +154,11 @@ function combinePages(left: ChangePage, right: ChangePage): ChangePage {
   // A member's hidden count drops by the changes in its range that the other member shows.
   const stillHidden = (page: ChangePage): number => {
     const lacking = [...page.gaps, before(zxidOf(page.reach))]
-    const held = changes.filter(({ zxid, isBeforeLogs }) => !isBeforeLogs && gapsWithin(lacking, zxid - 1, zxid).length === 0)
+    const held = changes.filter(({ zxid, isBeforeLogs }) => !isBeforeLogs && logGapsInRange(lacking, zxid - 1, zxid).length === 0)
     return page.next?.zxid === next?.zxid ? page.hiddenCount + logged(page).length - held.length : 0
   }
   const hiddenCount = Math.max(0, stillHidden(left), stillHidden(right))
-  const ofPage = gapsWithin(gaps, next?.zxid ?? -1, Number.POSITIVE_INFINITY)
+  const ofPage = logGapsInRange(gaps, next?.zxid ?? -1, Number.POSITIVE_INFINITY)
   return { changes, next, hiddenCount, gaps: ofPage, hasGaps: ofPage.length > 0, reach: older.reach }
 }
 
@@ -184,7 +184,7 @@ function combineChanges(countMax: number | null, afterZxid: number, left: Answer
   return [
     ...changes.map((change) => ({ item: 'change', change }) as const),
     ...itemsOf(older, 'origin'),
-    ...gapsWithin(gaps, fromZxid, Number.POSITIVE_INFINITY).map((gap) => ({ item: 'gap', gap }) as const),
+    ...logGapsInRange(gaps, fromZxid, Number.POSITIVE_INFINITY).map((gap) => ({ item: 'gap', gap }) as const),
     ...sessions.values(),
     ...(hasUnknownAcls ? [{ item: 'unknown-acls', zxid: knownZxid - 1 } as const] : []),
     ...itemsOf(older, 'reach'),

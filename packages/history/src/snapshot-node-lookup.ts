@@ -25,7 +25,7 @@ export interface NodeOrigin {
 }
 
 /** A node in a snapshot. */
-export interface StoredNode extends NodeOrigin {
+export interface NodeInSnapshot extends NodeOrigin {
   readonly changed: NonNullable<NodeOrigin['changed']>
   readonly aclVersion: number
 }
@@ -54,13 +54,17 @@ export function snapshotsWithEndZxid(source: HistorySource): SnapshotWithEndZxid
  */
 export async function findOrigin(source: HistorySource, path: string, logsBegin: number): Promise<NodeOrigin | null> {
   const [oldest] = snapshotsWithEndZxid(source)
-  const node = oldest === undefined ? null : await readStoredNode(source, oldest, path)
+  const node = oldest === undefined ? null : await readNodeFromSnapshot(source, oldest, path)
   if (node === null || node.created.zxid >= logsBegin) return null
   return { acl: node.acl, created: node.created, changed: node.changed.zxid >= logsBegin ? null : node.changed }
 }
 
 /** Reads one node from a snapshot, or returns null if it is missing. Throws `CorruptSnapshotError`. */
-export async function readStoredNode({ disk }: HistorySource, snapshot: StoredFile, path: string): Promise<StoredNode | null> {
+export async function readNodeFromSnapshot(
+  { disk }: HistorySource,
+  snapshot: StoredFile,
+  path: string,
+): Promise<NodeInSnapshot | null> {
   const target = new OneNodeTarget(path === '/' ? '' : path)
   await loadSnapshot(disk, snapshot, target)
   const { stat, data } = target
