@@ -34,7 +34,7 @@ export interface KerberosDefaults {
   readonly keytab: string
 }
 
-export interface EstablishedContext {
+export interface EstablishedGssContext {
   /** The client's principal, with its realm. */
   readonly principal: string
   /** The token for the other side. It is empty if the client did not ask for mutual authentication. */
@@ -42,7 +42,7 @@ export interface EstablishedContext {
   readonly context: Uint8Array
 }
 
-export interface Login extends EstablishedContext {
+export interface KerberosClientLogin extends EstablishedGssContext {
   /** The time since the ticket was obtained from a keytab. Null with a ticket cache. */
   readonly ticketAgeMs: number | null
 }
@@ -51,8 +51,8 @@ export interface HelperCalls {
   defaults(): KerberosDefaults
   keytabEntries(keytab: string | undefined): KeytabEntry[]
   /** Verifies a client's ticket, and wraps `offer` as the first message of the new context. */
-  accept(key: ServiceKey, token: Uint8Array, offer: Uint8Array): EstablishedContext & { readonly offer: Uint8Array }
-  initiate(credentials: Credentials, service: string): Promise<Login>
+  accept(key: ServiceKey, token: Uint8Array, offer: Uint8Array): EstablishedGssContext & { readonly offer: Uint8Array }
+  initiate(credentials: Credentials, service: string): Promise<KerberosClientLogin>
   /** Returns the number of milliseconds until the ticket should be renewed. */
   prepare(credentials: Credentials, service: string, isRejected: boolean): Promise<number>
   wrap(context: Uint8Array, message: Uint8Array): Uint8Array

@@ -6,7 +6,7 @@
 //     client: its choice and the authorization id, wrapped
 
 import type { HelperProcess } from './helper-process.ts'
-import type { Credentials, EstablishedContext, ServiceKey } from './helper-protocol.ts'
+import type { Credentials, EstablishedGssContext, ServiceKey } from './helper-protocol.ts'
 import { KerberosError } from './kerberos-error.ts'
 
 type Helper = Pick<HelperProcess, 'call'>
@@ -41,7 +41,7 @@ export class GssapiServer implements ServerExchange {
   principal: string | null = null
   private readonly helper: Helper
   private readonly key: ServiceKey
-  private accepted: EstablishedContext | null = null
+  private accepted: EstablishedGssContext | null = null
   /** The offer of security layers, held until the client has replied to the mutual authentication token. */
   private heldOffer: Uint8Array | null = null
 
@@ -86,7 +86,7 @@ export class GssapiClient implements ClientExchange {
   private readonly helper: Helper
   private readonly credentials: Credentials
   private readonly service: string
-  private initiated: EstablishedContext | null = null
+  private initiated: EstablishedGssContext | null = null
   private hasChosen = false
   private ticketObtainedAt: number | null = null
 

@@ -44,7 +44,7 @@ const INITIATOR: typeof COMMON = [
   [BASE + 210, KEYTAB], // KRB5_PREAUTH_FAILED
 ]
 
-const REMEDIES: Record<Role, ReadonlyMap<number, string>> = {
+const REMEDIES: Record<GssapiRole, ReadonlyMap<number, string>> = {
   acceptor: new Map([
     ...COMMON,
     [BASE + 31, SERVICE_KEY], // KRB_AP_ERR_BAD_INTEGRITY
@@ -82,10 +82,10 @@ const NO_FITTING_KEY = [
 /** The library has found no key that decrypts a ticket. */
 export class KeyMismatch extends KerberosError {}
 
-export type Role = 'acceptor' | 'keytabInitiator' | 'cacheInitiator'
+export type GssapiRole = 'acceptor' | 'keytabInitiator' | 'cacheInitiator'
 
 /** `code` is a minor status of GSSAPI or an error code of libkrb5, and `cause` is the library's text for it. */
-export function kerberosErrorOf(role: Role, action: string, code: number, cause: string): KerberosError {
+export function kerberosErrorOf(role: GssapiRole, action: string, code: number, cause: string): KerberosError {
   const remedy = REMEDIES[role].get(code)
   return new (NO_FITTING_KEY.includes(code) ? KeyMismatch : KerberosError)(
     `cannot ${action}: ${cause}${remedy === undefined ? '' : `; ${remedy}`}`,

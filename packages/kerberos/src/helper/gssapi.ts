@@ -1,10 +1,16 @@
 // Calls GSSAPI (RFC 2744), with MIT's extension for credential stores. Each method releases everything that it acquires.
 
 import { isUtf8 } from 'node:buffer'
-import type { EstablishedContext, ServiceKey } from '../helper-protocol.ts'
+import type { EstablishedGssContext, ServiceKey } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
-import { kerberosErrorOf, type Role } from './error-hints.ts'
-import { callInThreadPool, type Library, type NativeFunction, type OutParameter, type Pointer } from './library.ts'
+import { type GssapiRole, kerberosErrorOf } from './error-hints.ts'
+import {
+  callInThreadPool,
+  type NativeFunction,
+  type NativeLibrary,
+  type NativePointer,
+  type OutParameter,
+} from './native-library.ts'
 
 const GSS_S_COMPLETE = 0
 const GSS_S_CREDENTIALS_EXPIRED = 11 << 16
@@ -46,13 +52,13 @@ const PROTOTYPES = {
 
 interface OutputBuffer {
   length: number
-  value: Pointer
+  value: NativePointer
 }
 
 /** Where a credential comes from, with MIT's keys: `keytab`, `client_keytab` and `ccache`. */
 export type CredentialStore = Readonly<Record<string, string | undefined>>
 
-export interface InitiatedContext extends EstablishedContext {
+export interface InitiatedGssContext extends EstablishedGssContext {
   /** The service's principal, with its realm. */
   readonly service: string
   /** The remaining life of the ticket. */
@@ -60,14 +66,14 @@ export interface InitiatedContext extends EstablishedContext {
 }
 
 export class Gssapi {
-  private readonly library: Library
+  private readonly library: NativeLibrary
   private readonly native: Record<keyof typeof PROTOTYPES, NativeFunction>
-  private readonly mechanism: Pointer
+  private readonly mechanism: NativePointer
   /** The allowed GSSAPI mechanisms: only Kerberos, so that a client cannot choose another installed one, such as NTLM. */
-  private readonly mechanisms: Pointer
-  private readonly principalType: Pointer
+  private readonly mechanisms: NativePointer
+  private readonly principalType: NativePointer
 
-  constructor(library: Library) {
+  constructor(library: NativeLibrary) {
     this.library = library
     library.struct('gss_buffer', { length: 'size_t', value: 'void *' })
     library.struct('gss_key_value', { key: 'const char *', value: 'const char *' })
@@ -84,9 +90,9 @@ export class Gssapi {
     ticket: Uint8Array,
     offer: Uint8Array,
     anyKeyOf?: string,
-  ): EstablishedContext & { offer: Uint8Array } {
+  ): EstablishedGssContext & { offer: Uint8Array } {
     const { native } = this
-    const held = new Held(native)
+    const held = new NativeResources(native)
     try {
       const call = this.caller('acceptor', `accept a ticket for ${principal} with ${keytab ?? 'the default keytab'}`)
       const [name, credential, context, client] = [held.name(), held.credential(), held.context(), held.name()]
@@ -117,9 +123,9 @@ export class Gssapi {
     principal: string | undefined,
     store: CredentialStore,
     serviceOf: (client: string) => string,
-  ): Promise<InitiatedContext> {
+  ): Promise<InitiatedGssContext> {
     const { native } = this
-    const held = new Held(native)
+    const held = new NativeResources(native)
     try {
       const source = store['client_keytab'] ?? store['ccache'] ?? 'the default ticket cache'
       // Only tickets from a keytab are kept in memory caches.
@@ -181,9 +187,9 @@ export class Gssapi {
   private withContext(
     exported: Uint8Array,
     action: string,
-    use: (call: Call, context: Pointer, output: OutputBuffer) => void,
+    use: (call: Call, context: NativePointer, output: OutputBuffer) => void,
   ): Uint8Array {
-    const held = new Held(this.native)
+    const held = new NativeResources(this.native)
     try {
       const call = this.caller('acceptor', action)
       const [context, output] = [held.context(), held.buffer()]
@@ -196,14 +202,14 @@ export class Gssapi {
   }
 
   /** Returns a function that calls the library, and throws "cannot ACTION" unless the call is complete. */
-  private caller(role: Role, action: string): Call {
+  private caller(role: GssapiRole, action: string): Call {
     return (run, ...parameters) => {
       const minor: OutParameter<number> = [0]
       this.check(role, action, run(minor, ...parameters), minor)
     }
   }
 
-  private check(role: Role, action: string, major: number, [minor]: OutParameter<number>): void {
+  private check(role: GssapiRole, action: string, major: number, [minor]: OutParameter<number>): void {
     if (major === GSS_S_COMPLETE) return
     // The library replaces a minor status of 0 by a number of its own, whose text is "Success".
     const detail = minor === 0 ? '' : this.statusText(minor >>> 0, GSS_C_MECH_CODE)
@@ -234,7 +240,7 @@ export class Gssapi {
 type Call = (run: NativeFunction, ...parameters: unknown[]) => void
 
 /** Output parameters, whose contents are released together. The library ignores those that were never filled. */
-class Held {
+class NativeResources {
   private readonly native: Record<keyof typeof PROTOTYPES, NativeFunction>
   private readonly releases: Array<() => void> = []
 
@@ -242,15 +248,15 @@ class Held {
     this.native = native
   }
 
-  name(): OutParameter<Pointer> {
+  name(): OutParameter<NativePointer> {
     return this.handle(this.native.releaseName)
   }
 
-  credential(): OutParameter<Pointer> {
+  credential(): OutParameter<NativePointer> {
     return this.handle(this.native.releaseCredential)
   }
 
-  context(): OutParameter<Pointer> {
+  context(): OutParameter<NativePointer> {
     return this.handle(this.native.deleteContext, null)
   }
 
@@ -264,8 +270,8 @@ class Held {
     for (const release of this.releases.toReversed()) release()
   }
 
-  private handle(release: NativeFunction, ...parameters: unknown[]): OutParameter<Pointer> {
-    const handle: OutParameter<Pointer> = [null]
+  private handle(release: NativeFunction, ...parameters: unknown[]): OutParameter<NativePointer> {
+    const handle: OutParameter<NativePointer> = [null]
     this.releases.push(() => release([0], handle, ...parameters))
     return handle
   }

@@ -2,7 +2,13 @@
 
 import type { KerberosDefaults, KeytabEntry, ServiceKey } from '../helper-protocol.ts'
 import { kerberosErrorOf } from './error-hints.ts'
-import { callInThreadPool, type Library, type NativeFunction, type OutParameter, type Pointer } from './library.ts'
+import {
+  callInThreadPool,
+  type NativeFunction,
+  type NativeLibrary,
+  type NativePointer,
+  type OutParameter,
+} from './native-library.ts'
 
 const KRB5_KT_END = -1765328202
 const KEYTAB_NAME_BYTES_MAX = 4096
@@ -33,16 +39,16 @@ const PROTOTYPES = {
 }
 
 interface NativeEntry {
-  principal: Pointer
+  principal: NativePointer
   vno: number
   key: { enctype: number }
 }
 
 export class Krb5 {
-  private readonly library: Library
+  private readonly library: NativeLibrary
   private readonly native: Record<keyof typeof PROTOTYPES, NativeFunction>
 
-  constructor(library: Library) {
+  constructor(library: NativeLibrary) {
     this.library = library
     library.struct('krb5_keyblock', { magic: 'int32_t', enctype: 'int32_t', length: 'unsigned int', contents: 'void *' })
     library.struct('krb5_keytab_entry', {
@@ -57,7 +63,7 @@ export class Krb5 {
 
   defaults(): KerberosDefaults {
     return this.withContext((context) => {
-      const found: OutParameter<Pointer> = [null]
+      const found: OutParameter<NativePointer> = [null]
       const realm = this.native.defaultRealm(context, found) === 0 ? this.library.text(found[0]) : null
       this.native.freeDefaultRealm(context, found[0])
       const name = Buffer.alloc(KEYTAB_NAME_BYTES_MAX)
@@ -82,7 +88,7 @@ export class Krb5 {
     const action = `copy the keys of ${principal}`
     return this.withContext((context) => {
       const wanted = principal.includes('@') ? principal : `${principal}@${this.defaults().realm}`
-      const copy: OutParameter<Pointer> = [null]
+      const copy: OutParameter<NativePointer> = [null]
       this.check(context, action, native.resolveKeytab(context, COPIED_KEYS, copy))
       try {
         this.visitEntries(context, keytab, (owner, entry) => {
@@ -95,11 +101,11 @@ export class Krb5 {
     })
   }
 
-  private visitEntries(context: Pointer, name: string, visit: (principal: string, entry: NativeEntry) => void): void {
+  private visitEntries(context: NativePointer, name: string, visit: (principal: string, entry: NativeEntry) => void): void {
     const { native } = this
     const action = `read the keytab ${name}`
-    const keytab: OutParameter<Pointer> = [null]
-    const cursor: OutParameter<Pointer> = [null]
+    const keytab: OutParameter<NativePointer> = [null]
+    const cursor: OutParameter<NativePointer> = [null]
     this.check(context, action, native.resolveKeytab(context, name, keytab))
     try {
       this.check(context, action, native.startEntries(context, keytab[0], cursor))
@@ -108,7 +114,7 @@ export class Krb5 {
         const code = native.nextEntry(context, keytab[0], entry, cursor)
         if (code === KRB5_KT_END) return
         this.check(context, action, code)
-        const principal: OutParameter<Pointer> = [null]
+        const principal: OutParameter<NativePointer> = [null]
         try {
           if (native.unparseName(context, entry.principal, principal) === 0) visit(this.library.text(principal[0]), entry)
         } finally {
@@ -126,7 +132,7 @@ export class Krb5 {
   async realmOfHost(host: string): Promise<string | null> {
     const context = this.newContext()
     try {
-      const found: OutParameter<Pointer> = [null]
+      const found: OutParameter<NativePointer> = [null]
       if ((await callInThreadPool(this.native.hostRealm, context, host, found)) === 0) {
         const first = this.library.read(found[0], 'const char *') as string | null
         this.native.freeHostRealm(context, found[0])
@@ -143,19 +149,19 @@ export class Krb5 {
 
   destroyCache(name: string): void {
     this.withContext((context) => {
-      const cache: OutParameter<Pointer> = [null]
+      const cache: OutParameter<NativePointer> = [null]
       if (this.native.resolveCache(context, name, cache) === 0) this.native.destroyCache(context, cache[0])
     })
   }
 
   /** Creates a libkrb5 context, which reads the current `krb5.conf`. */
-  private newContext(): Pointer {
-    const context: OutParameter<Pointer> = [null]
+  private newContext(): NativePointer {
+    const context: OutParameter<NativePointer> = [null]
     this.check(null, `read ${process.env['KRB5_CONFIG'] ?? 'krb5.conf'}`, this.native.initContext(context))
     return context[0]
   }
 
-  private withContext<Result>(use: (context: Pointer) => Result): Result {
+  private withContext<Result>(use: (context: NativePointer) => Result): Result {
     const context = this.newContext()
     try {
       return use(context)
@@ -164,9 +170,9 @@ export class Krb5 {
     }
   }
 
-  private check(context: Pointer, action: string, code: number): void {
+  private check(context: NativePointer, action: string, code: number): void {
     if (code === 0) return
-    const message = this.native.errorMessage(context, code) as unknown as Pointer
+    const message = this.native.errorMessage(context, code) as unknown as NativePointer
     const cause = this.library.text(message)
     this.native.freeErrorMessage(context, message)
     throw kerberosErrorOf('acceptor', action, code, cause)

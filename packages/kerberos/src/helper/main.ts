@@ -2,18 +2,18 @@
 
 import type { HelperCalls, HelperReply, HelperRequest } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
-import { correctConfigFiles } from './config-files.ts'
 import { KeyMismatch } from './error-hints.ts'
 import { Gssapi } from './gssapi.ts'
 import { Krb5 } from './krb5.ts'
-import { loadLibrary } from './library.ts'
+import { fixKrb5ConfIndentation } from './krb5-conf-indentation.ts'
+import { loadGssapiLibrary } from './native-library.ts'
 import { TicketCache } from './ticket-cache.ts'
 
 let calls: HelperCalls | null = null
 
 function openCalls(): HelperCalls {
-  correctConfigFiles()
-  const library = loadLibrary()
+  fixKrb5ConfIndentation()
+  const library = loadGssapiLibrary()
   const gssapi = new Gssapi(library)
   const krb5 = new Krb5(library)
   const tickets = new TicketCache(gssapi, krb5)

@@ -1,9 +1,9 @@
 // Gets and keeps service tickets. Each ticket from a keytab has a memory cache of its own, and is replaced only when its successor
 // has arrived. The library's own renewal would make a login wait for the KDC although the old ticket is still valid.
 
-import type { Credentials, Login } from '../helper-protocol.ts'
+import type { Credentials, KerberosClientLogin } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
-import type { Gssapi, InitiatedContext } from './gssapi.ts'
+import type { Gssapi, InitiatedGssContext } from './gssapi.ts'
 import type { Krb5 } from './krb5.ts'
 
 /** The minimum remaining lifetime of a usable ticket. */
@@ -63,7 +63,7 @@ export class TicketCache {
     this.wallClock = wallClock
   }
 
-  async initiate(credentials: Credentials, service: string): Promise<Login> {
+  async initiate(credentials: Credentials, service: string): Promise<KerberosClientLogin> {
     const { principal, keytab, ticketCache } = credentials
     if (keytab === undefined) return { ...(await this.fromKdc(principal, { ccache: ticketCache }, service)), ticketAgeMs: null }
     const slot = this.slotOf(credentials, service)
@@ -104,7 +104,7 @@ export class TicketCache {
     return this.now() >= renewAt || Math.abs(this.wallClock() - this.now() - clockOffset) >= CLOCK_STEP_MS
   }
 
-  private async logInWith(ticket: Ticket): Promise<Login> {
+  private async logInWith(ticket: Ticket): Promise<KerberosClientLogin> {
     const { cache, service, obtainedAt } = ticket
     ticket.users++
     try {
@@ -159,7 +159,7 @@ export class TicketCache {
     principal: string | undefined,
     store: Parameters<Gssapi['initiate']>[1],
     service: string,
-  ): Promise<InitiatedContext> {
+  ): Promise<InitiatedGssContext> {
     return this.kdcRequests.run(service, async () => {
       if (service.includes('@')) return await this.gssapi.initiate(principal, store, () => service)
       const realm = await this.krb5.realmOfHost(service.slice(service.indexOf('/') + 1))

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { KerberosError } from '../kerberos-error.ts'
 
 /** A native memory address, or null for the null pointer. */
-export type Pointer = bigint | null
+export type NativePointer = bigint | null
 /** An output parameter. */
 export type OutParameter<Value> = [Value]
 
@@ -15,26 +15,26 @@ export interface NativeFunction {
   async(...parameters: unknown[]): void
 }
 
-export interface Library {
+export interface NativeLibrary {
   /** Declares functions by their C prototypes. */
   functions<Name extends string>(prototypes: Record<Name, string>): Record<Name, NativeFunction>
   /** Declares a structure for use in prototypes. */
   struct(name: string, members: Record<string, string>): void
   /** The value of an exported variable that holds a pointer. */
-  constant(name: string): Pointer
+  constant(name: string): NativePointer
   /** Reads the value of a C type at an address. */
-  read(pointer: Pointer, type: string): unknown
+  read(pointer: NativePointer, type: string): unknown
   /** Reads a string that ends with a zero byte. */
-  text(pointer: Pointer): string
+  text(pointer: NativePointer): string
   /** Copies native memory. */
-  bytes(pointer: Pointer, length: number): Uint8Array
+  bytes(pointer: NativePointer, length: number): Uint8Array
 }
 
 interface Koffi {
   config(settings: Record<string, number>): void
-  load(path: string): { func(prototype: string): NativeFunction; symbol(name: string): Pointer }
+  load(path: string): { func(prototype: string): NativeFunction; symbol(name: string): NativePointer }
   struct(name: string, members: Record<string, string>): void
-  decode(pointer: Pointer, type: string, length?: number): unknown
+  decode(pointer: NativePointer, type: string, length?: number): unknown
 }
 
 const LIBRARY_NAMES =
@@ -42,7 +42,7 @@ const LIBRARY_NAMES =
     ? ['/opt/homebrew/opt/krb5/lib/libgssapi_krb5.dylib', '/usr/local/opt/krb5/lib/libgssapi_krb5.dylib']
     : ['libgssapi_krb5.so.2', 'libgssapi_krb5.so']
 
-export function loadLibrary(): Library {
+export function loadGssapiLibrary(): NativeLibrary {
   const koffi = loadKoffi()
   // koffi's default of 128 KiB is small for the resolver and the library's plugins.
   koffi.config({ async_stack_size: 1024 * 1024 })
@@ -54,7 +54,7 @@ export function loadLibrary(): Library {
     },
     text: (pointer) => koffi.decode(pointer, 'char', -1) as string,
     struct: (name, members) => koffi.struct(name, members),
-    constant: (name) => koffi.decode(handle.symbol(name), 'void *') as Pointer,
+    constant: (name) => koffi.decode(handle.symbol(name), 'void *') as NativePointer,
     read: (pointer, type) => koffi.decode(pointer, type),
     bytes: (pointer, length) => (length === 0 ? new Uint8Array(0) : (koffi.decode(pointer, 'uint8_t', length) as Uint8Array)),
   }

@@ -9,7 +9,7 @@ import { KerberosError } from '../kerberos-error.ts'
 const SECTION_HEADER = /^([ \t]*)\[/m
 
 /** Points `KRB5_CONFIG` to a corrected copy of each file whose first section header is indented. */
-export function correctConfigFiles(): void {
+export function fixKrb5ConfIndentation(): void {
   const paths = (process.env['KRB5_CONFIG'] ?? '/etc/krb5.conf').split(':')
   const corrected = paths.map(correctedPath)
   if (corrected.some((path, index) => path !== paths[index])) process.env['KRB5_CONFIG'] = corrected.join(':')
