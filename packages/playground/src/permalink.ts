@@ -4,8 +4,8 @@ import { masterWorkerLesson, sessionsLesson, watchesLesson } from './lessons/cli
 import type { Lesson } from './lessons/lesson.ts'
 import { electionLesson, failoverLesson, observersLesson, quorumLesson, writeLesson } from './lessons/server-lessons.ts'
 import { parseCommand } from './run/commands.ts'
-import { TIME_MAX_MS } from './run/run.ts'
-import type { SandboxSetup, TimedAction } from './run/sandbox.ts'
+import { VIRTUAL_TIME_MAX_MS } from './run/playground-run.ts'
+import type { SandboxSetup, TimedSandboxAction } from './run/sandbox.ts'
 
 export const LESSONS: readonly Lesson[] = [
   electionLesson,
@@ -17,8 +17,8 @@ export const LESSONS: readonly Lesson[] = [
   failoverLesson,
   observersLesson,
 ]
-export const LINK_LENGTH_MAX = 8000
-export const ACTIONS_MAX = 200
+export const PERMALINK_LENGTH_MAX = 8000
+export const PERMALINK_ACTIONS_MAX = 200
 export const SEED_MAX: number = 2 ** 48
 
 export interface Permalink {
@@ -28,17 +28,17 @@ export interface Permalink {
   /** The size of the ensemble in free play. */
   readonly voters: number
   readonly observers: number
-  readonly actions: readonly TimedAction[]
+  readonly actions: readonly TimedSandboxAction[]
   readonly atMs: number
 }
 
 export const DEFAULT_PERMALINK: Permalink = { view: 'election', seed: 1, voters: 3, observers: 0, actions: [], atMs: 0 }
 
-export function lessonOf({ view, voters, observers }: Permalink): Pick<Lesson, 'setup' | 'steps'> {
+export function lessonOfPermalink({ view, voters, observers }: Permalink): Pick<Lesson, 'setup' | 'steps'> {
   return LESSONS.find(({ id }) => id === view) ?? { setup: { voters, observers, homes: [1, voters + observers, 2] }, steps: [] }
 }
 
-export function linkText({ view, seed, voters, observers, actions, atMs }: Permalink): string {
+export function formatPermalink({ view, seed, voters, observers, actions, atMs }: Permalink): string {
   const values = new URLSearchParams({ view, seed: String(seed) })
   if (view === 'free') for (const [name, value] of Object.entries({ voters, observers })) values.set(name, String(value))
   if (atMs > 0) values.set('at', String(atMs))
@@ -47,8 +47,9 @@ export function linkText({ view, seed, voters, observers, actions, atMs }: Perma
 }
 
 /** Throws an error for the visitor if the link is not valid. */
-export function parseLink(text: string): Permalink {
-  if (text.length > LINK_LENGTH_MAX) throw new Error(`A link may have ${LINK_LENGTH_MAX} characters, not ${text.length}.`)
+export function parsePermalink(text: string): Permalink {
+  if (text.length > PERMALINK_LENGTH_MAX)
+    throw new Error(`A link may have ${PERMALINK_LENGTH_MAX} characters, not ${text.length}.`)
   const values = new URLSearchParams(text.replace(/^#/, ''))
   const view = values.get('view') ?? DEFAULT_PERMALINK.view
   const views = [...LESSONS.map(({ id }) => id), 'free', 'simulator']
@@ -65,29 +66,30 @@ export function parseLink(text: string): Permalink {
     seed: numberOf('seed', 0, SEED_MAX, DEFAULT_PERMALINK.seed),
     voters: numberOf('voters', 3, 5, DEFAULT_PERMALINK.voters),
     observers: numberOf('observers', 0, 1, DEFAULT_PERMALINK.observers),
-    atMs: numberOf('at', 0, TIME_MAX_MS, 0),
+    atMs: numberOf('at', 0, VIRTUAL_TIME_MAX_MS, 0),
     actions: [],
   }
-  return { ...link, actions: parseActions(values.get('do') ?? '[]', lessonOf(link).setup) }
+  return { ...link, actions: parseActions(values.get('do') ?? '[]', lessonOfPermalink(link).setup) }
 }
 
-function parseActions(text: string, setup: SandboxSetup): TimedAction[] {
+function parseActions(text: string, setup: SandboxSetup): TimedSandboxAction[] {
   let actions: unknown[]
   try {
     actions = [...JSON.parse(text)]
   } catch {
     throw new Error('"do" must be a list of actions in JSON. The link may have been cut short.')
   }
-  if (actions.length > ACTIONS_MAX) throw new Error(`A link may have ${ACTIONS_MAX} actions, not ${actions.length}.`)
+  if (actions.length > PERMALINK_ACTIONS_MAX)
+    throw new Error(`A link may have ${PERMALINK_ACTIONS_MAX} actions, not ${actions.length}.`)
   let lastMs = 0
   for (const [index, action] of actions.entries()) {
     const [atMs, ...words] = Array.isArray(action) ? action : []
-    if (!Number.isInteger(atMs) || atMs < lastMs || atMs > TIME_MAX_MS)
-      throw new Error(`Action ${index + 1} must begin with a time from ${lastMs} to ${TIME_MAX_MS} ms.`)
+    if (!Number.isInteger(atMs) || atMs < lastMs || atMs > VIRTUAL_TIME_MAX_MS)
+      throw new Error(`Action ${index + 1} must begin with a time from ${lastMs} to ${VIRTUAL_TIME_MAX_MS} ms.`)
     if (!isAction(words, setup)) throw new Error(`Action ${index + 1} is not possible with these servers and clients.`)
     lastMs = atMs
   }
-  return actions as TimedAction[]
+  return actions as TimedSandboxAction[]
 }
 
 function isAction(words: readonly unknown[], { voters, observers, homes }: SandboxSetup): boolean {

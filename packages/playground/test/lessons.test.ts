@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LESSONS } from '../src/permalink.ts'
-import type { Action } from '../src/run/sandbox.ts'
+import type { SandboxAction } from '../src/run/sandbox.ts'
 import { open, playLesson } from './play.ts'
 
 const FINDINGS: Record<string, RegExp[]> = {
@@ -69,7 +69,7 @@ test.each(LESSONS.map(({ id }) => id))('the lesson %s passes if the visitor lets
 })
 
 // The lesson, the step before which the visitor acts, the action, and the step that must fail.
-test.each<[string, number, Action, number]>([
+test.each<[string, number, SandboxAction, number]>([
   ['election', 1, ['kill', '3'], 1],
   ['election', 2, ['kill', '3'], 2],
   ['election', 2, ['lead', '1'], 2],

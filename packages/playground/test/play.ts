@@ -1,10 +1,10 @@
 import { type Scenario, scenarioWith } from '@tskeeper/simulator'
-import { Player } from '../src/page/player.ts'
+import { PlaybackController } from '../src/page/playback-controller.ts'
 
 /** A player at a link, and the link that it has written last. */
 export async function open(text: string) {
   const address = { text }
-  const player = new Player()
+  const player = new PlaybackController()
   player.onLink = (written) => Object.assign(address, { text: written })
   await player.open(text)
   return { player, address }

@@ -1,14 +1,14 @@
 // The lessons about clients: sessions, watches, and an application.
 
-import { SESSION_TIMEOUT_MS } from '../run/client.ts'
-import { durationText, shortPath, zxidText } from '../run/format.ts'
+import { abbreviateUuidsInPath, durationText, zxidText } from '../run/format.ts'
 import type { Sandbox } from '../run/sandbox.ts'
-import { childrenOf, type Lesson, messagesSentSince, proposalZxid, serversWithNodeText } from './lesson.ts'
+import { SESSION_TIMEOUT_MS } from '../run/sandbox-client.ts'
+import { childrenOnLeader, formatServersHavingNode, type Lesson, messagesSentSince, proposalZxid } from './lesson.ts'
 
 const LAG_MS = 150
 
 /** Whether clients A and B have these roles in their recipe. */
-function are(run: Sandbox, a: string, b: string): boolean {
+function clientsHaveRoles(run: Sandbox, a: string, b: string): boolean {
   return run.client('A').part === a && run.client('B').part === b
 }
 
@@ -24,7 +24,7 @@ export const sessionsLesson: Lesson = {
       script: [['type', 'A', 'create -e /alive A']],
       check: (run, { call }) =>
         Boolean(call?.result) &&
-        serversWithNodeText(run, '/alive', 'A') === '1, 2 and 3' &&
+        formatServersHavingNode(run, '/alive', 'A') === '1, 2 and 3' &&
         'All servers stored the ephemeral node /alive.',
     },
     {
@@ -35,8 +35,8 @@ export const sessionsLesson: Lesson = {
         ['type', 'B', 'lock /lock'],
       ],
       check: (run, { call }) => {
-        const [first, second] = childrenOf(run, '/lock').map(shortPath).sort()
-        if (call?.error || !are(run, 'holds lock', 'wants lock') || second === undefined) return false
+        const [first, second] = childrenOnLeader(run, '/lock').map(abbreviateUuidsInPath).sort()
+        if (call?.error || !clientsHaveRoles(run, 'holds lock', 'wants lock') || second === undefined) return false
         return `Client A got the node ${first}, and with it the lock. B got ${second}, and had to wait.`
       },
     },
@@ -44,23 +44,23 @@ export const sessionsLesson: Lesson = {
       text: 'Client A now freezes, as a program does during a long garbage collection. It sends no heartbeats, and the servers cannot tell it from a dead client.',
       button: 'Pause client A',
       script: [
-        (run) => are(run, 'holds lock', 'wants lock'),
+        (run) => clientsHaveRoles(run, 'holds lock', 'wants lock'),
         ['pause', 'A'],
-        (run) => serversWithNodeText(run, '/alive', 'A') === '',
+        (run) => formatServersHavingNode(run, '/alive', 'A') === '',
       ],
       check: (run, { beganMs }) => {
-        if (!are(run, 'holds lock', 'holds lock') || proposalZxid(run, 'close session', beganMs) === 0) return false
+        if (!clientsHaveRoles(run, 'holds lock', 'holds lock') || proposalZxid(run, 'close session', beganMs) === 0) return false
         return `A’s session expired, and its ephemeral nodes vanished. After ${durationText(run.nowMs - beganMs)}, B got the lock. But the frozen A was not told!`
       },
     },
     {
       text: 'When A wakes up, it might carry on as if it held the lock. So each holder gets a *fencing token*, a number that only grows. It is the zxid of the holder’s node, written as one long number. A database that remembers the highest token can refuse a former holder.',
       button: 'Resume client A',
-      script: [(run) => are(run, 'holds lock', 'holds lock'), ['resume', 'A']],
+      script: [(run) => clientsHaveRoles(run, 'holds lock', 'holds lock'), ['resume', 'A']],
       check: (run) => {
         const [old = 0, current = 0] = run.clients.map(({ lease }) => Number(lease?.fencingToken ?? 0))
         const isTold = run.client('A').changes.some(({ state }) => state === 'expired')
-        if (!isTold || !are(run, '', 'holds lock') || old === 0 || current <= old) return false
+        if (!isTold || !clientsHaveRoles(run, '', 'holds lock') || old === 0 || current <= old) return false
         return `A learned that its lock and its session were gone. Its token ${old} (zxid ${zxidText(old)}) was lower than B’s ${current} (${zxidText(current)}).`
       },
     },
@@ -110,7 +110,7 @@ export const watchesLesson: Lesson = {
       script: [['type', 'B', 'get /price'], slowDown, ['type', 'A', 'set /price 13'], ['type', 'B', 'get /price']],
       check: (run, { call }) =>
         call?.result === '"12"' &&
-        serversWithNodeText(run, '/price', '13') === '1 and 3' &&
+        formatServersHavingNode(run, '/price', '13') === '1 and 3' &&
         'A stale read: B got "12", although servers 1 and 3 already had 13.',
     },
     {
@@ -130,7 +130,7 @@ export const watchesLesson: Lesson = {
 
 /** Describes a task that a worker has moved to /done since `sinceMs`. Returns false if none has. */
 function finished(run: Sandbox, task: string, sinceMs?: number): string | false {
-  const isDone = childrenOf(run, '/done').includes(task) && proposalZxid(run, `create /done/${task}`, sinceMs) > 0
+  const isDone = childrenOnLeader(run, '/done').includes(task) && proposalZxid(run, `create /done/${task}`, sinceMs) > 0
   return isDone && `Worker ${run.leader?.dataOf(`/done/${task}`)} finished "${task}".`
 }
 
@@ -143,9 +143,10 @@ export const masterWorkerLesson: Lesson = {
     {
       text: 'Programs use the ensemble to organise themselves. Here one client, the *master*, hands out tasks. A and B both want that job, so they queue below /master, as for a lock; the name of each node there ends in “latch-” and its place in the queue. This master is a client, and has nothing to do with the servers’ leader.',
       button: 'Let A and B apply',
-      script: [['type', 'A', 'master'], (run) => are(run, 'master', '') && !run.isBusy, ['type', 'B', 'master']],
+      script: [['type', 'A', 'master'], (run) => clientsHaveRoles(run, 'master', '') && !run.isBusy, ['type', 'B', 'master']],
       check: (run, { call }) => {
-        if (!call?.result || !are(run, 'master', 'standby') || childrenOf(run, '/master').length !== 2) return false
+        if (!call?.result || !clientsHaveRoles(run, 'master', 'standby') || childrenOnLeader(run, '/master').length !== 2)
+          return false
         return 'Both created a node below /master. Client A was first, and became the master. B was next in line.'
       },
     },
@@ -156,7 +157,8 @@ export const masterWorkerLesson: Lesson = {
         ['type', 'D', 'worker'],
         ['type', 'E', 'worker'],
       ],
-      check: (run, { call }) => !call?.error && childrenOf(run, '/workers').join() === 'D,E' && 'Workers D and E signed in.',
+      check: (run, { call }) =>
+        !call?.error && childrenOnLeader(run, '/workers').join() === 'D,E' && 'Workers D and E signed in.',
     },
     {
       text: 'Client C creates a task below /tasks. The master sees it through a watch, and moves it below a worker’s node in /assign. The worker moves it to /done when it has finished.',
@@ -167,9 +169,10 @@ export const masterWorkerLesson: Lesson = {
     {
       text: 'The master dies just as the next task comes in.',
       button: 'Kill A, and submit "cook"',
-      script: [(run) => are(run, 'master', 'standby'), ['kill', 'A'], ['type', 'C', 'create /tasks/cook']],
+      script: [(run) => clientsHaveRoles(run, 'master', 'standby'), ['kill', 'A'], ['type', 'C', 'create /tasks/cook']],
       check: (run, { call }) => {
-        if (!call?.result || !are(run, '', 'standby') || !childrenOf(run, '/tasks').includes('cook')) return false
+        if (!call?.result || !clientsHaveRoles(run, '', 'standby') || !childrenOnLeader(run, '/tasks').includes('cook'))
+          return false
         return 'The task waited safely in /tasks. B did not take over at once, because A’s session had not expired yet.'
       },
     },
@@ -177,7 +180,7 @@ export const masterWorkerLesson: Lesson = {
       text: 'When A’s session expires, its node below /master disappears. B watches that node.',
       button: 'Wait for the new master',
       check: (run) => {
-        const finding = are(run, '', 'master') && finished(run, 'cook', run.progress[3]?.beganMs)
+        const finding = clientsHaveRoles(run, '', 'master') && finished(run, 'cook', run.progress[3]?.beganMs)
         return finding && `B became the master. ${finding}`
       },
     },

@@ -1,7 +1,7 @@
 // The `Lesson` type, and the queries about a run that the lessons' checks use.
 
 import type { LessonStep, Sandbox, SandboxSetup } from '../run/sandbox.ts'
-import type { Message } from '../run/traffic.ts'
+import type { RecordedMessage } from '../run/traffic-recorder.ts'
 
 export interface Lesson {
   readonly id: string
@@ -19,18 +19,18 @@ export function hasNewLeader({ leader, members }: Sandbox, epoch: number): boole
 }
 
 /** The servers whose trees have the node with this data, as in `1 and 2`. */
-export function serversWithNodeText(run: Sandbox, path: string, data: string): string {
+export function formatServersHavingNode(run: Sandbox, path: string, data: string): string {
   const ids = run.members.filter((member) => member.dataOf(path) === data).map(({ id }) => String(id))
   return new Intl.ListFormat('en-GB').format(ids)
 }
 
 /** The children of a node in the leader's tree. Empty while messages move, so that a step does not end in the middle of them. */
-export function childrenOf(run: Sandbox, parent: string): string[] {
+export function childrenOnLeader(run: Sandbox, parent: string): string[] {
   const nodes = run.isBusy ? [] : (run.leader?.tree(100) ?? [])
   return nodes.flatMap(({ path }) => (path.startsWith(`${parent}/`) ? path.slice(parent.length + 1) : []))
 }
 
-export function messagesSentSince(run: Sandbox, kind: string, sinceMs: number): Message[] {
+export function messagesSentSince(run: Sandbox, kind: string, sinceMs: number): RecordedMessage[] {
   return run.traffic.history.filter((message) => message.kind === kind && message.sentMs >= sinceMs)
 }
 

@@ -1,10 +1,10 @@
 // The lessons about the servers: elections, writes, quorums, failovers and observers.
 
 import { durationText, zxidText } from '../run/format.ts'
-import type { Member } from '../run/member.ts'
 import type { LessonProgress, Sandbox } from '../run/sandbox.ts'
-import type { Message } from '../run/traffic.ts'
-import { hasNewLeader, type Lesson, messagesSentSince, proposalZxid, serversWithNodeText } from './lesson.ts'
+import type { ServerInspector } from '../run/server-inspector.ts'
+import type { RecordedMessage } from '../run/traffic-recorder.ts'
+import { formatServersHavingNode, hasNewLeader, type Lesson, messagesSentSince, proposalZxid } from './lesson.ts'
 
 export const electionLesson: Lesson = {
   id: 'election',
@@ -34,7 +34,7 @@ export const electionLesson: Lesson = {
         ['type', 'A', 'create /news hello'],
       ],
       check: (run, { beganMs, call }) => {
-        if (!call?.result || serversWithNodeText(run, '/news', 'hello') !== '1 and 2') return false
+        if (!call?.result || formatServersHavingNode(run, '/news', 'hello') !== '1 and 2') return false
         return `Servers 1 and 2 stored /news, with zxid ${zxidText(proposalZxid(run, 'create /news', beganMs))}. Server 3 missed it.`
       },
     },
@@ -59,7 +59,7 @@ export const electionLesson: Lesson = {
 }
 
 /** The request with which server 1 has passed on the write of the first step, once it has reached the leader. */
-function configRequest(run: Sandbox): Message | undefined {
+function configRequest(run: Sandbox): RecordedMessage | undefined {
   const requests = messagesSentSince(run, 'request', Number(run.progress[0]?.beganMs)).filter(
     ({ endedMs, isLost }) => endedMs && !isLost,
   )
@@ -67,7 +67,7 @@ function configRequest(run: Sandbox): Message | undefined {
 }
 
 const configZxid = (run: Sandbox): number => proposalZxid(run, 'create /config', configRequest(run)?.endedMs ?? undefined)
-const hasLostEntry = (member: Member): boolean => member.log(20).some(({ text }) => text === 'create /lost')
+const hasLostEntry = (member: ServerInspector): boolean => member.log(20).some(({ text }) => text === 'create /lost')
 
 export const writeLesson: Lesson = {
   id: 'write',
@@ -87,13 +87,14 @@ export const writeLesson: Lesson = {
       button: 'Let the leader propose it',
       check: (run) =>
         run.members.every((member) => member.log(20).some(({ zxid }) => zxid === configZxid(run))) &&
-        `Entry ${zxidText(configZxid(run))} reached all three logs. It was ${serversWithNodeText(run, '/config', 'v1') ? 'already committed' : 'not committed yet, so no tree had /config'}.`,
+        `Entry ${zxidText(configZxid(run))} reached all three logs. It was ${formatServersHavingNode(run, '/config', 'v1') ? 'already committed' : 'not committed yet, so no tree had /config'}.`,
     },
     {
       text: 'Each follower answers with an acknowledgement, an *ack*. When a majority has the entry on disk, it can no longer be lost, and the leader *commits* it. The leader counts itself, too.',
       button: 'Deliver the acks',
       check: (run) => {
-        const about = (kind: string): Message[] => messagesSentSince(run, kind, 0).filter(({ zxid }) => zxid === configZxid(run))
+        const about = (kind: string): RecordedMessage[] =>
+          messagesSentSince(run, kind, 0).filter(({ zxid }) => zxid === configZxid(run))
         const commitMs = about('commit')[0]?.sentMs ?? 0
         const count = about('ack').filter(({ endedMs, isLost }) => endedMs && !isLost && endedMs <= commitMs).length
         return count > 0 && `The leader committed after ${count} of 2 acks. With its own copy, that made ${count + 1} of 3.`
@@ -104,7 +105,7 @@ export const writeLesson: Lesson = {
       button: 'Deliver the commits',
       check: (run) => {
         const call = run.progress[0]?.call
-        if (!call?.result || serversWithNodeText(run, '/config', 'v1') !== '1, 2 and 3') return false
+        if (!call?.result || formatServersHavingNode(run, '/config', 'v1') !== '1, 2 and 3') return false
         return `Client A had its reply after ${durationText(Number(call.endedMs) - call.beganMs)}. Servers 1, 2 and 3 applied the change.`
       },
     },
@@ -146,7 +147,7 @@ export const quorumLesson: Lesson = {
       script: [(run) => (run.leader?.id ?? 4) < 4 && run.member(1).isServing, ['type', 'A', 'create /kept 2']],
       check: (run, { call }) => {
         if (run.progress[0]?.call?.error !== 'CONNECTION_LOSS' || run.member(4).role !== 'looking') return false
-        if (!call?.result || serversWithNodeText(run, '/kept', '2') !== '1, 2 and 3') return false
+        if (!call?.result || formatServersHavingNode(run, '/kept', '2') !== '1, 2 and 3') return false
         return `Server ${run.leader?.id} took over, and servers 1, 2 and 3 stored /kept. Server 4 stepped down. B’s write ended with CONNECTION_LOSS: its connection closed without an answer, so B could not know the outcome.`
       },
     },
@@ -233,7 +234,7 @@ export const observersLesson: Lesson = {
       script: [['type', 'B', 'create /stock 5']],
       check: (run, { beganMs, call }) => {
         const zxid = proposalZxid(run, 'create /stock', beganMs)
-        if (!call?.result || serversWithNodeText(run, '/stock', '5') !== '1, 2, 3 and 4') return false
+        if (!call?.result || formatServersHavingNode(run, '/stock', '5') !== '1, 2, 3 and 4') return false
         const receivers = (kind: string): string =>
           messagesSentSince(run, kind, beganMs)
             .flatMap((message) => (message.zxid === zxid ? message.to.name : []))
@@ -259,7 +260,7 @@ export const observersLesson: Lesson = {
       ],
       check: (run, { call }) =>
         Boolean(call?.result) &&
-        serversWithNodeText(run, '/stock', '4') === '1 and 3' &&
+        formatServersHavingNode(run, '/stock', '4') === '1 and 3' &&
         'Servers 1 and 3 committed the write, although half of the servers were down.',
     },
     {

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { LESSONS } from '../permalink.ts'
-import { ClientCards, ServerCard } from './cards.tsx'
-import { Guide } from './guide.tsx'
+import { ClientCards, ServerCard } from './server-and-client-cards.tsx'
+import { GuidePanel } from './guide-panel.tsx'
 import { MessageDetails, EventLists } from './event-lists.tsx'
-import { EnsembleDiagram, TimeBar } from './ensemble-diagram.tsx'
-import type { Player } from './player.ts'
+import { EnsembleDiagram, PlaybackControls } from './ensemble-diagram.tsx'
+import type { PlaybackController } from './playback-controller.ts'
 import { EscapedText } from './controls.tsx'
 
 const INTRODUCTION = 'How do servers keep the same data while some fail? Real ZooKeeper-compatible servers run in this tab, on a simulated network.'
@@ -13,7 +13,7 @@ const INTRODUCTION = 'How do servers keep the same data while some fail? Real Zo
 const MANUAL_URL = document.querySelector<HTMLLinkElement>('link[rel=help]')?.href
 const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${name}`]), ['free', 'Free play']] as const
 
-export function App({ player }: { readonly player: Player }): JSX.Element {
+export function App({ player }: { readonly player: PlaybackController }): JSX.Element {
   const { run, link, sandbox } = player
   const [selection, select] = useState<{ readonly id: number; readonly view: string } | null>(null)
   const [hasHeartbeats, showHeartbeats] = useState(false)
@@ -24,7 +24,7 @@ export function App({ player }: { readonly player: Player }): JSX.Element {
     void player.pause()
   }
   const isFree = link.view === 'free'
-  const guide = <Guide player={player} />
+  const guide = <GuidePanel player={player} />
   const clients = sandbox && <ClientCards key={link.view} player={player} run={sandbox} />
   return (
     <>
@@ -46,7 +46,7 @@ export function App({ player }: { readonly player: Player }): JSX.Element {
             <section class="panel stage" aria-label="The servers, their clients, and the messages between them">
               <EnsembleDiagram run={run} hasHeartbeats={hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
               {selected && <MessageDetails message={selected} onClose={() => select(null)} />}
-              <TimeBar player={player} run={run} hasHeartbeats={hasHeartbeats} showHeartbeats={showHeartbeats} />
+              <PlaybackControls player={player} run={run} hasHeartbeats={hasHeartbeats} showHeartbeats={showHeartbeats} />
             </section>
             <div class="wide servers">{run.members.map((one) => <ServerCard key={one.id} player={player} run={run} member={one} />)}</div>
             <div class="wide lower">

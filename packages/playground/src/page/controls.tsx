@@ -23,7 +23,7 @@ export function Button({ run, ...attributes }: ButtonProps): JSX.Element {
   return <button type="button" {...attributes} onClick={() => void run()} />
 }
 
-export function Prose({ text }: { readonly text: string }): JSX.Element {
+export function MarkupParagraph({ text }: { readonly text: string }): JSX.Element {
   const pieces = text.split(/(\*[^*]+\*|`[^`]+`)/)
   return <p>{pieces.map((one, at) => (at % 2 === 0 ? one : one[0] === '*' ? <dfn>{one.slice(1, -1)}</dfn> : <code>{one.slice(1, -1)}</code>))}</p>
 }

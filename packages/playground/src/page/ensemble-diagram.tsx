@@ -3,12 +3,12 @@
 import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Member } from '../run/member.ts'
-import type { Run } from '../run/run.ts'
+import type { ServerInspector } from '../run/server-inspector.ts'
+import type { PlaygroundRun } from '../run/playground-run.ts'
 import { Sandbox } from '../run/sandbox.ts'
-import type { Message } from '../run/traffic.ts'
+import type { RecordedMessage } from '../run/traffic-recorder.ts'
 import { secondsText } from '../run/format.ts'
-import type { Player } from './player.ts'
+import type { PlaybackController } from './playback-controller.ts'
 import { Button, EscapedText, Select } from './controls.tsx'
 
 /** The maximum number of messages drawn on one link, since more would overlap. The message list shows all. */
@@ -22,12 +22,12 @@ const STEPS = Array.from({ length: 19 }, (_, index) => 7 * (index - 9))
 /** The offsets by which a label may move to avoid another, shortest first. */
 const SHIFTS = STEPS.flatMap((dx) => STEPS.map((dy): Point => [dx, dy])).sort((one, other) => Math.hypot(...one) - Math.hypot(...other))
 
-export function memberStateLabel({ role, machine }: Member): string {
+export function memberStateLabel({ role, machine }: ServerInspector): string {
   return machine.isHeldUp ? 'paused' : role === 'looking' ? 'no leader' : role
 }
 
 /** The servers form an arch with the highest number on top, so that the row of clients below has a free line to each. */
-function positionsOf({ members, clientMachines }: Run, width: number, height: number): Map<Machine, Point> {
+function positionsOf({ members, clientMachines }: PlaygroundRun, width: number, height: number): Map<Machine, Point> {
   const arch = [...members.filter(({ id }) => id % 2 === 1), ...members.filter(({ id }) => id % 2 === 0).reverse()]
   const radius = Math.min(width / 2 - 46, 130 + 40 * arch.length)
   const positions = new Map<Machine, Point>()
@@ -80,7 +80,7 @@ class Labels {
 }
 
 interface EnsembleDiagramProps {
-  readonly run: Run
+  readonly run: PlaygroundRun
   readonly hasHeartbeats: boolean
   readonly selectedId: number | undefined
   readonly onSelect: (id: number) => void
@@ -119,10 +119,10 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
       </g>
     )
   }
-  const isLed = (one: Member, other: Member): boolean => one === run.leader && other.isServing && other.role !== 'leader'
+  const isLed = (one: ServerInspector, other: ServerInspector): boolean => one === run.leader && other.isServing && other.role !== 'leader'
 
   const counts = new Map<string, number>()
-  const envelope = (message: Message): JSX.Element | null => {
+  const envelope = (message: RecordedMessage): JSX.Element | null => {
     const { id, from, to, family, label } = message
     if (!positions.has(from) || !positions.has(to) || !from.isUp || (family === 'heartbeat' && !hasHeartbeats)) return null
     const rank = counts.get(from.name + to.name) ?? 0
@@ -134,8 +134,8 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
     // A message travels between the edges of the two boxes, on its own side of the line.
     const gap = Math.min(length * 0.45, 88 / Math.abs(dx), 44 / Math.abs(dy))
     const progress = Math.min(traffic.progressOf(message, run.nowMs), traffic.isCut(message) ? 0.15 : 1)
-    const way = gap + (length - 2 * gap) * (isStill ? 0.15 : progress)
-    const wanted: Point = [x1 + dx * way - dy * 11, y1 + dy * way + dx * 11 + rank * (dy < 0 ? -21 : 21)]
+    const distance = gap + (length - 2 * gap) * (isStill ? 0.15 : progress)
+    const wanted: Point = [x1 + dx * distance - dy * 11, y1 + dy * distance + dx * 11 + rank * (dy < 0 ? -21 : 21)]
     const place = labels.place(wanted, [widthOf(`${label} →`, 12) + 18, 21])
     if (place === null) return null
     const names = { 'aria-label': `${label}, from ${from.name} to ${to.name}`, 'aria-pressed': id === selectedId }
@@ -181,11 +181,11 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
 }
 
 interface TimeBarProps extends Pick<EnsembleDiagramProps, 'run' | 'hasHeartbeats'> {
-  readonly player: Player
+  readonly player: PlaybackController
   readonly showHeartbeats: (isShown: boolean) => void
 }
 
-export function TimeBar({ player, run, hasHeartbeats, showHeartbeats }: TimeBarProps): JSX.Element {
+export function PlaybackControls({ player, run, hasHeartbeats, showHeartbeats }: TimeBarProps): JSX.Element {
   const [draggedMs, drag] = useState<number | null>(null)
   const onSeek = (atMs: number): void => {
     drag(atMs)

@@ -2,8 +2,8 @@
 
 import type { JSX } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import type { Run } from '../run/run.ts'
-import type { Message } from '../run/traffic.ts'
+import type { PlaygroundRun } from '../run/playground-run.ts'
+import type { RecordedMessage } from '../run/traffic-recorder.ts'
 import { durationText, secondsText } from '../run/format.ts'
 import { Button, EscapedText } from './controls.tsx'
 
@@ -22,7 +22,7 @@ function Record({ title, hint, lines }: { readonly title: string; readonly hint:
   )
 }
 
-export function EventLists({ run, onSelect }: { readonly run: Run; readonly onSelect: (id: number) => void }): JSX.Element {
+export function EventLists({ run, onSelect }: { readonly run: PlaygroundRun; readonly onSelect: (id: number) => void }): JSX.Element {
   const recentEvents = run.recentEvents(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <EscapedText text={text} /></p>])
   const messages = run.traffic.history.slice(-LINES_SHOWN).map(({ id, sentMs, family, label, from, to, isLost }): Line => {
     const button = <Button class={`envelope ${family}`} run={() => onSelect(id)}><EscapedText text={label} /></Button>
@@ -36,7 +36,7 @@ export function EventLists({ run, onSelect }: { readonly run: Run; readonly onSe
   )
 }
 
-export function MessageDetails({ message, onClose }: { readonly message: Message; readonly onClose: () => void }): JSX.Element {
+export function MessageDetails({ message, onClose }: { readonly message: RecordedMessage; readonly onClose: () => void }): JSX.Element {
   const { id, label, from, to, meaning, fields, sentMs, endedMs, isLost } = message
   const button = useRef<HTMLButtonElement>(null)
   useEffect(() => {

@@ -1,6 +1,6 @@
 import { render } from 'preact'
 import { App } from './app.tsx'
-import { Player } from './player.ts'
+import { PlaybackController } from './playback-controller.ts'
 
 /** The maximum duration counted for one frame, so that time does not jump after the tab was hidden. */
 const FRAME_MS_MAX = 100
@@ -8,7 +8,7 @@ const FRAME_MS_MAX = 100
 // Disable stack traces, because refused connections create thousands of errors whose stacks are never read.
 Error.stackTraceLimit = 0
 
-const player = new Player()
+const player = new PlaybackController()
 player.onChange = () => render(<App player={player} />, document.body)
 player.onLink = (text) => history.replaceState(null, '', text)
 

@@ -4,10 +4,10 @@ const COMMAND_LENGTH_MAX = 200
 const TREE_FORMS = ['create [-e] [-s] /path [data]', 'get [-w] /path', 'set /path data', 'delete /path', 'ls [-w] /path', 'sync']
 const FORMS = new Map([...TREE_FORMS, 'lock /path', 'unlock', 'master', 'worker'].map((form) => [form.split(' ')[0], form]))
 
-export type Command = Readonly<Record<'verb' | 'path' | 'data', string> & { flags: readonly string[] }>
+export type SandboxCommand = Readonly<Record<'verb' | 'path' | 'data', string> & { flags: readonly string[] }>
 
 /** Parses a command line. For an invalid one, throws an error that shows the usage. */
-export function parseCommand(line: string): Command {
+export function parseCommand(line: string): SandboxCommand {
   if (line.length > COMMAND_LENGTH_MAX)
     throw new Error(`A command may have ${COMMAND_LENGTH_MAX} characters, not ${line.length}.`)
   const [verb = '', ...rest] = line.trim().split(/ +/)

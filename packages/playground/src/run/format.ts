@@ -20,7 +20,7 @@ export function durationText(ms: number): string {
 }
 
 /** Abbreviates the long random id with which recipes begin a node's name. */
-export function shortPath(path: string): string {
+export function abbreviateUuidsInPath(path: string): string {
   return path.replace(/_c_[\da-f-]{36}-?/g, '…')
 }
 

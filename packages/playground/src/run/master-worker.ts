@@ -6,7 +6,7 @@ import { LeaderLatch } from '@tskeeper/recipes'
 
 const WORK_MS = 400
 
-export interface Program {
+export interface MasterWorkerContext {
   readonly zk: ZooKeeper
   readonly name: string
   readonly say: (text: string) => void
@@ -14,7 +14,7 @@ export interface Program {
   readonly become: (part: string) => void
 }
 
-export async function runMaster({ zk, name, say, become }: Program): Promise<void> {
+export async function runMaster({ zk, name, say, become }: MasterWorkerContext): Promise<void> {
   const latch = new LeaderLatch(zk, '/master', { id: name })
   become('standby')
   for await (const state of latch.states()) {
@@ -34,7 +34,7 @@ export async function runMaster({ zk, name, say, become }: Program): Promise<voi
   }
 }
 
-async function assignTasks(zk: ZooKeeper, signal: AbortSignal, say: Program['say']): Promise<void> {
+async function assignTasks(zk: ZooKeeper, signal: AbortSignal, say: MasterWorkerContext['say']): Promise<void> {
   for await (const { value } of zk.observeChildren('/tasks', { signal })) {
     for (const task of value?.children.sort() ?? []) {
       const workers = await someWorkers(zk, signal)
@@ -49,7 +49,7 @@ async function someWorkers(zk: ZooKeeper, signal: AbortSignal): Promise<string[]
   throw signal.reason
 }
 
-export async function runWorker({ zk, name, say, become }: Program): Promise<void> {
+export async function runWorker({ zk, name, say, become }: MasterWorkerContext): Promise<void> {
   await ensure(zk, `/assign/${name}`)
   await zk.create(`/workers/${name}`, '', { mode: 'ephemeral', withParents: true })
   become('worker')

@@ -2,9 +2,9 @@
 
 import { silentLogger } from '@tskeeper/server'
 import { type Machine, ServerNode, serverLine, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
-import { type Call, Client } from './client.ts'
-import type { Member, Role } from './member.ts'
-import { Run, TIME_MAX_MS } from './run.ts'
+import { PlaygroundRun, VIRTUAL_TIME_MAX_MS } from './playground-run.ts'
+import { type CommandExecution, SandboxClient } from './sandbox-client.ts'
+import type { DisplayedServerRole, ServerInspector } from './server-inspector.ts'
 
 /** The mean delay of a message. It is long, so that messages are in flight for most of a write's time. */
 const LATENCY_MS = 20
@@ -14,14 +14,14 @@ const STEP_LIMIT_MS = 30_000
 const READY_MS = 2000
 
 /** An action of the visitor or a script. Servers are named by their numbers, and clients by their letters. */
-export type Action =
+export type SandboxAction =
   | readonly ['kill' | 'start' | 'pause' | 'resume' | 'isolate' | 'rejoin' | 'lead', who: string]
   | readonly ['cut' | 'mend', one: string, other: string]
   | readonly ['type', client: string, line: string]
   /** Begins the lesson's next step. */
   | readonly ['step']
 
-export type TimedAction = readonly [atMs: number, ...Action]
+export type TimedSandboxAction = readonly [atMs: number, ...SandboxAction]
 
 export interface SandboxSetup {
   readonly voters: number
@@ -37,7 +37,7 @@ export interface LessonStep {
   readonly text: string
   readonly button: string
   /** The step's actions. Each runs only if the previous command succeeded. A function blocks the script until it returns true. */
-  readonly script?: readonly (Action | ((run: Sandbox) => boolean))[]
+  readonly script?: readonly (SandboxAction | ((run: Sandbox) => boolean))[]
   /** Runs after each event that follows the script. Describes what has happened, as soon as the step has reached its goal. */
   readonly check: (run: Sandbox, progress: LessonProgress) => string | false
 }
@@ -47,31 +47,31 @@ export interface LessonProgress {
   /** The highest epoch at the step's beginning. */
   readonly epoch: number
   /** The script's latest command. A visitor's commands never count for a check. */
-  call?: Call | undefined
+  call?: CommandExecution | undefined
   status: 'running' | 'passed' | 'failed'
   finding: string
 }
 
 const VERB_TEXTS: Record<string, string> = { isolate: 'cut off', rejoin: 'reconnect', lead: 'promote', cut: 'separate' }
-const ROLE_TEXTS: Partial<Record<Role, string>> = { leader: 'leads', follower: 'follows', observer: 'observes' }
+const ROLE_TEXTS: Partial<Record<DisplayedServerRole, string>> = { leader: 'leads', follower: 'follows', observer: 'observes' }
 
-export class Sandbox extends Run {
+export class Sandbox extends PlaygroundRun {
   readonly steps: readonly LessonStep[]
   override readonly beginMs: number
-  readonly clients: readonly Client[]
+  readonly clients: readonly SandboxClient[]
   readonly clientMachines: readonly Machine[]
   /** The lines of zoo.cfg, which a server reads when it starts. */
   readonly properties: Map<string, string>
   /** The progress of each lesson step that has begun. */
   readonly progress: LessonProgress[] = []
   /** All actions, including those that are in the future after a rewind. */
-  plan: readonly TimedAction[]
+  plan: readonly TimedSandboxAction[]
   private performedCount = 0
   private seenEventCount = 0
   private playing: Iterator<void, string | false> | null = null
-  private readonly roles = new Map<Member, Role>()
+  private readonly roles = new Map<ServerInspector, DisplayedServerRole>()
 
-  constructor(setup: SandboxSetup, steps: readonly LessonStep[], seed: number, actions: readonly TimedAction[]) {
+  constructor(setup: SandboxSetup, steps: readonly LessonStep[], seed: number, actions: readonly TimedSandboxAction[]) {
     const network = new VirtualNetwork(new World(seed))
     Object.assign(network.weather, { latencyMinMs: LATENCY_MS - 2, latencyMaxMs: LATENCY_MS + 2, splitRate: 0 })
     const ids = Array.from({ length: setup.voters + setup.observers }, (_, index) => index + 1)
@@ -87,7 +87,7 @@ export class Sandbox extends Run {
     this.plan = actions
     const recordEvent = this.recordEvent.bind(this)
     this.clients = setup.homes.map(
-      (homeId, index) => new Client({ network, index, homeId, serverCount: ids.length, recordEvent }),
+      (homeId, index) => new SandboxClient({ network, index, homeId, serverCount: ids.length, recordEvent }),
     )
     this.clientMachines = this.clients.map(({ machine }) => machine)
     for (const node of nodes) {
@@ -100,23 +100,23 @@ export class Sandbox extends Run {
   }
 
   get isOver(): boolean {
-    return this.nowMs >= TIME_MAX_MS
+    return this.nowMs >= VIRTUAL_TIME_MAX_MS
   }
 
   get isInStep(): boolean {
     return this.progress.at(-1)?.status === 'running'
   }
 
-  get performed(): readonly TimedAction[] {
+  get performed(): readonly TimedSandboxAction[] {
     return this.plan.slice(0, this.performedCount)
   }
 
-  member(id: number | string): Member {
-    return this.members[Number(id) - 1] as Member
+  member(id: number | string): ServerInspector {
+    return this.members[Number(id) - 1] as ServerInspector
   }
 
-  client(letter: string): Client {
-    return this.clients.find((client) => client.letter === letter) as Client
+  client(letter: string): SandboxClient {
+    return this.clients.find((client) => client.letter === letter) as SandboxClient
   }
 
   recordEvent(who: string, text: string): void {
@@ -124,7 +124,7 @@ export class Sandbox extends Run {
   }
 
   async advance(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
-    const limitMs = Math.min(untilMs, TIME_MAX_MS)
+    const limitMs = Math.min(untilMs, VIRTUAL_TIME_MAX_MS)
     // An action follows all events of its millisecond, wherever the page has stopped in between. So a replay has the same order.
     for (let next = this.plan[this.performedCount]; next && next[0] <= limitMs; next = this.plan[this.performedCount]) {
       const [atMs, ...action] = next
@@ -137,13 +137,13 @@ export class Sandbox extends Run {
   }
 
   /** Performs an action at the next full millisecond, and forgets the actions that lay ahead. */
-  async act(action: Action): Promise<void> {
+  async act(action: SandboxAction): Promise<void> {
     const atMs = Math.ceil(this.nowMs)
     this.plan = [...this.performed, [atMs, ...action]]
     await this.advance(atMs)
   }
 
-  private perform(action: Action): void {
+  private perform(action: SandboxAction): void {
     if (action[0] === 'step') return this.beginStep()
     if (action[0] === 'type') return this.client(action[1]).type(action[2])
     const [verb, who, other] = action

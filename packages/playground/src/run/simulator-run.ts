@@ -1,9 +1,9 @@
 // A scenario of the simulator, with all its invariants. The run suspends itself whenever it reaches the time that the page allows.
 
 import { type Machine, type RunContext, type Scenario, type SimulationOutcome, simulate } from '@tskeeper/simulator'
-import { Run } from './run.ts'
+import { PlaygroundRun } from './playground-run.ts'
 
-export class SimulatorRun extends Run {
+export class SimulatorRun extends PlaygroundRun {
   readonly clientMachines: readonly Machine[]
   /** Null until the run has passed or failed. */
   outcome: SimulationOutcome | null = null

@@ -2,23 +2,31 @@
 
 import { asError } from '@tskeeper/protocol/basics'
 import { type Scenario, scenarioOfSeed } from '@tskeeper/simulator'
-import { ACTIONS_MAX, DEFAULT_PERMALINK, LINK_LENGTH_MAX, lessonOf, linkText, type Permalink, parseLink } from '../permalink.ts'
-import { type Run, TIME_MAX_MS } from '../run/run.ts'
-import { type Action, Sandbox } from '../run/sandbox.ts'
+import {
+  DEFAULT_PERMALINK,
+  formatPermalink,
+  lessonOfPermalink,
+  PERMALINK_ACTIONS_MAX,
+  PERMALINK_LENGTH_MAX,
+  type Permalink,
+  parsePermalink,
+} from '../permalink.ts'
+import { type PlaygroundRun, VIRTUAL_TIME_MAX_MS } from '../run/playground-run.ts'
+import { Sandbox, type SandboxAction } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
 
 /** At the automatic speed, the real time for which a message is shown in flight. It shrinks during a long exchange. */
-const WAY_MS_MAX = 700
-const WAY_MS_MIN = 150
+const FLIGHT_MS_MAX = 700
+const FLIGHT_MS_MIN = 150
 /** A step forward waits this long for a message. */
 const STEP_MS_MAX = 5000
 /** At the automatic speed, time stops after so long without a message, so that an idle page does not use up its run. */
 const QUIET_MS = 10_000
 const SCENARIO_BYTES_MAX = 2_000_000
 
-export class Player {
+export class PlaybackController {
   link: Permalink = DEFAULT_PERMALINK
-  run: Run | null = null
+  run: PlaygroundRun | null = null
   /** The scenario from a file. A link cannot hold it. */
   file: { readonly name: string; readonly scenario: Scenario } | null = null
   isPlaying = false
@@ -42,7 +50,7 @@ export class Player {
   }
 
   open(text: string): Promise<void> {
-    return this.begin(DEFAULT_PERMALINK, 'This link cannot be played.', async () => parseLink(text))
+    return this.begin(DEFAULT_PERMALINK, 'This link cannot be played.', async () => parsePermalink(text))
   }
 
   openFile(file: File): Promise<void> {
@@ -66,15 +74,15 @@ export class Player {
     })
   }
 
-  act(action: Action): Promise<void> {
+  act(action: SandboxAction): Promise<void> {
     return this.operate(async () => {
       const { sandbox } = this
       if (sandbox === null || sandbox.isOver) return
       const actions = [...sandbox.performed, [Math.ceil(sandbox.nowMs), ...action] as const]
       // The link must stay within its length limit even with the longest timestamp.
-      const isTooLong = linkText({ ...this.link, actions, atMs: 1 / 3e5 }).length > LINK_LENGTH_MAX
-      if (actions.length > ACTIONS_MAX || isTooLong) {
-        this.problem = `This run is full: it may have ${ACTIONS_MAX} actions, and a link of ${LINK_LENGTH_MAX} characters. Go back in time, or start again.`
+      const isTooLong = formatPermalink({ ...this.link, actions, atMs: 1 / 3e5 }).length > PERMALINK_LENGTH_MAX
+      if (actions.length > PERMALINK_ACTIONS_MAX || isTooLong) {
+        this.problem = `This run is full: it may have ${PERMALINK_ACTIONS_MAX} actions, and a link of ${PERMALINK_LENGTH_MAX} characters. Go back in time, or start again.`
         return
       }
       await sandbox.act(action)
@@ -95,7 +103,7 @@ export class Player {
   forward(): Promise<void> {
     return this.operate(async (run) => {
       const count = run?.traffic.arrivalsMs.length
-      await run?.advance(Math.min(run.nowMs + STEP_MS_MAX, TIME_MAX_MS), () => run.traffic.arrivalsMs.length !== count)
+      await run?.advance(Math.min(run.nowMs + STEP_MS_MAX, VIRTUAL_TIME_MAX_MS), () => run.traffic.arrivalsMs.length !== count)
     })
   }
 
@@ -112,7 +120,7 @@ export class Player {
 
   /** Skips to the end of a lesson's step, or of a scenario. */
   finish(): Promise<void> {
-    return this.operate(async (run) => run?.advance(TIME_MAX_MS, () => this.sandbox?.isInStep === false))
+    return this.operate(async (run) => run?.advance(VIRTUAL_TIME_MAX_MS, () => this.sandbox?.isInStep === false))
   }
 
   /** Advances virtual time for an animation frame that took `realMs`. */
@@ -124,10 +132,10 @@ export class Player {
       const { latencyMinMs, latencyMaxMs } = run.network.weather
       const isWaiting = this.speed === 0 && !run.isBusy
       this.playedMs = isWaiting ? Math.max(0, this.playedMs - 5 * realMs) : this.playedMs + realMs
-      const slow = (latencyMinMs + latencyMaxMs) / 2 / Math.max(WAY_MS_MIN, WAY_MS_MAX - this.playedMs / 14)
+      const slow = (latencyMinMs + latencyMaxMs) / 2 / Math.max(FLIGHT_MS_MIN, FLIGHT_MS_MAX - this.playedMs / 14)
       const wasInStep = this.sandbox?.isInStep === true
       const hasStepEnded = (): boolean => wasInStep && !this.sandbox?.isInStep
-      const untilMs = Math.min(run.nowMs + realMs * (isWaiting ? 1 : this.speed || slow), TIME_MAX_MS)
+      const untilMs = Math.min(run.nowMs + realMs * (isWaiting ? 1 : this.speed || slow), VIRTUAL_TIME_MAX_MS)
       await run.advance(untilMs, () => hasStepEnded() || (isWaiting && run.isBusy))
       const isQuiet =
         isWaiting && !wasInStep && run.nowMs > Math.max(run.traffic.arrivalsMs.at(-1) ?? 0, this.playsSinceMs) + QUIET_MS
@@ -149,7 +157,7 @@ export class Player {
 
   private async load(link: Permalink): Promise<void> {
     if (this.run instanceof SimulatorRun) await this.run.close()
-    const { setup, steps } = lessonOf(link)
+    const { setup, steps } = lessonOfPermalink(link)
     const scenario = link.view === 'simulator' ? (structuredClone(this.file?.scenario) ?? scenarioOfSeed(link.seed)) : null
     const run = scenario ? await SimulatorRun.open(scenario) : new Sandbox(setup, steps, link.seed, link.actions)
     await run.advance(Math.max(link.atMs, run.beginMs))
@@ -157,7 +165,7 @@ export class Player {
   }
 
   /** Stops the time, runs an operation, and updates the link. */
-  private async operate(operation: (run: Run | null) => Promise<void>): Promise<void> {
+  private async operate(operation: (run: PlaygroundRun | null) => Promise<void>): Promise<void> {
     this.pendingCount++
     this.onChange()
     await this.enqueue(async () => {
@@ -169,9 +177,9 @@ export class Player {
       // Run all remaining events of this instant, because a permalink stores only a time and cannot point between them.
       await run.advance(run.nowMs)
       if (this.sandbox?.isOver)
-        this.problem = `This run has reached its limit of ${TIME_MAX_MS / 1000} s. Go back, or start again.`
+        this.problem = `This run has reached its limit of ${VIRTUAL_TIME_MAX_MS / 1000} s. Go back, or start again.`
       this.link = { ...this.link, actions: this.sandbox?.plan ?? [], atMs: run.nowMs }
-      this.onLink(this.file === null ? linkText(this.link) : '#view=simulator')
+      this.onLink(this.file === null ? formatPermalink(this.link) : '#view=simulator')
     })
     this.pendingCount--
     this.onChange()

@@ -15,7 +15,7 @@ export interface MessageContent {
 }
 
 /** Consumes one message. Returns null if it is incomplete, and `skipped` for bytes that are no message. */
-export type Decoder = (input: ByteReader) => MessageContent | 'skipped' | null
+export type MessageDecoder = (input: ByteReader) => MessageContent | 'skipped' | null
 
 const MEANINGS: Readonly<Record<string, string>> = {
   vote: 'The sender names the best candidate that it knows: highest epoch, then newest zxid, then highest number.',
@@ -60,7 +60,7 @@ function nameIn(table: Readonly<Record<string, number>>, value: number): string 
 
 const zxidField = (zxid: number): string => (zxid <= 0 ? 'none' : `${zxidText(zxid)} (${hexText(zxid)})`)
 
-export function electionDecoder(hasHandshake: boolean): Decoder {
+export function electionDecoder(hasHandshake: boolean): MessageDecoder {
   let isHandshakeDue = hasHandshake
   return (input) => {
     if (isHandshakeDue) {
@@ -79,7 +79,7 @@ export function electionDecoder(hasHandshake: boolean): Decoder {
   }
 }
 
-export function quorumDecoder(): Decoder {
+export function quorumDecoder(): MessageDecoder {
   const span = new wire.QuorumPacketSpan()
   let isInSnapshot = false
   return (input) => {
@@ -115,7 +115,7 @@ function operationOf(input: ByteReader): { operation: string; path?: string } {
   return WITH_PATH.test(name) && input.remaining() > 4 ? { operation, path: input.readString() ?? '' } : { operation }
 }
 
-export function clientDecoder(isFromClient: boolean): Decoder {
+export function clientDecoder(isFromClient: boolean): MessageDecoder {
   let isFirst = true
   return (input) => {
     const frame = frameOf(input)

@@ -5,21 +5,21 @@ import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { parseCommand } from '../run/commands.ts'
-import type { Member } from '../run/member.ts'
-import type { Run } from '../run/run.ts'
-import type { Action, Sandbox } from '../run/sandbox.ts'
-import { shortPath, zxidText } from '../run/format.ts'
+import type { ServerInspector } from '../run/server-inspector.ts'
+import type { PlaygroundRun } from '../run/playground-run.ts'
+import type { SandboxAction, Sandbox } from '../run/sandbox.ts'
+import { abbreviateUuidsInPath, zxidText } from '../run/format.ts'
 import { memberStateLabel } from './ensemble-diagram.tsx'
-import type { Player } from './player.ts'
-import { Button, EscapedText, Prose, Select } from './controls.tsx'
+import type { PlaybackController } from './playback-controller.ts'
+import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
 
 const ENTRIES_SHOWN = 4
 const NODES_SHOWN = 40
 const PLAIN_TEXT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
 
-type Props<R = Run> = { readonly player: Player; readonly run: R }
+type Props<R = PlaygroundRun> = { readonly player: PlaybackController; readonly run: R }
 
-export function ServerCard({ player, run, member }: Props & { readonly member: Member }): JSX.Element {
+export function ServerCard({ player, run, member }: Props & { readonly member: ServerInspector }): JSX.Element {
   const log = member.log(ENTRIES_SHOWN)
   const tree = member.tree(NODES_SHOWN)
   const state = memberStateLabel(member)
@@ -36,7 +36,7 @@ export function ServerCard({ player, run, member }: Props & { readonly member: M
         {log.map(({ zxid, text }) => (
           <li key={zxid} class={zxid <= member.committedZxid ? '' : 'open'}>
             <code>{zxidText(zxid)}</code>
-            <EscapedText text={shortPath(text)} />
+            <EscapedText text={abbreviateUuidsInPath(text)} />
             <small>{zxid <= member.committedZxid ? 'committed' : 'uncommitted'}</small>
           </li>
         ))}
@@ -46,7 +46,7 @@ export function ServerCard({ player, run, member }: Props & { readonly member: M
         {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : 'empty'}</li>}
         {tree?.map(({ path, data, isEphemeral }) => (
           <li key={path}>
-            <code><EscapedText text={shortPath(path)} /></code>
+            <code><EscapedText text={abbreviateUuidsInPath(path)} /></code>
             {data !== '' && <EscapedText text={`"${data}"`} />}
             {isEphemeral && <small>ephemeral</small>}
           </li>
@@ -62,7 +62,7 @@ const idOf = ({ name }: Machine): string => name.split(' ')[1] ?? ''
 
 function Controls({ player, run, machine, canLead }: Props & { readonly machine: Machine; readonly canLead?: boolean }): JSX.Element {
   const isAlone = run.members.every(({ machine: to }) => to === machine || run.traffic.isCut({ from: machine, to }))
-  const button = (label: string, verb: Extract<Action, { length: 2 }>[0], isEnabled = true): JSX.Element => (
+  const button = (label: string, verb: Extract<SandboxAction, { length: 2 }>[0], isEnabled = true): JSX.Element => (
     <Button aria-label={`${label}: ${machine.name}`} aria-disabled={!isEnabled} run={() => isEnabled && player.act([verb, idOf(machine)])}>
       {label}
     </Button>
@@ -113,7 +113,7 @@ export function ClientCards({ player, run }: Props<Sandbox>): JSX.Element {
           <li key={index}><EscapedText text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
         ))}
       </ul>
-      <div class="hint"><Prose text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
+      <div class="hint"><MarkupParagraph text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
       <LinkCutter player={player} run={run} />
     </section>
   )

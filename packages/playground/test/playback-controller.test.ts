@@ -1,11 +1,11 @@
 import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
 import { expect, test } from 'vitest'
-import { LINK_LENGTH_MAX, parseLink } from '../src/permalink.ts'
-import type { Action } from '../src/run/sandbox.ts'
+import { PERMALINK_LENGTH_MAX, parsePermalink } from '../src/permalink.ts'
+import type { SandboxAction } from '../src/run/sandbox.ts'
 import type { SimulatorRun } from '../src/run/simulator-run.ts'
 import { failingScenario, open } from './play.ts'
 
-async function freePlay(link: string, ...actions: Action[]) {
+async function freePlay(link: string, ...actions: SandboxAction[]) {
   const { player, address } = await open(`#view=free${link}`)
   for (const action of actions) {
     await player.act(action)
@@ -16,7 +16,7 @@ async function freePlay(link: string, ...actions: Action[]) {
 
 test('commands reach the ensemble, and watches fire', async () => {
   const lines = ['create /a one two', 'ls -w /a', 'create -e -s /a/n', 'get -w /a', 'set /a 3', 'delete /a', 'get /b', 'unlock']
-  const { run } = await freePlay('&voters=5&observers=1', ...lines.map((line): Action => ['type', 'B', line]))
+  const { run } = await freePlay('&voters=5&observers=1', ...lines.map((line): SandboxAction => ['type', 'B', line]))
   expect(run.client('B').calls.map(({ result, error }) => result ?? error)).toEqual([
     ...['created /a', '[]', 'created /a/n0000000000', '"one two"', 'version 1'],
     ...['NOT_EMPTY', 'NO_NODE', 'this client holds no lock'],
@@ -36,7 +36,7 @@ test('a flag counts after the path too, and is never stored as data', async () =
     { path: '/n', data: '-5', isEphemeral: false },
     { path: '/z', data: '', isEphemeral: true },
   ])
-  expect(() => parseLink('#do=[[1,"type","A","create /z -w"]]')).toThrow('does not have the form: create [-e] [-s]')
+  expect(() => parsePermalink('#do=[[1,"type","A","create /z -w"]]')).toThrow('does not have the form: create [-e] [-s]')
 })
 
 test('a run says that it has reached its last moment', async () => {
@@ -91,7 +91,7 @@ test('an action that would make the link too long is refused', async () => {
   const { player, address } = await open('#view=free')
   while (player.problem === '') await player.act(['type', 'A', `get /${'é'.repeat(150)}`])
   expect(player.problem).toContain('This run is full')
-  expect(parseLink(address.text).actions).toHaveLength(8)
+  expect(parsePermalink(address.text).actions).toHaveLength(8)
 })
 
 test.each([
@@ -107,9 +107,9 @@ test.each([
   ['do=[[1,"type","A","set /a"]]', 'does not have the form: set /path data'],
   ['do=[[1,"type","A","get -e /a"]]', 'does not have the form: get [-w] /path'],
   [`do=[${Array(201).fill('[1,"step"]').join()}]`, 'may have 200 actions, not 201'],
-  ['x'.repeat(LINK_LENGTH_MAX), 'may have 8000 characters, not 8001'],
+  ['x'.repeat(PERMALINK_LENGTH_MAX), 'may have 8000 characters, not 8001'],
 ])('bad link %# is refused with its reason', (text, reason) => {
-  expect(() => parseLink(`#${text}`)).toThrow(reason)
+  expect(() => parsePermalink(`#${text}`)).toThrow(reason)
 })
 
 test("stepping through a simulator's run, forth and back, does not change it", async () => {

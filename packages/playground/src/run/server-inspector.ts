@@ -9,10 +9,10 @@ import { summarizeTxn, type TxnSummary } from './format.ts'
 
 const EPOCH_FILE = `${DATA_DIRECTORY}/version-2/currentEpoch`
 
-export type Role = 'leader' | 'follower' | 'observer' | 'standalone' | 'read-only' | 'looking' | 'down'
+export type DisplayedServerRole = 'leader' | 'follower' | 'observer' | 'standalone' | 'read-only' | 'looking' | 'down'
 export type TreeNode = { readonly path: string; readonly data: string; readonly isEphemeral: boolean }
 
-export class Member {
+export class ServerInspector {
   readonly node: ServerNode
   readonly id: number
   readonly machine: Machine
@@ -25,7 +25,7 @@ export class Member {
     this.machine = node.machine
   }
 
-  get role(): Role {
+  get role(): DisplayedServerRole {
     return this.machine.isUp ? (this.node.server?.mode ?? 'looking') : 'down'
   }
 

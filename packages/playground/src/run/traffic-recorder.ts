@@ -2,12 +2,12 @@
 
 import { ByteReader } from '@tskeeper/protocol/server'
 import { CLIENT_PORT, type ConnectionTap, ELECTION_PORT, type Machine, type VirtualNetwork } from '@tskeeper/simulator'
-import { clientDecoder, type Decoder, electionDecoder, type MessageContent, quorumDecoder } from './messages.ts'
+import { clientDecoder, electionDecoder, type MessageContent, type MessageDecoder, quorumDecoder } from './message-decoders.ts'
 
 /** The number of messages that stay in the history, without heartbeats. */
 const HISTORY_MAX = 2000
 
-export interface Message extends MessageContent {
+export interface RecordedMessage extends MessageContent {
   readonly id: number
   readonly from: Machine
   readonly to: Machine
@@ -17,10 +17,10 @@ export interface Message extends MessageContent {
   isLost: boolean
 }
 
-export class Traffic {
-  readonly underWay: Set<Message> = new Set()
+export class TrafficRecorder {
+  readonly underWay: Set<RecordedMessage> = new Set()
   /** Oldest first, without heartbeats. */
-  readonly history: Message[] = []
+  readonly history: RecordedMessage[] = []
   /** The server that has accepted each client's session, while their connection is open. */
   readonly connections: Map<Machine, { readonly server: Machine }> = new Map()
   /** The times at which messages arrived or were lost, without heartbeats. */
@@ -45,10 +45,14 @@ export class Traffic {
       up.isClosed = down.isClosed = true
       if (this.connections.get(client) === connection) this.connections.delete(client)
     }
-    const receive = (way: Direction, length: number): void => {
-      way.receivedBytes += length
-      for (let next = way.pending[0]; next !== undefined && next.end <= way.receivedBytes; next = way.pending[0]) {
-        way.pending.shift()
+    const receive = (direction: Direction, length: number): void => {
+      direction.receivedBytes += length
+      for (
+        let next = direction.pending[0];
+        next !== undefined && next.end <= direction.receivedBytes;
+        next = direction.pending[0]
+      ) {
+        direction.pending.shift()
         this.end(next.message, false)
         if (next.message.kind === 'connected') this.connections.set(client, connection)
       }
@@ -69,37 +73,38 @@ export class Traffic {
     return { from, to, decode, pending: [], rest: new Uint8Array(0), decodedBytes: 0, receivedBytes: 0, isClosed: false }
   }
 
-  private send(way: Direction, bytes: Uint8Array): void {
-    if (way.isClosed) return
-    const input = new ByteReader(new Uint8Array(Buffer.concat([way.rest, bytes])))
+  private send(direction: Direction, bytes: Uint8Array): void {
+    if (direction.isClosed) return
+    const input = new ByteReader(new Uint8Array(Buffer.concat([direction.rest, bytes])))
     let start = 0
-    for (let content = way.decode(input); content !== null; content = way.decode(input)) {
+    for (let content = direction.decode(input); content !== null; content = direction.decode(input)) {
       start = input.position
-      if (content !== 'skipped') way.pending.push({ message: this.add(way, content), end: way.decodedBytes + start })
+      if (content !== 'skipped')
+        direction.pending.push({ message: this.add(direction, content), end: direction.decodedBytes + start })
     }
-    way.decodedBytes += start
-    way.rest = input.bytes.subarray(start)
+    direction.decodedBytes += start
+    direction.rest = input.bytes.subarray(start)
   }
 
-  private end(message: Message, isLost: boolean): void {
+  private end(message: RecordedMessage, isLost: boolean): void {
     Object.assign(message, { endedMs: this.network.world.nowMs, isLost })
     this.underWay.delete(message)
     if (message.family !== 'heartbeat') this.arrivalsMs.push(this.network.world.nowMs)
   }
 
-  private add({ from, to }: Direction, content: MessageContent): Message {
+  private add({ from, to }: Direction, content: MessageContent): RecordedMessage {
     const message = { ...content, id: this.count++, from, to, sentMs: this.network.world.nowMs, endedMs: null, isLost: false }
     this.underWay.add(message)
     if (content.family !== 'heartbeat' && this.history.push(message) > 2 * HISTORY_MAX) this.history.splice(0, HISTORY_MAX)
     return message
   }
 
-  isCut({ from, to }: Pick<Message, 'from' | 'to'>): boolean {
+  isCut({ from, to }: Pick<RecordedMessage, 'from' | 'to'>): boolean {
     return this.network.isCut(from.address, to.address)
   }
 
   /** The fraction of its trip that a message has covered, estimated from the link's mean delay. Above 1, it is overdue. */
-  progressOf({ from, to, sentMs }: Message, nowMs: number): number {
+  progressOf({ from, to, sentMs }: RecordedMessage, nowMs: number): number {
     const { weather } = this.network
     const delayMs = (weather.latencyMinMs + weather.latencyMaxMs) / 2 + this.network.extraMs(from.address, to.address)
     return (nowMs - sentMs) / delayMs
@@ -107,10 +112,10 @@ export class Traffic {
 }
 
 /** One direction of a connection. */
-interface Direction extends Pick<Message, 'from' | 'to'> {
-  readonly decode: Decoder
+interface Direction extends Pick<RecordedMessage, 'from' | 'to'> {
+  readonly decode: MessageDecoder
   /** Each message with the offset of its end in the stream. */
-  readonly pending: { readonly message: Message; readonly end: number }[]
+  readonly pending: { readonly message: RecordedMessage; readonly end: number }[]
   rest: Uint8Array
   decodedBytes: number
   receivedBytes: number

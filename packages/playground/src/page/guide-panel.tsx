@@ -2,16 +2,16 @@
 
 import type { JSX } from 'preact'
 import type { Lesson } from '../lessons/lesson.ts'
-import { LESSONS, type Permalink, linkText, SEED_MAX } from '../permalink.ts'
+import { LESSONS, type Permalink, formatPermalink, SEED_MAX } from '../permalink.ts'
 import type { Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
 import { secondsText } from '../run/format.ts'
-import type { Player } from './player.ts'
-import { Button, EscapedText, Prose, Select } from './controls.tsx'
+import type { PlaybackController } from './playback-controller.ts'
+import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
 
-type Props = { readonly player: Player }
+type Props = { readonly player: PlaybackController }
 
-export function Guide({ player }: Props): JSX.Element {
+export function GuidePanel({ player }: Props): JSX.Element {
   const { run, sandbox, link } = player
   const lesson = LESSONS.find(({ id }) => id === link.view)
   return (
@@ -50,7 +50,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
       </div>
       <div>
         <h3>{step ? `Step ${passed.length + 1} of ${lesson.steps.length}` : 'What you have seen'}</h3>
-        <Prose text={step?.text ?? lesson.summary} />
+        <MarkupParagraph text={step?.text ?? lesson.summary} />
       </div>
       <div class="row">
         <Button id="next" class={run.isInStep && player.isPlaying ? '' : 'main'} run={onClick}>{label}</Button>
@@ -61,8 +61,8 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   )
 }
 
-function restart(player: Player, changes: Partial<Permalink>): Promise<void> {
-  return player.open(linkText({ ...player.link, actions: [], atMs: 0, ...changes }))
+function restart(player: PlaybackController, changes: Partial<Permalink>): Promise<void> {
+  return player.open(formatPermalink({ ...player.link, actions: [], atMs: 0, ...changes }))
 }
 
 function SeedForm({ player }: Props): JSX.Element {
@@ -87,7 +87,7 @@ function FreeGuide({ player }: Props): JSX.Element {
   return (
     <>
       <h2 id="guide">Start another ensemble</h2>
-      <Prose text="*Voters* elect the leader, and a majority of them must store each write. An *observer* has a copy of the data and serves clients, but does not vote. The *seed* decides the random delays." />
+      <MarkupParagraph text="*Voters* elect the leader, and a majority of them must store each write. An *observer* has a copy of the data and serves clients, but does not vote. The *seed* decides the random delays." />
       <div class="row">
         {choice('voters', [3, 4, 5].map((count) => [count, `${count} voters`]))}
         {choice('observers', [[0, 'no observer'], [1, '1 observer']])}
@@ -103,7 +103,7 @@ function SimulatorGuide({ player, run }: Props & { readonly run: SimulatorRun })
   return (
     <>
       <h2 id="guide">Simulator: <EscapedText text={player.file?.name ?? `seed ${player.link.seed}`} /></h2>
-      <Prose text="This is a run of `npm run sim`, with its faults, clients and checks. It stops at the first broken guarantee, and you can step back from there." />
+      <MarkupParagraph text="This is a run of `npm run sim`, with its faults, clients and checks. It stops at the first broken guarantee, and you can step back from there." />
       <SeedForm player={player} />
       <label class="file">Or a scenario's file: <input type="file" onChange={({ currentTarget }) => open(currentTarget.files)} /></label>
       <Button id="next" class="main" run={() => player.finish()}>Run to the failure or the end</Button>

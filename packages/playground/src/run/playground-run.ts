@@ -1,17 +1,17 @@
 // The base of everything that the page can show: a world with servers and clients, whose time the page advances.
 
 import type { Machine, ServerNode, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
-import { Member } from './member.ts'
-import { Traffic } from './traffic.ts'
+import { ServerInspector } from './server-inspector.ts'
+import { TrafficRecorder } from './traffic-recorder.ts'
 
 /** No run goes beyond this virtual time, so that every link replays quickly. */
-export const TIME_MAX_MS = 300_000
+export const VIRTUAL_TIME_MAX_MS = 300_000
 
-export abstract class Run {
+export abstract class PlaygroundRun {
   readonly world: World
   readonly network: VirtualNetwork
-  readonly traffic: Traffic
-  readonly members: readonly Member[]
+  readonly traffic: TrafficRecorder
+  readonly members: readonly ServerInspector[]
   /** The time at which the page first shows the run. */
   readonly beginMs: number = 0
   abstract readonly clientMachines: readonly Machine[]
@@ -21,8 +21,8 @@ export abstract class Run {
   constructor(network: VirtualNetwork, nodes: readonly ServerNode[], transcript: Transcript) {
     this.network = network
     this.world = network.world
-    this.members = nodes.map((node) => new Member(node))
-    this.traffic = new Traffic(network, nodes)
+    this.members = nodes.map((node) => new ServerInspector(node))
+    this.traffic = new TrafficRecorder(network, nodes)
     this.transcript = transcript
   }
 
@@ -53,7 +53,7 @@ export abstract class Run {
   }
 
   /** The leader of the highest epoch. A deposed leader may not know yet that it has a successor. */
-  get leader(): Member | null {
+  get leader(): ServerInspector | null {
     return this.members.filter(({ role }) => role === 'leader').sort((one, other) => other.epoch - one.epoch)[0] ?? null
   }
 }

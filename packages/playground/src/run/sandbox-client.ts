@@ -4,12 +4,12 @@ import { isZooKeeperError, type StateChange, type WatchEvent, ZooKeeper } from '
 import { asError } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
 import { CLIENT_PORT, Machine, machineClientRuntime, serverAddress, type VirtualNetwork } from '@tskeeper/simulator'
-import { type Command, parseCommand } from './commands.ts'
+import { parseCommand, type SandboxCommand } from './commands.ts'
 import { runMaster, runWorker } from './master-worker.ts'
 
 export const SESSION_TIMEOUT_MS = 6000
 
-export interface Call {
+export interface CommandExecution {
   readonly line: string
   readonly beganMs: number
   endedMs: number | null
@@ -18,7 +18,7 @@ export interface Call {
   error: string | null
 }
 
-export interface ClientDeps {
+export interface SandboxClientDeps {
   readonly network: VirtualNetwork
   readonly index: number
   /** The server that the client tries first. */
@@ -27,10 +27,10 @@ export interface ClientDeps {
   readonly recordEvent: (who: string, text: string) => void
 }
 
-export class Client {
+export class SandboxClient {
   readonly letter: string
   readonly machine: Machine
-  readonly calls: Call[] = []
+  readonly calls: CommandExecution[] = []
   /** The changes of the connection's state, across restarts of the process. */
   readonly changes: (StateChange & { readonly atMs: number })[] = []
   zk: ZooKeeper | null = null
@@ -38,9 +38,9 @@ export class Client {
   lease: Lease | null = null
   /** The client's role in a recipe, such as `master`. */
   part = ''
-  private readonly deps: ClientDeps
+  private readonly deps: SandboxClientDeps
 
-  constructor(deps: ClientDeps) {
+  constructor(deps: SandboxClientDeps) {
     this.deps = deps
     this.letter = String.fromCharCode(65 + deps.index)
     this.machine = new Machine(deps.network.world, `client ${this.letter}`, `10.0.1.${deps.index + 1}`)
@@ -82,9 +82,9 @@ export class Client {
   type(line: string): void {
     const { zk, machine } = this
     if (zk === null) return this.say(`is down, and cannot run ${line}`)
-    const call: Call = { line, beganMs: machine.world.nowMs, endedMs: null, result: null, error: null }
+    const call: CommandExecution = { line, beganMs: machine.world.nowMs, endedMs: null, result: null, error: null }
     this.calls.push(call)
-    const end = (outcome: Partial<Call>): void => {
+    const end = (outcome: Partial<CommandExecution>): void => {
       Object.assign(call, outcome, { endedMs: machine.world.nowMs })
       this.say(`${line} → ${call.result ?? `fails: ${call.error}`}`)
     }
@@ -93,7 +93,7 @@ export class Client {
     machine.deliver(machine.incarnation, begin)
   }
 
-  private async execute(zk: ZooKeeper, { verb, flags, path, data }: Command): Promise<string> {
+  private async execute(zk: ZooKeeper, { verb, flags, path, data }: SandboxCommand): Promise<string> {
     const options = flags.includes('-w') ? { watch: this.watcher } : {}
     const life = flags.includes('-e') ? 'ephemeral' : 'persistent'
     const mode = flags.includes('-s') ? (`${life}-sequential` as const) : life
