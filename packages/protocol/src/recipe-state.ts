@@ -4,10 +4,10 @@
 import * as layouts from './layouts/index.ts'
 import { childPath, parentPath } from './paths.ts'
 
-export interface RecipeSource {
+export interface RecipeNodeSource {
   /** The names of the children; none if the node is missing. Null if they may not be listed, or are too many. */
   list(path: string): Promise<readonly string[] | null>
-  /** Reads a node, or returns null if it is missing. `textLengthMax` is passed on to `nameInData`. */
+  /** Reads a node, or returns null if it is missing. `textLengthMax` is passed on to `displayTextOfNodeData`. */
   node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null>
   /** Yields to the event loop, so that other work can run. */
   pause(): Promise<void>
@@ -102,7 +102,7 @@ const CLAIMS_READ_MAX = 5000
 /** The largest node data that is read as a display name. Without a limit, 10,000 waiters could have a megabyte each. */
 const DATA_BYTES_MAX = 4096
 /** The maximum number of concurrent reads. */
-const WINDOW = 64
+const CONCURRENT_READS_MAX = 64
 /** The most attempts to read a wait queue whose nodes keep leaving. */
 const ROUNDS_MAX = 4
 /** Names that are parsed between two pauses: about a millisecond of work. */
@@ -118,7 +118,7 @@ const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
 const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
 
 /** Extracts the display `text` from a node's data. `read` returns the data, and `decode` is a lenient UTF-8 decoder. */
-export async function nameInData(
+export async function displayTextOfNodeData(
   length: number,
   read: () => Promise<Uint8Array | null> | Uint8Array | null,
   decode: (bytes: Uint8Array) => string,
@@ -138,12 +138,12 @@ export function isRecipeLeaf(name: string): boolean {
   )
 }
 
-export class RecipeReader {
-  private readonly source: RecipeSource
+export class RecipeStateReader {
+  private readonly source: RecipeNodeSource
   private readonly listedMax: number
 
   /** `listedMax` limits the holders of a wait queue that are read, and likewise its waiters and each list of jobs. */
-  constructor(source: RecipeSource, listedMax: number) {
+  constructor(source: RecipeNodeSource, listedMax: number) {
     this.source = source
     this.listedMax = listedMax
   }
@@ -437,9 +437,9 @@ export class RecipeReader {
 
   private async inWindows<From, To>(items: readonly From[], read: (item: From) => Promise<To>): Promise<To[]> {
     const results: To[] = []
-    for (let start = 0; start < items.length; start += WINDOW) {
+    for (let start = 0; start < items.length; start += CONCURRENT_READS_MAX) {
       if (start > 0) await this.source.pause()
-      results.push(...(await Promise.all(items.slice(start, start + WINDOW).map(read))))
+      results.push(...(await Promise.all(items.slice(start, start + CONCURRENT_READS_MAX).map(read))))
     }
     return results
   }

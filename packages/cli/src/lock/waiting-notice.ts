@@ -6,7 +6,7 @@ import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { childPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { parseWaitQueue, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
-import { nameInData } from '@tskeeper/protocol/recipe-state'
+import { displayTextOfNodeData } from '@tskeeper/protocol/recipe-state'
 import type { Environment } from '../command/environment.ts'
 
 /** The delay before the first notice, so that short waits print nothing. */
@@ -38,7 +38,7 @@ async function follow(client: ZooKeeper, path: string, environment: Environment,
     named = childPath(path, head.name)
     const node = await client.get(named, { signal }).catch(() => null)
     if (signal.aborted || node?.stat.ephemeralOwner === client.sessionId) continue
-    const name = node === null ? '' : await nameInData(node.data.length, () => node.data, decodeText)
+    const name = node === null ? '' : await displayTextOfNodeData(node.data.length, () => node.data, decodeText)
     const who =
       node === null || node.stat.ephemeralOwner === 0n ? `node ${head.name}` : `session ${hexText(node.stat.ephemeralOwner)}`
     environment.error(`${shownText(`Waiting for ${path}, which is held by ${name === '' ? who : `${name} (${who})`}`)}\n`)

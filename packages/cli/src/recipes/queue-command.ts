@@ -3,7 +3,7 @@
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { isOpenAcl } from '@tskeeper/protocol'
 import { escapeControls, hexText, shownText } from '@tskeeper/protocol/basics'
-import { jobIdOf, RecipeReader } from '@tskeeper/protocol/recipe-state'
+import { jobIdOf, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
@@ -82,7 +82,7 @@ export async function runQueue(args: readonly string[], environment: Environment
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<boolean> {
   const counts = await queue.jobCounts()
   // The source needs no limit: `jobCounts` has just listed the same claims.
-  const reader = new RecipeReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+  const reader = new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const { oldestWaitingMs, ...states } = counts
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`

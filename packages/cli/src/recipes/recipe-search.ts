@@ -5,12 +5,12 @@ import { childPath, parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import {
+  displayTextOfNodeData,
   isRecipeLeaf,
   type LineState,
-  nameInData,
   type RecipeNodeInfo,
-  RecipeReader,
-  type RecipeSource,
+  type RecipeNodeSource,
+  RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
 
@@ -49,7 +49,7 @@ export async function searchLocks(
   const found = new Map<string, LineState>()
   let [own, searchedCount] = [null as LineState | null, 0]
   const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {
-    const state = await new RecipeReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
+    const state = await new RecipeStateReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
     if (path === top) own = state
     // Each directory of a semaphore yields the same semaphore, so avoid duplicates.
     if (state !== null && !found.has(`${state.path}/${state.kind}`)) found.set(`${state.path}/${state.kind}`, state)
@@ -64,8 +64,8 @@ export async function searchLocks(
 export async function searchQueues(source: ClientRecipeSource, top: string): Promise<string[]> {
   const found: string[] = []
   await walk(source, top, async (path, names) => {
-    const isKnown = (await new RecipeReader(source, 0).queue(path, names, 0)) !== null
-    // `RecipeReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
+    const isKnown = (await new RecipeStateReader(source, 0).queue(path, names, 0)) !== null
+    // `RecipeStateReader` recognizes a queue by its job names. Also accept an entries directory that is empty or cannot be listed.
     const isQueue =
       isKnown || (names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length)
     if (isQueue) found.push(path)
@@ -116,7 +116,7 @@ async function walk(
   }
 }
 
-export class ClientRecipeSource implements RecipeSource {
+export class ClientRecipeSource implements RecipeNodeSource {
   readonly leftOut: Map<string, SkippedSubtree> = new Map()
   readonly limit: number
   private readonly client: ZooKeeper
@@ -156,7 +156,12 @@ export class ClientRecipeSource implements RecipeSource {
       const stat = await this.client.exists(path)
       if (stat === null) return null
       const { czxid, pzxid, ctime, ephemeralOwner, numChildren, dataLength } = stat
-      const text = await nameInData(dataLength, async () => (await this.client.get(path)).data, decodeText, textLengthMax)
+      const text = await displayTextOfNodeData(
+        dataLength,
+        async () => (await this.client.get(path)).data,
+        decodeText,
+        textLengthMax,
+      )
       const session = ephemeralOwner === 0n ? null : hexText(ephemeralOwner)
       return { czxid, pzxid, ctimeMs: ctime, session, childCount: numChildren, text }
     } catch (error) {

@@ -9,7 +9,13 @@
 
 import { bytesAsHex } from '../basics/hex.ts'
 import { utf8Bytes, utf8Read } from '../utf8.ts'
-import { type Directives, optionalDirective, parseDirectives, quoted, requiredDirective } from './directives.ts'
+import {
+  type DigestDirectives,
+  optionalDirective,
+  parseDirectives,
+  quoteDirectiveValue,
+  requiredDirective,
+} from './digest-directives.ts'
 import { md5, md5Hex } from './md5.ts'
 import { SaslError } from './sasl-error.ts'
 
@@ -69,7 +75,7 @@ export class DigestMd5Client {
     return null
   }
 
-  private respond(challenge: Directives): Uint8Array {
+  private respond(challenge: DigestDirectives): Uint8Array {
     const qualities = (optionalDirective(challenge, 'qop') ?? 'auth').split(',').map((quality) => quality.trim())
     if (!qualities.includes('auth'))
       throw new SaslError(`the server wants one of ${qualities.join(', ')}; only auth is supported`)
@@ -92,12 +98,12 @@ export class DigestMd5Client {
     this.expectedProof = digestResponse(inputs, 'server')
     const parts = [
       'charset=utf-8',
-      `username=${quoted(username)}`,
-      ...(realm === null ? [] : [`realm=${quoted(realm)}`]),
-      `nonce=${quoted(nonce)}`,
+      `username=${quoteDirectiveValue(username)}`,
+      ...(realm === null ? [] : [`realm=${quoteDirectiveValue(realm)}`]),
+      `nonce=${quoteDirectiveValue(nonce)}`,
       `nc=${NONCE_COUNT}`,
-      `cnonce=${quoted(cnonce)}`,
-      `digest-uri=${quoted(digestUri)}`,
+      `cnonce=${quoteDirectiveValue(cnonce)}`,
+      `digest-uri=${quoteDirectiveValue(digestUri)}`,
       `response=${digestResponse(inputs, 'client')}`,
       'qop=auth',
     ]
@@ -129,7 +135,9 @@ export class DigestMd5Server {
     if (!this.isChallenged) {
       if (token !== null && token.length > 0) throw new SaslError('the client sent a token before the challenge')
       this.isChallenged = true
-      return utf8Bytes(`realm=${quoted(this.service.serverName)},nonce="${this.nonce}",charset=utf-8,algorithm=md5-sess`)
+      return utf8Bytes(
+        `realm=${quoteDirectiveValue(this.service.serverName)},nonce="${this.nonce}",charset=utf-8,algorithm=md5-sess`,
+      )
     }
     if (this.username !== null) throw new SaslError('the exchange is complete already')
     const directives = parseToken(token ?? new Uint8Array(0))
@@ -140,7 +148,7 @@ export class DigestMd5Server {
     return utf8Bytes(`rspauth=${digestResponse(inputs, 'server')}`)
   }
 
-  private inputsOf(directives: Directives): DigestInputs {
+  private inputsOf(directives: DigestDirectives): DigestInputs {
     const { protocol, serverName } = this.service
     const username = requiredDirective(directives, 'username')
     expectValue(directives, 'nonce', this.nonce)
@@ -167,14 +175,14 @@ export class DigestMd5Server {
   }
 }
 
-function parseToken(token: Uint8Array): Directives {
+function parseToken(token: Uint8Array): DigestDirectives {
   if (token.length > TOKEN_BYTES_MAX) throw new SaslError(`a token of ${token.length} bytes is too long`)
   const directives = parseDirectives(utf8Read(token, 0, token.length))
   // Without a charset directive the token is ISO 8859-1, one character per byte.
   return directives.has('charset') ? directives : parseDirectives(String.fromCharCode(...token))
 }
 
-function expectValue(directives: Directives, name: string, expected: string): void {
+function expectValue(directives: DigestDirectives, name: string, expected: string): void {
   const value = requiredDirective(directives, name)
   if (value !== expected) throw new SaslError(`the token has ${name}=${value}, and ${expected} was expected`)
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { parseDirectives, requiredDirective } from '../../src/sasl/directives.ts'
+import { parseDirectives, requiredDirective } from '../../src/sasl/digest-directives.ts'
 import { CLIENT_SERVICE, DigestMd5Client, DigestMd5Server, nonceOf, SaslError } from '../../src/sasl/index.ts'
 import { utf8Bytes, utf8Read } from '../../src/utf8.ts'
 

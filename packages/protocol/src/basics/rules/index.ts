@@ -1,4 +1,4 @@
 // The namespace `rules`: argument validation for the public APIs.
 
-export * from './calls.ts'
-export * from './values.ts'
+export * from './call-validation.ts'
+export * from './value-rules.ts'

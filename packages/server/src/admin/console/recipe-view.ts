@@ -2,7 +2,12 @@
 
 import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
-import { nameInData, type RecipeNodeInfo, RecipeReader, type RecipeSource } from '@tskeeper/protocol/recipe-state'
+import {
+  displayTextOfNodeData,
+  type RecipeNodeInfo,
+  type RecipeNodeSource,
+  RecipeStateReader,
+} from '@tskeeper/protocol/recipe-state'
 import type { RecipeReply } from './api.ts'
 import { Refused } from './refused-error.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
@@ -17,7 +22,7 @@ const SLICE_NAMES = 1000
 
 export async function describeRecipe(path: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeReply> {
   const source = new TreeSource(path, deps)
-  const reader = new RecipeReader(source, LISTED_MAX)
+  const reader = new RecipeStateReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
   const recipe =
     (await reader.line(path, names)) ??
@@ -31,7 +36,7 @@ function decode(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString()
 }
 
-class TreeSource implements RecipeSource {
+class TreeSource implements RecipeNodeSource {
   isPartlyHidden = false
   isTooLarge = false
   private readonly top: string
@@ -87,7 +92,7 @@ class TreeSource implements RecipeSource {
       ctimeMs: nodes.getNumber(node, NodeField.CTIME),
       session: nodes.kind(node) === NodeField.KIND_EPHEMERAL ? hexText(nodes.getLong(node, NodeField.OWNER)) : null,
       childCount: nodes.getInt(node, NodeField.CHILD_COUNT),
-      text: await nameInData(nodes.getInt(node, NodeField.DATA_LENGTH), () => tree.data(node), decode, textLengthMax),
+      text: await displayTextOfNodeData(nodes.getInt(node, NodeField.DATA_LENGTH), () => tree.data(node), decode, textLengthMax),
     }
   }
 

@@ -1,7 +1,7 @@
-// Applies the rules of `values.ts` to the arguments of functions and methods, and reports the mistakes.
+// Applies the rules of `value-rules.ts` to the arguments of functions and methods, and reports the mistakes.
 
 import { shownText } from '../escape-text.ts'
-import { formatValue, kindOf, NEVER_CALLED_HINT, type Rule, ValidationFailure, WARNINGS_MAX, type Warn } from './values.ts'
+import { formatValue, kindOf, NEVER_CALLED_HINT, type Rule, ValidationFailure, WARNINGS_MAX, type Warn } from './value-rules.ts'
 
 /** The rules of a function's parameters, by name and in their order. */
 export type Signature = Readonly<Record<string, Rule>>

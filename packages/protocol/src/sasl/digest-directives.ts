@@ -6,10 +6,10 @@ import { SaslError } from './sasl-error.ts'
 const DIRECTIVES_MAX = 64
 
 /** A token's values by lower-case directive name, in their original order. */
-export type Directives = ReadonlyMap<string, readonly string[]>
+export type DigestDirectives = ReadonlyMap<string, readonly string[]>
 
 /** Parses a token. Throws a `SaslError` if it is malformed. */
-export function parseDirectives(text: string): Directives {
+export function parseDirectives(text: string): DigestDirectives {
   const directives = new Map<string, string[]>()
   let at = skip(text, 0)
   let count = 0
@@ -29,21 +29,21 @@ export function parseDirectives(text: string): Directives {
 }
 
 /** Returns the value of a directive that may appear at most once, or null if it is missing. */
-export function optionalDirective(directives: Directives, name: string): string | null {
+export function optionalDirective(directives: DigestDirectives, name: string): string | null {
   const values = directives.get(name)
   if (values !== undefined && values.length > 1) throw new SaslError(`the token has ${name} more than once`)
   return values?.[0] ?? null
 }
 
 /** Returns the value of a directive that must appear exactly once. */
-export function requiredDirective(directives: Directives, name: string): string {
+export function requiredDirective(directives: DigestDirectives, name: string): string {
   const value = optionalDirective(directives, name)
   if (value === null) throw new SaslError(`the token has no ${name}`)
   return value
 }
 
 /** Quotes and escapes a value. */
-export function quoted(value: string): string {
+export function quoteDirectiveValue(value: string): string {
   return `"${value.replace(/["\\]/g, '\\$&')}"`
 }
 
