@@ -1,22 +1,22 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
+  ACL_OPTIONS_RULE,
+  BLOCKING_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   copiedDataRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-  WAIT_SIGNATURE,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, isContainer, pinContainer } from '../nodes/directory.ts'
-import { writeToCurrentNode } from '../nodes/guarded-write.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { isContainer, pinContainer, validateRecipePath } from '../nodes/directory.ts'
+import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
 import { createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
-import { AppliedWrites } from '../session/applied-writes.ts'
-import { Cancellation, unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { isSessionOver, retryAcrossSessions, untilConnected } from '../session/retry.ts'
+import { Cancellation, unlessAborted, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
+import { isSessionExpiredError, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 
 /**
  * A gate that blocks all waiting clients until it is opened.
@@ -52,29 +52,29 @@ export class Barrier {
       Barrier.prototype,
       'Barrier.',
       {
-        shut: { rejects: { data: rules.optional(copiedDataRule), options: WAIT_OPTIONS } },
-        open: SERVER_CALL_SIGNATURE,
-        wait: WAIT_SIGNATURE,
+        shut: { rejects: { data: rules.optional(copiedDataRule), options: WAIT_OPTIONS_RULE } },
+        open: NON_BLOCKING_METHOD_SIGNATURE,
+        wait: BLOCKING_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Barrier', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('Barrier', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
   }
 
   /** Closes the gate, unless it is already closed. `data` is only informational. */
   shut(data: DataInput = '', options?: WaitOptions): Promise<void> {
-    return withServerDeadline(this.#zk, `shutting ${this.path}`, options, (signal) =>
-      AppliedWrites.reported(this.path, (changes) => this.#shut(data, changes, signal)),
+    return withRecipeTimeout(this.#zk, `shutting ${this.path}`, options, (signal) =>
+      WriteOutcomeTracker.reported(this.path, (changes) => this.#shut(data, changes, signal)),
     )
   }
 
-  async #shut(data: DataInput, changes: AppliedWrites, signal: AbortSignal): Promise<void> {
+  async #shut(data: DataInput, changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
       try {
@@ -92,16 +92,16 @@ export class Barrier {
 
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
-    return withServerDeadline(this.#zk, `opening ${this.path}`, options, (signal) =>
-      AppliedWrites.reported(this.path, (changes) => this.#open(changes, signal)),
+    return withRecipeTimeout(this.#zk, `opening ${this.path}`, options, (signal) =>
+      WriteOutcomeTracker.reported(this.path, (changes) => this.#open(changes, signal)),
     )
   }
 
-  async #open(changes: AppliedWrites, signal: AbortSignal): Promise<void> {
+  async #open(changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const { path } = this
     try {
-      await writeToCurrentNode(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
+      await writeUnlessNodeReplaced(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
     } catch (error) {
       // Ignore NO_NODE (the barrier is already open) and BAD_VERSION (it has been shut again).
       if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error
@@ -118,7 +118,7 @@ export class Barrier {
         if (gate === null) return
         await unlessAborted(signal, gate.changed)
       } catch (error) {
-        if (!isSessionOver(error)) throw error
+        if (!isSessionExpiredError(error)) throw error
         await untilConnected(this.#zk, signal)
       }
     }

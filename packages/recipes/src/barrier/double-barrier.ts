@@ -9,16 +9,24 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACL_OPTION_RULES, checkRecipeArguments, checks, copiedDataRule, countRule, rules, WAIT_SIGNATURE } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory, rootClientOf } from '../nodes/directory.ts'
-import { createEphemeral } from '../nodes/ephemeral.ts'
+import {
+  ACL_OPTION_RULES,
+  BLOCKING_METHOD_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  copiedDataRule,
+  countRule,
+  rules,
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { createEphemeral } from '../nodes/create-ephemeral.ts'
+import { childPath, listDirectory, rootClientOf, validateRecipePath } from '../nodes/directory.ts'
 import { deleteGuaranteed, deleteOwnEphemeral } from '../nodes/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
   isQuotaOrMemoryError,
-  isTransient,
+  isTransientError,
   retryAcrossSessions,
   untilConnected,
 } from '../session/retry.ts'
@@ -89,19 +97,19 @@ export class DoubleBarrier {
   readonly #readyPath: string
 
   static {
-    checks.checkMethods(DoubleBarrier.prototype, 'DoubleBarrier.', { enter: WAIT_SIGNATURE }, (self) => self.#zk)
+    checks.checkMethods(DoubleBarrier.prototype, 'DoubleBarrier.', { enter: BLOCKING_METHOD_SIGNATURE }, (self) => self.#zk)
   }
 
   constructor(zk: ZooKeeper, path: string, options: DoubleBarrierOptions) {
     ;[options] = checkRecipeArguments('DoubleBarrier', { options: OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     if (!Number.isSafeInteger(options.participants) || options.participants < 1) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `participants must be a whole number above 0, and is ${options.participants}`)
     }
     this.participants = options.participants
     this.#zk = zk
     this.#data = options.data ?? ''
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#readyPath = `${path}/${READY}`
   }
 
@@ -167,7 +175,7 @@ export class DoubleBarrier {
       await unlessAborted(signal, this.#zk.create(this.#readyPath, '', { acl: this.#acl, retry: retries.none }))
     } catch (error) {
       // The caller counts the members again, because a blind retry could begin a later round too early.
-      if (isTransient(error)) await backOffUntilConnected(this.#zk, signal, 1)
+      if (isTransientError(error)) await backOffUntilConnected(this.#zk, signal, 1)
       else if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
     }
   }
@@ -181,7 +189,7 @@ export class DoubleBarrier {
   }
 
   async #leave(me: Member, roundZxid: bigint, wait: WaitOptions | undefined): Promise<void> {
-    ;[wait] = checks.checkArguments('BarrierRound.leave', WAIT_SIGNATURE.rejects, [wait], this.#zk)
+    ;[wait] = checks.checkArguments('BarrierRound.leave', BLOCKING_METHOD_SIGNATURE.rejects, [wait], this.#zk)
     using cancellation = new Cancellation(this.#zk, `waiting to leave ${this.path}`, wait)
     const { signal } = cancellation
     try {
@@ -242,7 +250,7 @@ export class DoubleBarrier {
         await unlessAborted(signal, deletion.commit())
       } catch (error) {
         if (isZooKeeperError(error, 'NO_NODE')) return
-        if (isTransient(error)) await backOffUntilConnected(this.#zk, signal, failures)
+        if (isTransientError(error)) await backOffUntilConnected(this.#zk, signal, failures)
         else if (!isZooKeeperError(error, 'BAD_VERSION')) throw error
       }
     }

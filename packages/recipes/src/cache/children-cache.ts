@@ -1,8 +1,15 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, printableRule, rules, WAIT_SIGNATURE } from '../arguments.ts'
-import { checkDirectory } from '../nodes/directory.ts'
+import {
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  rules,
+  stringLikeRule,
+} from '../argument-rules.ts'
+import { validateRecipePath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { treeSource } from './sources.ts'
+import { createTreeObservationSource } from './observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 /** The children of a node at one moment. */
@@ -13,7 +20,7 @@ export interface ChildrenView {
   readonly gap: boolean
 }
 
-const NOBODY: ReadonlyMap<string, NodeValue> = new Map()
+const NO_CHILDREN: ReadonlyMap<string, NodeValue> = new Map()
 
 /**
  * The children of a node with their data, kept in memory.
@@ -35,10 +42,10 @@ export class ChildrenCache implements AsyncDisposable {
       ChildrenCache.prototype,
       'ChildrenCache.',
       {
-        get: { throws: { name: rules.optional(printableRule) } },
-        ready: WAIT_SIGNATURE,
+        get: { throws: { name: rules.optional(stringLikeRule) } },
+        ready: BLOCKING_METHOD_SIGNATURE,
         changes: CACHE_ITERATOR_SIGNATURE,
-        close: CLEANUP_SIGNATURE,
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#follower.zk,
     )
@@ -46,12 +53,12 @@ export class ChildrenCache implements AsyncDisposable {
 
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('ChildrenCache', {}, [zk, path])
-    this.path = checkDirectory(path)
-    this.#follower = new WatchedCache(zk, path, treeSource(), (tree) => viewOf(path, tree))
+    this.path = validateRecipePath(path)
+    this.#follower = new WatchedCache(zk, path, createTreeObservationSource(), (tree) => viewOf(path, tree))
   }
 
   get children(): ReadonlyMap<string, NodeValue> {
-    return this.#follower.current?.children ?? NOBODY
+    return this.#follower.current?.children ?? NO_CHILDREN
   }
 
   /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */

@@ -1,7 +1,7 @@
 import type { NodeValue, Observation, ZooKeeper } from '@tskeeper/client'
-import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, WAIT_SIGNATURE } from '../arguments.ts'
+import { BLOCKING_METHOD_SIGNATURE, CLEANUP_METHOD_SIGNATURE, checkRecipeArguments, checks } from '../argument-rules.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { NODE_SOURCE } from './sources.ts'
+import { NODE_OBSERVATION_SOURCE } from './observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 /**
@@ -29,7 +29,7 @@ export class NodeCache implements AsyncDisposable {
     checks.checkMethods(
       NodeCache.prototype,
       'NodeCache.',
-      { ready: WAIT_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
+      { ready: BLOCKING_METHOD_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#follower.zk,
     )
   }
@@ -37,7 +37,7 @@ export class NodeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('NodeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new WatchedCache(zk, path, NODE_SOURCE, (observation) => observation)
+    this.#follower = new WatchedCache(zk, path, NODE_OBSERVATION_SOURCE, (observation) => observation)
   }
 
   /** The newest value. Null while the node does not exist, and before the first read. */

@@ -1,7 +1,7 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, rules, WAIT_SIGNATURE } from '../arguments.ts'
+import { BLOCKING_METHOD_SIGNATURE, CLEANUP_METHOD_SIGNATURE, checkRecipeArguments, checks, rules } from '../argument-rules.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { treeSource } from './sources.ts'
+import { createTreeObservationSource } from './observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
@@ -32,9 +32,9 @@ export class TreeCache implements AsyncDisposable {
       'TreeCache.',
       {
         get: { throws: { path: rules.optional(checks.path) } },
-        ready: WAIT_SIGNATURE,
+        ready: BLOCKING_METHOD_SIGNATURE,
         changes: CACHE_ITERATOR_SIGNATURE,
-        close: CLEANUP_SIGNATURE,
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#follower.zk,
     )
@@ -43,7 +43,7 @@ export class TreeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('TreeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new WatchedCache(zk, path, treeSource(), (observation) => observation)
+    this.#follower = new WatchedCache(zk, path, createTreeObservationSource(), (observation) => observation)
   }
 
   /** All nodes by path. Empty while the top node does not exist, and before the first read. */

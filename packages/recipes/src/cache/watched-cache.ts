@@ -1,13 +1,13 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, type Rule, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
-import { eitherSignal } from '../lock/lease-loss-signal.ts'
+import { checks, NO_DEADLINE_OPTION_HINTS, type Rule, rules } from '../argument-rules.ts'
+import { combineAbortSignals } from '../lock/lease-loss-signal.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
 import { childrenOrNone } from '../nodes/protected-create.ts'
-import { logLoopFailure, untilRecheck } from '../session/background-loop.ts'
+import { logLoopFailure, sleepUntilRecheck } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { LatestValue } from '../state/latest-value.ts'
-import type { CacheSource } from './sources.ts'
+import type { ObservationSource } from './observation-sources.ts'
 
 /** Options of a view's iterator. */
 export interface FollowOptions {
@@ -20,7 +20,7 @@ export interface FollowOptions {
   readonly waitForPermission?: boolean
 }
 
-const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, SIGNAL_ONLY_HINTS)
+const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, NO_DEADLINE_OPTION_HINTS)
 
 /** All iterators also accept a bare signal, because an ignored signal would make a loop endless. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
@@ -35,7 +35,7 @@ function isSignal(value: unknown): value is AbortSignal {
 export class WatchedCache<O extends { readonly gap: boolean }, T extends { readonly gap: boolean } = O> {
   readonly zk: ZooKeeper
   readonly #path: string
-  readonly #source: CacheSource<O>
+  readonly #source: ObservationSource<O>
   readonly #stateOf: (observation: O) => T
   readonly #closeController = new AbortController()
   readonly #loop: Promise<void>
@@ -46,7 +46,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
   #failure: unknown = null
 
   /** Starts watching immediately. */
-  constructor(zk: ZooKeeper, path: string, source: CacheSource<O>, stateOf: (observation: O) => T) {
+  constructor(zk: ZooKeeper, path: string, source: ObservationSource<O>, stateOf: (observation: O) => T) {
     this.zk = zk
     this.#path = path
     this.#source = source
@@ -97,7 +97,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
     while (!isClosed()) {
       try {
         if (this.#failure !== null) {
-          await untilRecheck(this.zk, signal)
+          await sleepUntilRecheck(this.zk, signal)
           await readNode(this.zk, this.#path, signal)
         }
         await this.#follow()
@@ -120,7 +120,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
   /** Publishes observations. Returns when the cache or the client is closed, or if events may have been dropped. */
   async #follow(): Promise<void> {
     const round = new AbortController()
-    using ending = eitherSignal(this.#closeController.signal, round.signal)
+    using ending = combineAbortSignals(this.#closeController.signal, round.signal)
     let checking: Promise<void> | null = null
     try {
       for await (const observation of this.#source.observe(this.zk, this.#path, ending.signal)) {
@@ -174,7 +174,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
     const aversion = this.#source.statOf(first, this.#path)?.aversion ?? 0
     for (;;) {
       const before = this.#latest.value
-      await untilRecheck(this.zk, signal)
+      await sleepUntilRecheck(this.zk, signal)
       const stat = await this.#stat(signal)
       if ((stat?.aversion ?? 0) !== aversion) return
       // A busy view always lags a little, so compare only an idle one.

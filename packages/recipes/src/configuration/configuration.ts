@@ -11,38 +11,38 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
-  CLEANUP_SIGNATURE,
+  ACL_OPTIONS_RULE,
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   codecRule,
   failureReasonText,
   loggerOf,
+  NON_BLOCKING_METHOD_SIGNATURE,
   notPromiseRule,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-  WAIT_SIGNATURE,
+  WAIT_OPTIONS_RULE,
   waitOptionsRule,
-} from '../arguments.ts'
-import { NODE_SOURCE } from '../cache/sources.ts'
+} from '../argument-rules.ts'
+import { NODE_OBSERVATION_SOURCE } from '../cache/observation-sources.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from '../cache/watched-cache.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, isContainer, pinContainer, readNode } from '../nodes/directory.ts'
-import { writeToCurrentNode } from '../nodes/guarded-write.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { isContainer, pinContainer, readNode, validateRecipePath } from '../nodes/directory.ts'
+import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
 import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
-import { AppliedWrites } from '../session/applied-writes.ts'
 import {
   Cancellation,
   type CleanupOptions,
   unlessAborted,
   type WaitOptions,
   withDefaultDeadline,
-  withServerDeadline,
+  withRecipeTimeout,
 } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
-import { type Codec, encodeChecked } from '../value/codec.ts'
+import { type Codec, encodeAndLogIfUndecodable } from '../value/codec.ts'
 
 /** A configuration as a subscriber sees it. */
 export interface ConfigurationState<T> {
@@ -135,8 +135,8 @@ export class Configuration<T> {
       'Configuration.',
       {
         publish: { rejects: { value: notPromiseRule, options: PUBLISH } },
-        publishIfAbsent: { rejects: { value: notPromiseRule, options: WAIT_OPTIONS } },
-        read: SERVER_CALL_SIGNATURE,
+        publishIfAbsent: { rejects: { value: notPromiseRule, options: WAIT_OPTIONS_RULE } },
+        read: NON_BLOCKING_METHOD_SIGNATURE,
         subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
       },
       (self) => self.#zk,
@@ -144,16 +144,16 @@ export class Configuration<T> {
   }
 
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>, options: AccessOptions = {}) {
-    ;[, options = {}] = checkRecipeArguments('Configuration', { codec: codecRule, options: ACL_OPTIONS }, [
+    ;[, options = {}] = checkRecipeArguments('Configuration', { codec: codecRule, options: ACL_OPTIONS_RULE }, [
       zk,
       path,
       codec,
       options,
     ])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.#zk = zk
     this.#codec = codec
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
   }
 
@@ -163,11 +163,11 @@ export class Configuration<T> {
    */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
-    const data = encodeChecked(this.#zk, this.path, this.#codec, value)
+    const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, value)
     using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
-    return await AppliedWrites.reported(this.path, async (changes) => {
+    return await WriteOutcomeTracker.reported(this.path, async (changes) => {
       for (;;) {
         try {
           return await this.#replace(call, data, version, changes, signal)
@@ -192,11 +192,11 @@ export class Configuration<T> {
   async publishIfAbsent(value: T, options?: WaitOptions): Promise<boolean> {
     const zk = this.#zk
     const { path } = this
-    const data = encodeChecked(zk, path, this.#codec, value)
+    const data = encodeAndLogIfUndecodable(zk, path, this.#codec, value)
     using cancellation = new Cancellation(zk, `publishing ${path}`, withDefaultDeadline(zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
-    return await AppliedWrites.reported(path, async (changes) => {
+    return await WriteOutcomeTracker.reported(path, async (changes) => {
       for (;;) {
         const node = await readNode(zk, path, signal)
         if (node === null) {
@@ -229,7 +229,7 @@ export class Configuration<T> {
     call: number,
     data: Uint8Array,
     version: number,
-    changes: AppliedWrites,
+    changes: WriteOutcomeTracker,
     signal: AbortSignal,
     readCzxid?: bigint,
   ): Promise<number> {
@@ -245,7 +245,7 @@ export class Configuration<T> {
     const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
     // Guard a versioned write: versions restart when a node is recreated, so a retry could match the new node by chance.
     const writing =
-      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeToCurrentNode(zk, this.path, signal, write, czxid)
+      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeUnlessNodeReplaced(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
@@ -304,7 +304,7 @@ export class Configuration<T> {
 
   /** Returns the current value, or null if the node does not exist. Rejects with the codec's errors. */
   async read(options?: WaitOptions): Promise<Versioned<T> | null> {
-    const node = await withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) =>
+    const node = await withRecipeTimeout(this.#zk, `reading ${this.path}`, options, (signal) =>
       readNode(this.#zk, this.path, signal),
     )
     return node === null ? null : versioned(this.#codec.decode(node.data), node.stat.version)
@@ -326,7 +326,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     checks.checkMethods<Subscription<unknown>>(
       Subscription.prototype,
       'ConfigurationSubscription.',
-      { ready: WAIT_SIGNATURE, states: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
+      { ready: BLOCKING_METHOD_SIGNATURE, states: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#zk,
     )
   }
@@ -334,7 +334,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>) {
     this.#zk = zk
     this.#path = path
-    this.#follower = new WatchedCache(zk, path, NODE_SOURCE, (observation) => this.#decode(observation, codec))
+    this.#follower = new WatchedCache(zk, path, NODE_OBSERVATION_SOURCE, (observation) => this.#decode(observation, codec))
   }
 
   get failure(): unknown {

@@ -1,5 +1,5 @@
 import type { Random } from '@tskeeper/client'
-import { checks, type Rule, rules } from '../arguments.ts'
+import { checks, type Rule, rules } from '../argument-rules.ts'
 import type { ServiceInstance } from './service-instance.ts'
 
 /** The information that a load balancer can use. */

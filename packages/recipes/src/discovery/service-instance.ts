@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson } from '@tskeeper/client'
-import { checks, notPromiseRule, printableRule, type RuleTable, rules } from '../arguments.ts'
+import { checks, notPromiseRule, type OptionRuleTable, rules, stringLikeRule } from '../argument-rules.ts'
 
 /** One running provider of a service. */
 export interface ServiceInstance<P = unknown> {
@@ -20,15 +20,15 @@ export interface ServiceInstance<P = unknown> {
 /**
  * Validated on registration, because providers ignore an instance whose address is not a string or whose port is not a number.
  */
-export const INSTANCE_FIELD_RULES: RuleTable<Pick<ServiceInstance, 'address' | 'port' | 'payload'>> = {
-  address: printableRule,
+export const INSTANCE_FIELD_RULES: OptionRuleTable<Pick<ServiceInstance, 'address' | 'port' | 'payload'>> = {
+  address: stringLikeRule,
   port: rules.numeric(rules.number('a number such as 8080', -Number.MAX_VALUE, Number.MAX_VALUE)),
   payload: notPromiseRule,
 }
 
 const INSTANCE = rules.options<ServiceInstance>({
-  name: rules.required(printableRule),
-  id: rules.required(printableRule),
+  name: rules.required(stringLikeRule),
+  id: rules.required(stringLikeRule),
   address: rules.required(INSTANCE_FIELD_RULES.address),
   port: rules.required(INSTANCE_FIELD_RULES.port),
   payload: notPromiseRule,

@@ -1,5 +1,13 @@
 import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, type Rule, rules, WAIT_OPTIONS, WAIT_SIGNATURE } from '../arguments.ts'
+import {
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  type Rule,
+  rules,
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
@@ -9,7 +17,7 @@ import { decodeInstance, type ServiceInstance } from './service-instance.ts'
 /** How long `markDown` skips an instance by default. */
 const DOWN_MS = 30_000
 
-export const PROVIDER_OPTIONS: Rule = rules.options(
+export const PROVIDER_OPTIONS_RULE: Rule = rules.options(
   {
     payload: rules.required(
       rules.rule('a function that checks a payload, such as (payload) => payload', (value) => typeof value === 'function'),
@@ -42,10 +50,10 @@ export class ServiceProvider<P> implements AsyncDisposable {
       {
         markDown: { throws: { instance: INSTANCE, options: MARK_DOWN } },
         choose: null,
-        instance: WAIT_SIGNATURE,
-        use: { rejects: { call: rules.callback, options: WAIT_OPTIONS } },
+        instance: BLOCKING_METHOD_SIGNATURE,
+        use: { rejects: { call: rules.callback, options: WAIT_OPTIONS_RULE } },
         changes: CACHE_ITERATOR_SIGNATURE,
-        close: CLEANUP_SIGNATURE,
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -56,7 +64,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
     path: string,
     options: { readonly balancer?: LoadBalancer; readonly payload: (payload: unknown) => P },
   ) {
-    ;[options] = checkRecipeArguments('ServiceProvider', { options: PROVIDER_OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('ServiceProvider', { options: PROVIDER_OPTIONS_RULE }, [zk, path, options])
     this.path = path
     this.#zk = zk
     this.#balancer = options.balancer ?? balancers.roundRobin()

@@ -1,22 +1,22 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
-  CLEANUP_SIGNATURE,
+  ACL_OPTIONS_RULE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   childNameRule,
-  printableRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-} from '../arguments.ts'
-import { latestUpdateInput, MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
-import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+  stringLikeRule,
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
+import { latestMaintainedNodeData, MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
+import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import type { LoadBalancer } from './load-balancing.ts'
 import { encodeInstance, INSTANCE_FIELD_RULES, type ServiceInstance } from './service-instance.ts'
-import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
+import { PROVIDER_OPTIONS_RULE, ServiceProvider } from './service-provider.ts'
 
 /** The description of an instance that a provider registers. */
 export interface InstanceDescription<P> {
@@ -91,19 +91,19 @@ export class ServiceRegistry {
       ServiceRegistry.prototype,
       'ServiceRegistry.',
       {
-        register: { rejects: { name: printableRule, description: DESCRIPTION, options: WAIT_OPTIONS } },
-        provider: { throws: { name: printableRule, options: PROVIDER_OPTIONS } },
-        services: SERVER_CALL_SIGNATURE,
+        register: { rejects: { name: stringLikeRule, description: DESCRIPTION, options: WAIT_OPTIONS_RULE } },
+        provider: { throws: { name: stringLikeRule, options: PROVIDER_OPTIONS_RULE } },
+        services: NON_BLOCKING_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('ServiceRegistry', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('ServiceRegistry', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#access = { acl: aclOf(options) }
+    this.#access = { acl: aclFromOptions(options) }
   }
 
   /** Registers an instance. Resolves when other clients can find it. */
@@ -122,7 +122,7 @@ export class ServiceRegistry {
 
   /** Returns the names of all services that have, or recently had, an instance. */
   services(options?: WaitOptions): Promise<string[]> {
-    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withRecipeTimeout(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 }
 
@@ -137,7 +137,7 @@ class NodeRegistration<P> implements Registration<P> {
     checks.checkMethods(
       NodeRegistration.prototype,
       'Registration.',
-      { update: { rejects: { change: CHANGE, options: WAIT_OPTIONS } }, unregister: CLEANUP_SIGNATURE },
+      { update: { rejects: { change: CHANGE, options: WAIT_OPTIONS_RULE } }, unregister: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#zk,
     )
   }
@@ -149,7 +149,7 @@ class NodeRegistration<P> implements Registration<P> {
   }
 
   get instance(): ServiceInstance<P> {
-    return this.#updates.get(Object(latestUpdateInput(this.node))) ?? this.#first
+    return this.#updates.get(Object(latestMaintainedNodeData(this.node))) ?? this.#first
   }
 
   async update(change: { readonly payload?: P; readonly isEnabled?: boolean }, options?: WaitOptions): Promise<void> {

@@ -1,23 +1,23 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  CLEANUP_SIGNATURE,
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   layouts,
   SIGNAL_ITERATOR_SIGNATURE,
-  WAIT_SIGNATURE,
-} from '../arguments.ts'
+} from '../argument-rules.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory } from '../nodes/directory.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { validateRecipePath } from '../nodes/directory.ts'
 import { logLoopFailure } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { LatestValue } from '../state/latest-value.ts'
 import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
-import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
-import { CANDIDATE_OPTIONS } from './leadership.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
+import { CANDIDATE_OPTIONS_RULE } from './leadership.ts'
 
 /** Options of a candidate. */
 export interface LeaderLatchOptions extends AccessOptions, LayoutOptions {
@@ -71,15 +71,15 @@ export class LeaderLatch implements AsyncDisposable {
     checks.checkMethods(
       LeaderLatch.prototype,
       'LeaderLatch.',
-      { states: SIGNAL_ITERATOR_SIGNATURE, whenLeading: WAIT_SIGNATURE, close: CLEANUP_SIGNATURE },
+      { states: SIGNAL_ITERATOR_SIGNATURE, whenLeading: BLOCKING_METHOD_SIGNATURE, close: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   /** Joins the election immediately. */
   constructor(zk: ZooKeeper, path: string, options: LeaderLatchOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderLatch', { options: CANDIDATE_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('LeaderLatch', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.id = options.id ?? ''
     this.#zk = zk
     const data = contenderData(zk, options.id)
@@ -88,7 +88,7 @@ export class LeaderLatch implements AsyncDisposable {
       recipe: 'LeaderLatch',
       directory: path,
       data,
-      acl: aclOf(options),
+      acl: aclFromOptions(options),
     }
     this.#loop = this.#run()
   }

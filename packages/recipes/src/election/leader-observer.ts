@@ -1,15 +1,22 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACL_OPTIONS, checkRecipeArguments, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
+import { ACL_OPTIONS_RULE, checkRecipeArguments, checks, layouts, NON_BLOCKING_METHOD_SIGNATURE } from '../argument-rules.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { eitherSignal } from '../lock/lease-loss-signal.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, ensureDirectory, listDirectory, markContainerUsed, readNode } from '../nodes/directory.ts'
-import { logLoopFailure, untilRecheck } from '../session/background-loop.ts'
-import { raceWithSignal, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { isSessionOver, untilConnected } from '../session/retry.ts'
+import { combineAbortSignals } from '../lock/lease-loss-signal.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import {
+  childPath,
+  ensureDirectory,
+  listDirectory,
+  makeContainerCollectable,
+  readNode,
+  validateRecipePath,
+} from '../nodes/directory.ts'
+import { logLoopFailure, sleepUntilRecheck } from '../session/background-loop.ts'
+import { raceWithSignal, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
+import { isSessionExpiredError, untilConnected } from '../session/retry.ts'
 import { type WatchedValue, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
 import { sortWaitQueue } from '../wait-queue/contender-node.ts'
-import { WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
+import { WAIT_QUEUE_MARKERS } from '../wait-queue/node-name-layout.ts'
 import type { SequentialName } from '../wait-queue/sequence.ts'
 import type { LeaderInfo } from './leadership.ts'
 
@@ -41,22 +48,22 @@ export class LeaderObserver {
     checks.checkMethods(
       LeaderObserver.prototype,
       'LeaderObserver.',
-      { leader: SERVER_CALL_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE },
+      { leader: NON_BLOCKING_METHOD_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderObserver', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('LeaderObserver', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#acl = options.acl === undefined ? null : aclOf(options)
+    this.#acl = options.acl === undefined ? null : aclFromOptions(options)
   }
 
   /** The current leader; null if there is none. */
   leader(options?: WaitOptions): Promise<LeaderInfo | null> {
-    return withServerDeadline(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
+    return withRecipeTimeout(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
   }
 
   async #leader(signal: AbortSignal): Promise<LeaderInfo | null> {
@@ -78,7 +85,7 @@ export class LeaderObserver {
   async *changes(options: FollowOptions = {}): AsyncGenerator<LeaderInfo | null, void, undefined> {
     // Aborted when the loop ends, so that the client drops the loop's watches.
     const ended = new AbortController()
-    using ending = eitherSignal(options.signal ?? ended.signal, ended.signal)
+    using ending = combineAbortSignals(options.signal ?? ended.signal, ended.signal)
     const [{ signal }, { waitForPermission = false }] = [ending, options]
     let last: LeaderInfo | null | undefined
     try {
@@ -101,13 +108,13 @@ export class LeaderObserver {
       throw error
     } finally {
       ended.abort()
-      if (this.#acl !== null && this.#hasMadeDirectory) void markContainerUsed(this.#zk, this.path, this.#acl)
+      if (this.#acl !== null && this.#hasMadeDirectory) void makeContainerCollectable(this.#zk, this.path, this.#acl)
       this.#hasMadeDirectory = false
     }
   }
 
   async #untilOutdated(leader: LeaderInfo | null, signal: AbortSignal): Promise<void> {
-    do await untilRecheck(this.#zk, signal)
+    do await sleepUntilRecheck(this.#zk, signal)
     while (isSame(await this.#leader(signal), leader))
   }
 
@@ -118,10 +125,10 @@ export class LeaderObserver {
         const watched = await this.#watch(signal)
         if (watched !== null) return watched
       } catch (error) {
-        if (isSessionOver(error)) continue
+        if (isSessionExpiredError(error)) continue
         if (!waitForPermission || !isZooKeeperError(error, 'NO_AUTH')) throw error
         if (++refusals === 1) logLoopFailure(this.#zk, `following the leader of ${this.path}`, error)
-        await untilRecheck(this.#zk, signal)
+        await sleepUntilRecheck(this.#zk, signal)
       }
     }
   }

@@ -1,16 +1,24 @@
 import { type ZooKeeper } from '@tskeeper/client'
-import { checkRecipeArguments, checks, layouts, loggerOf, rules, SIGNAL_ONLY_HINTS, waitOptionsRule } from '../arguments.ts'
+import {
+  checkRecipeArguments,
+  checks,
+  layouts,
+  loggerOf,
+  NO_DEADLINE_OPTION_HINTS,
+  rules,
+  waitOptionsRule,
+} from '../argument-rules.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
-import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory } from '../nodes/directory.ts'
+import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { validateRecipePath } from '../nodes/directory.ts'
 import { logLoopFailure } from '../session/background-loop.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
-import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
-import { CANDIDATE_OPTIONS } from './leadership.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
+import { CANDIDATE_OPTIONS_RULE } from './leadership.ts'
 
 /**
  * The work of a leader in its term. The term lasts until the function settles; it should settle soon after `term.signal` is
@@ -25,7 +33,7 @@ export interface LeaderSelectorOptions extends AccessOptions, LayoutOptions {
 }
 
 const RUN = waitOptionsRule({ termsMax: rules.numeric(rules.number('a number of terms')) }, { maxTerms: 'termsMax' })
-const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, SIGNAL_ONLY_HINTS)
+const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, NO_DEADLINE_OPTION_HINTS)
 
 /**
  * An election in which candidates take turns: each term is one call of a function, and the next candidate leads when it returns.
@@ -67,8 +75,8 @@ export class LeaderSelector {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LeaderSelectorOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderSelector', { options: CANDIDATE_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('LeaderSelector', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.id = options.id ?? ''
     this.#zk = zk
     const data = contenderData(zk, options.id)
@@ -77,7 +85,7 @@ export class LeaderSelector {
       recipe: 'LeaderSelector',
       directory: path,
       data,
-      acl: aclOf(options),
+      acl: aclFromOptions(options),
     }
   }
 
@@ -114,10 +122,10 @@ export class LeaderSelector {
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
     const stopping = new AbortController()
-    using outer = eitherSignal(options.signal, stopping.signal)
+    using outer = combineAbortSignals(options.signal, stopping.signal)
     await this.run(
       async (term) => {
-        const ending = eitherSignal(term.signal, options.signal)
+        const ending = combineAbortSignals(term.signal, options.signal)
         // Keep `ending` alive until the term is released, so that tasks that `lead` leaves running are aborted, too.
         void untilAborted(term.signal).then(ending[Symbol.dispose])
         try {

@@ -1,9 +1,9 @@
 // The types and options that candidates and observers of an election share.
 
-import { printableRule, type Rule, rules, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
+import { type Rule, rules, stringLikeRule, WAIT_QUEUE_OPTION_RULES } from '../argument-rules.ts'
 
-export const CANDIDATE_OPTIONS: Rule = rules.options(
-  { id: rules.lenient('id', printableRule), ...WAIT_QUEUE_OPTION_RULES },
+export const CANDIDATE_OPTIONS_RULE: Rule = rules.options(
+  { id: rules.lenient('id', stringLikeRule), ...WAIT_QUEUE_OPTION_RULES },
   { instead: { identifier: 'id', participantId: 'id', data: 'id' } },
 )
 

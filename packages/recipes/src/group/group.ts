@@ -1,18 +1,18 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
+  ACL_OPTIONS_RULE,
   checkRecipeArguments,
   checks,
   childNameRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-} from '../arguments.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
-import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
+import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { MaintainedNode, untilNodeCreated } from './maintained-node.ts'
 
 /** The members of a group, and the changes since the previous view. */
@@ -56,8 +56,8 @@ export class Group {
       Group.prototype,
       'Group.',
       {
-        join: { rejects: { id: childNameRule, data: rules.optional(checks.data), options: WAIT_OPTIONS } },
-        members: SERVER_CALL_SIGNATURE,
+        join: { rejects: { id: childNameRule, data: rules.optional(checks.data), options: WAIT_OPTIONS_RULE } },
+        members: NON_BLOCKING_METHOD_SIGNATURE,
         changes: CACHE_ITERATOR_SIGNATURE,
       },
       (self) => self.#zk,
@@ -65,10 +65,10 @@ export class Group {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Group', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('Group', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#access = { acl: aclOf(options) }
+    this.#access = { acl: aclFromOptions(options) }
   }
 
   /** Joins the group. Resolves when other clients can see the member. To leave, close the returned node. */
@@ -78,7 +78,7 @@ export class Group {
 
   /** The ids of the members now. */
   members(options?: WaitOptions): Promise<string[]> {
-    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withRecipeTimeout(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 
   /** Yields the current group, with all members in `joined`, and again after each change. Ends when the signal is aborted. */

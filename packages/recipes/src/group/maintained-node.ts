@@ -8,26 +8,26 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
-  CLEANUP_SIGNATURE,
+  ACL_OPTIONS_RULE,
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   loggerOf,
   SIGNAL_ITERATOR_SIGNATURE,
-  WAIT_OPTIONS,
-  WAIT_SIGNATURE,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, rootClientOf } from '../nodes/directory.ts'
-import { createEphemeral } from '../nodes/ephemeral.ts'
-import { GuardedWrite } from '../nodes/guarded-write.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { createEphemeral } from '../nodes/create-ephemeral.ts'
+import { rootClientOf, validateRecipePath } from '../nodes/directory.ts'
+import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
 import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
-import { markMaybeApplied } from '../session/applied-writes.ts'
 import { logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { exponentialDelayMs, isSessionOver, retryInSession, untilConnected } from '../session/retry.ts'
+import { exponentialDelayMs, isSessionExpiredError, retryInSession, untilConnected } from '../session/retry.ts'
 import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
+import { markMaybeApplied } from '../session/write-outcome-tracker.ts'
 import { LatestValue } from '../state/latest-value.ts'
 
 /**
@@ -51,13 +51,13 @@ interface Content {
 }
 
 /** Returns the argument of a node's latest update that has not been refused. */
-export let latestUpdateInput: (node: MaintainedNode) => DataInput
+export let latestMaintainedNodeData: (node: MaintainedNode) => DataInput
 
 /** Waits for the outcome of an update. */
-export type UpdateOutcome = (options: WaitOptions | undefined) => Promise<void>
+export type NodeUpdateWaiter = (options: WaitOptions | undefined) => Promise<void>
 
 /** Starts an update, and returns a function that waits for it. Unlike with `update`, skipped updates use no memory in an outage. */
-export let startUpdate: (node: MaintainedNode, data: DataInput) => UpdateOutcome
+export let startMaintainedNodeUpdate: (node: MaintainedNode, data: DataInput) => NodeUpdateWaiter
 
 /** The state of a maintained node. */
 export type MaintainedState =
@@ -113,16 +113,16 @@ export class MaintainedNode implements AsyncDisposable {
   #wasPresent = false
 
   static {
-    latestUpdateInput = (node) => node.#content.input
-    startUpdate = (node, data) => node.#startUpdate(data)
+    latestMaintainedNodeData = (node) => node.#content.input
+    startMaintainedNodeUpdate = (node, data) => node.#startUpdate(data)
     checks.checkMethods(
       MaintainedNode.prototype,
       'MaintainedNode.',
       {
         states: SIGNAL_ITERATOR_SIGNATURE,
-        ready: WAIT_SIGNATURE,
-        update: { rejects: { data: checks.data, options: WAIT_OPTIONS } },
-        close: CLEANUP_SIGNATURE,
+        ready: BLOCKING_METHOD_SIGNATURE,
+        update: { rejects: { data: checks.data, options: WAIT_OPTIONS_RULE } },
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -133,15 +133,15 @@ export class MaintainedNode implements AsyncDisposable {
    * this path. If another client from `at` does so with the same data, it only warns.
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
-    ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS }, [
+    ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS_RULE }, [
       zk,
       path,
       data,
       options,
     ])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#content = contentOf(data, 0, null)
     this.#serverPath = zk.chroot + path
     const other = nodesOf(zk).get(this.#serverPath) ?? null
@@ -193,7 +193,7 @@ export class MaintainedNode implements AsyncDisposable {
     return this.close()
   }
 
-  #startUpdate(data: DataInput): UpdateOutcome {
+  #startUpdate(data: DataInput): NodeUpdateWaiter {
     this.#revision += 1
     const content = contentOf(data, this.#revision, this.#content)
     this.#content = content
@@ -265,7 +265,7 @@ export class MaintainedNode implements AsyncDisposable {
         this.#state.set(isRootMissing ? { type: 'absent' } : { type: 'absent', cause: error })
         return await this.#backOff()
       }
-      if (!isSessionOver(error) && !isZooKeeperError(error, 'NO_NODE')) throw error
+      if (!isSessionExpiredError(error) && !isZooKeeperError(error, 'NO_NODE')) throw error
     }
     if (this.#state.value.type === 'present') this.#state.set({ type: 'absent' })
   }
@@ -317,7 +317,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   async #write({ ephemeralOwner: sessionId, czxid }: Stat, signal: AbortSignal): Promise<void> {
     const content = this.#content
-    const node = new GuardedWrite(this.#zk, { path: this.path, sessionId, czxid })
+    const node = new GuardedEphemeralWrite(this.#zk, { path: this.path, sessionId, czxid })
     const attempt = (): Promise<boolean> => node.attempt((once) => this.#zk.set(this.path, content.data, once))
     try {
       if (await retryInSession(this.#zk, signal, attempt)) this.#accept(content)

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
-import { isSessionOver, untilConnected } from '../session/retry.ts'
+import { isSessionExpiredError, untilConnected } from '../session/retry.ts'
 import {
   type BlockingRule,
   deleteContender,
@@ -9,8 +9,8 @@ import {
   isContenderLost,
   joinWaitQueue,
   summarizeWaitQueue,
-  untilTurn,
   type WaitQueueOptions,
+  waitUntilUnblocked,
 } from '../wait-queue/contender-node.ts'
 import { NodeLease } from './lease.ts'
 
@@ -32,7 +32,7 @@ export async function acquireLease(
     if (cancellation?.isTimed)
       contender.onListed = (names) => (cancellation.lastSeenWaitQueue = summarizeWaitQueue(options, names))
     try {
-      await untilTurn(contender, blocker, signal)
+      await waitUntilUnblocked(contender, blocker, signal)
       const lease = NodeLease.hold(contender)
       if (!lease.isOver) return lease
       await unlessAborted(signal, lease.release())
@@ -66,7 +66,7 @@ export async function tryAcquireLease(
       await unlessAborted(signal, lease.release())
     } catch (error) {
       deleteContenderLater(contender)
-      if (isContenderLost(error) && !isSessionOver(error)) return null
+      if (isContenderLost(error) && !isSessionExpiredError(error)) return null
       throw error
     }
   }

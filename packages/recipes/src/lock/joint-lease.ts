@@ -1,5 +1,5 @@
 import type { ZooKeeper } from '@tskeeper/client'
-import { checks, LEASE_METHODS } from '../arguments.ts'
+import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson } from './lease.ts'
 import { LeaseLossSignal } from './lease-loss-signal.ts'
@@ -15,7 +15,7 @@ export class JointLease implements Lease {
   #released: Promise<void> | null = null
 
   static {
-    checks.checkMethods(JointLease.prototype, 'Lease.', LEASE_METHODS, (self) => self.#zk)
+    checks.checkMethods(JointLease.prototype, 'Lease.', LEASE_METHOD_SIGNATURES, (self) => self.#zk)
   }
 
   constructor(path: string, leases: readonly Lease[], zk: ZooKeeper) {
@@ -57,12 +57,12 @@ export class JointLease implements Lease {
   async #release(): Promise<void> {
     for (const stop of this.#stops) stop()
     this.#loss.release(this.path)
-    await releaseAll(this.leases)
+    await releaseAllLeases(this.leases)
   }
 }
 
 /** Releases all leases in reverse order, even if some fail. Rejects with the first failure. */
-export async function releaseAll(leases: readonly Lease[]): Promise<void> {
+export async function releaseAllLeases(leases: readonly Lease[]): Promise<void> {
   const outcomes = await Promise.allSettled(leases.toReversed().map((lease) => lease.release()))
   const failed = outcomes.find((outcome) => outcome.status === 'rejected')
   if (failed !== undefined) throw failed.reason

@@ -1,11 +1,11 @@
 import { isZooKeeperError, whenAborted, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
+import { checks } from '../argument-rules.ts'
 
 const CHECK_LOSS = Symbol('look')
 
 type LossCheckingSignal = AbortSignal & { [CHECK_LOSS](): void }
 
-function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
+function lossCheckingGetter(name: 'aborted' | 'reason'): PropertyDescriptor {
   return {
     configurable: true,
     get(this: LossCheckingSignal): unknown {
@@ -17,8 +17,8 @@ function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
 
 /** All signals share these getters. With getters of its own, each signal would become a slow dictionary in V8. */
 const LOSS_CHECKING_PROPERTIES: PropertyDescriptorMap = {
-  aborted: looking('aborted'),
-  reason: looking('reason'),
+  aborted: lossCheckingGetter('aborted'),
+  reason: lossCheckingGetter('reason'),
   throwIfAborted: {
     configurable: true,
     // Bound, so that a program can pass it on as a callback.
@@ -94,7 +94,7 @@ export class LeaseLossSignal {
 /**
  * Like `AbortSignal.any` for two signals, but reading it also triggers their loss checks. Dispose of it to remove its listeners.
  */
-export function eitherSignal(one: AbortSignal, other: AbortSignal): Disposable & { readonly signal: AbortSignal } {
+export function combineAbortSignals(one: AbortSignal, other: AbortSignal): Disposable & { readonly signal: AbortSignal } {
   const both = [one, other]
   const checkLoss = (): void => {
     const aborted = both.find((signal) => signal.aborted)

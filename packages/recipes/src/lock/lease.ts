@@ -1,7 +1,7 @@
 // Leases: the rights that locks, semaphores and elections grant.
 
 import { isZooKeeperError, type NodeValue, retries, ZooKeeperError } from '@tskeeper/client'
-import { checks, LEASE_METHODS } from '../arguments.ts'
+import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
@@ -66,7 +66,7 @@ export async function withLease<T, L extends Lease>(acquiring: Promise<L>, task:
 }
 
 /** Waits for a cleanup such as a release, but returns without an error when the signal is aborted. */
-export async function untilReleased(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
+export async function untilDoneOrAborted(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
   try {
     await unlessAborted(signal, work)
   } catch (error) {
@@ -75,9 +75,9 @@ export async function untilReleased(signal: AbortSignal, work: Promise<unknown>)
 }
 
 /** Wraps a lease for `await using`. Disposal releases it, but stops waiting for that when the signal is aborted. */
-export function scopedLease(lease: Lease, signal: AbortSignal): AsyncDisposable {
+export function releaseLeaseOnDispose(lease: Lease, signal: AbortSignal): AsyncDisposable {
   // Ignore a refused release, which is logged and retried. Rejecting would lose the claim or permit that the block returns.
-  return { [Symbol.asyncDispose]: () => untilReleased(signal, lease.release()).catch(() => undefined) }
+  return { [Symbol.asyncDispose]: () => untilDoneOrAborted(signal, lease.release()).catch(() => undefined) }
 }
 
 /** A lease that is backed by one ephemeral node. */
@@ -95,7 +95,7 @@ export class NodeLease implements Lease {
     checks.checkMethods(
       NodeLease.prototype,
       'Lease.',
-      { ...LEASE_METHODS, noteDeleted: null, deletedBy: null, exchange: null },
+      { ...LEASE_METHOD_SIGNATURES, noteDeleted: null, deletedBy: null, exchange: null },
       (self) => self.#contender.zk,
     )
   }

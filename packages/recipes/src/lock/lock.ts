@@ -3,19 +3,19 @@ import {
   checkRecipeArguments,
   checks,
   copiedDataRule,
-  LOCK_METHODS,
+  LOCK_METHOD_SIGNATURES,
   layouts,
+  NON_BLOCKING_METHOD_SIGNATURE,
   namePrefixRule,
   type Rule,
   rules,
-  SERVER_CALL_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
-import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes/directory.ts'
+import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { blockedByPredecessor, contenderData, sortWaitQueue, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
-import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { type Acquirable, type Lease, withLease } from './lease.ts'
 
@@ -37,7 +37,7 @@ export interface Contender {
   readonly sessionId: bigint
 }
 
-export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({
+export const LOCK_OPTIONS_RULE: Rule = rules.options<LockOptions>({
   data: copiedDataRule,
   ...WAIT_QUEUE_OPTION_RULES,
   kind: namePrefixRule,
@@ -75,17 +75,22 @@ export class Lock implements Acquirable {
   readonly #waitQueue: WaitQueueOptions
 
   static {
-    checks.checkMethods(Lock.prototype, 'Lock.', { ...LOCK_METHODS, contenders: SERVER_CALL_SIGNATURE }, (self) => self.#zk)
+    checks.checkMethods(
+      Lock.prototype,
+      'Lock.',
+      { ...LOCK_METHOD_SIGNATURES, contenders: NON_BLOCKING_METHOD_SIGNATURE },
+      (self) => self.#zk,
+    )
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Lock', { options: LOCK_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('Lock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
     const { kind } = options
     const data = contenderData(zk, options.data)
     const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK_MARKER) : { kind, kinds: [kind] }
     this.#zk = zk
-    this.path = checkDirectory(path)
-    this.#waitQueue = { recipe: 'Lock', directory: path, data, acl: aclOf(options), ...kinds }
+    this.path = validateRecipePath(path)
+    this.#waitQueue = { recipe: 'Lock', directory: path, data, acl: aclFromOptions(options), ...kinds }
   }
 
   /**
@@ -108,7 +113,7 @@ export class Lock implements Acquirable {
 
   /** The holder of the lock (the first) and the waiting clients, in order. The list may be outdated when you get it. */
   contenders(options?: WaitOptions): Promise<Contender[]> {
-    return withServerDeadline(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
+    return withRecipeTimeout(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
   }
 
   async #contenders(signal: AbortSignal): Promise<Contender[]> {

@@ -1,12 +1,12 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, LOCK_METHODS, rules } from '../arguments.ts'
+import { checks, LOCK_METHOD_SIGNATURES, rules } from '../argument-rules.ts'
 import { Cancellation, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
-import { JointLease, releaseAll } from './joint-lease.ts'
-import { type Acquirable, type Lease, untilReleased, withLease } from './lease.ts'
-import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
+import { JointLease, releaseAllLeases } from './joint-lease.ts'
+import { type Acquirable, type Lease, untilDoneOrAborted, withLease } from './lease.ts'
+import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 
 const LOCKS = rules.list('an array of locks', rules.implementing('a lock; MultiLock.of(zk, paths) takes paths', 'acquire'))
-const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.path), options: LOCK_OPTIONS }
+const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.path), options: LOCK_OPTIONS_RULE }
 
 /** The lease of a `MultiLock`. */
 export interface MultiLease extends Lease {
@@ -44,7 +44,7 @@ export class MultiLock implements Acquirable {
   readonly #locks: readonly Acquirable[]
 
   static {
-    checks.checkMethods(MultiLock.prototype, 'MultiLock.', { ...LOCK_METHODS }, (self) => self.#zk)
+    checks.checkMethods(MultiLock.prototype, 'MultiLock.', { ...LOCK_METHOD_SIGNATURES }, (self) => self.#zk)
   }
 
   /** Combines locks of any kind. Their paths must differ. */
@@ -78,7 +78,7 @@ export class MultiLock implements Acquirable {
       for (const lease of leases) lease.signal.throwIfAborted()
       return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilReleased(signal, releaseAll(leases))
+      await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
       throw error
     }
@@ -97,11 +97,11 @@ export class MultiLock implements Acquirable {
       }
       if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilReleased(signal, releaseAll(leases))
+      await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
       throw error
     }
-    await untilReleased(signal, releaseAll(leases))
+    await untilDoneOrAborted(signal, releaseAllLeases(leases))
     return null
   }
 

@@ -3,17 +3,17 @@ import {
   checkRecipeArguments,
   checks,
   copiedDataRule,
-  LOCK_METHODS,
+  LOCK_METHOD_SIGNATURES,
   layouts,
   rules,
-  WAIT_OPTIONS,
+  WAIT_OPTIONS_RULE,
   WAIT_QUEUE_OPTION_RULES,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, nameOf, parentOf } from '../nodes/directory.ts'
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { nodeNameOf, parentPathOf, validateRecipePath } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
 import { type BlockingRule, blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
-import { exclusiveLockMarkers, isKazoo, type LayoutOptions } from '../wait-queue/layout.ts'
+import { exclusiveLockMarkers, isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { parseSequentialName } from '../wait-queue/sequence.ts'
 import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { type Acquirable, type Lease, NodeLease, withLease } from './lease.ts'
@@ -62,30 +62,30 @@ export class ReadWriteLock {
     checks.checkMethods(
       ReadWriteLock.prototype,
       'ReadWriteLock.',
-      { downgrade: { rejects: { writing: LEASE, options: WAIT_OPTIONS } } },
+      { downgrade: { rejects: { writing: LEASE, options: WAIT_OPTIONS_RULE } } },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & LayoutOptions & { readonly data?: DataInput } = {}) {
     ;[options = {}] = checkRecipeArguments('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     const data = contenderData(zk, options.data) ?? ''
     const waitQueue = {
       ...exclusiveLockMarkers(options, layouts.WRITE_LOCK_MARKER),
       recipe: 'ReadWriteLock',
       directory: path,
       data,
-      acl: aclOf(options),
+      acl: aclFromOptions(options),
     }
     this.read = new Side(
       zk,
-      { ...waitQueue, kind: isKazoo(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER },
+      { ...waitQueue, kind: isKazooLayout(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER },
       blockedByWriter,
     )
     this.write = new Side(zk, waitQueue, blockedByPredecessor)
     this.#zk = zk
-    this.#readKind = isKazoo(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER
+    this.#readKind = isKazooLayout(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER
   }
 
   /**
@@ -103,9 +103,9 @@ export class ReadWriteLock {
   async downgrade(writing: Lease, options?: WaitOptions): Promise<Lease> {
     const written =
       writing instanceof NodeLease
-        ? parseSequentialName(nameOf(writing.path), [layouts.WRITE_LOCK_MARKER, layouts.KAZOO_LOCK_MARKER])
+        ? parseSequentialName(nodeNameOf(writing.path), [layouts.WRITE_LOCK_MARKER, layouts.KAZOO_LOCK_MARKER])
         : null
-    if (!(writing instanceof NodeLease) || written === null || parentOf(writing.path) !== this.path) {
+    if (!(writing instanceof NodeLease) || written === null || parentPathOf(writing.path) !== this.path) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `${writing.path} is no lease of the write side of ${this.path}`, {
         path: writing.path,
       })
@@ -146,7 +146,7 @@ class Side implements LockSide {
   readonly #blocker: BlockingRule
 
   static {
-    checks.checkMethods(Side.prototype, 'LockSide.', { ...LOCK_METHODS }, (self) => self.#zk)
+    checks.checkMethods(Side.prototype, 'LockSide.', { ...LOCK_METHOD_SIGNATURES }, (self) => self.#zk)
   }
 
   constructor(zk: ZooKeeper, waitQueue: WaitQueueOptions, blocker: BlockingRule) {

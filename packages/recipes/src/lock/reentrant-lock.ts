@@ -1,8 +1,16 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACQUIRE_OPTIONS, checkRecipeArguments, checks, LEASE_METHODS, type Rule, rules, TRY_OPTIONS } from '../arguments.ts'
+import {
+  ACQUIRE_OPTIONS_RULE,
+  checkRecipeArguments,
+  checks,
+  LEASE_METHOD_SIGNATURES,
+  NON_BLOCKING_OPTIONS_RULE,
+  type Rule,
+  rules,
+} from '../argument-rules.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { type Lease, leaseAsJson, untilReleased, withLease } from './lease.ts'
-import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
+import { type Lease, leaseAsJson, untilDoneOrAborted, withLease } from './lease.ts'
+import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 
 interface Hold {
   /** Resolves with the lease that all of this owner's acquisitions share. */
@@ -55,9 +63,9 @@ export class ReentrantLock {
       ReentrantLock.prototype,
       'ReentrantLock.',
       {
-        acquire: { rejects: { owner: OWNER, options: ACQUIRE_OPTIONS } },
-        tryAcquire: { rejects: { owner: OWNER, options: TRY_OPTIONS } },
-        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE_OPTIONS } },
+        acquire: { rejects: { owner: OWNER, options: ACQUIRE_OPTIONS_RULE } },
+        tryAcquire: { rejects: { owner: OWNER, options: NON_BLOCKING_OPTIONS_RULE } },
+        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
         entriesOf: null,
       },
       (self) => self.#zk,
@@ -65,7 +73,7 @@ export class ReentrantLock {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('ReentrantLock', { options: LOCK_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('ReentrantLock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
     this.#zk = zk
     this.#lock = new Lock(zk, path, options)
     this.path = path
@@ -82,7 +90,7 @@ export class ReentrantLock {
       if (lease.signal.aborted) throw lost(this.path, lease)
       return new Entry(this.#zk, lease, () => this.#leave(owner, hold))
     } catch (error) {
-      await untilReleased(cancellation.signal, this.#leave(owner, hold))
+      await untilDoneOrAborted(cancellation.signal, this.#leave(owner, hold))
       throw error
     }
   }
@@ -148,7 +156,7 @@ class Entry implements Lease {
   #left: Promise<void> | null = null
 
   static {
-    checks.checkMethods(Entry.prototype, 'Lease.', LEASE_METHODS, (self) => self.#zk)
+    checks.checkMethods(Entry.prototype, 'Lease.', LEASE_METHOD_SIGNATURES, (self) => self.#zk)
   }
 
   constructor(zk: ZooKeeper, lease: Lease, leave: () => Promise<void>) {

@@ -6,20 +6,20 @@ import {
   copiedDataRule,
   countRule,
   layouts,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
   waitOptionsRule,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
 import {
   Cancellation,
   raceWithSignal,
   unlessAborted,
   untilAborted,
   type WaitOptions,
-  withServerDeadline,
+  withRecipeTimeout,
 } from '../session/cancellation.ts'
 import { untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
@@ -33,10 +33,10 @@ import {
   type WaitQueueOptions,
   warnOfMixedRecipes,
 } from '../wait-queue/contender-node.ts'
-import { isKazoo, type LayoutOptions, WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
+import { isKazooLayout, type LayoutOptions, WAIT_QUEUE_MARKERS } from '../wait-queue/node-name-layout.ts'
 import { parseSequence } from '../wait-queue/sequence.ts'
-import { JointLease, releaseAll } from './joint-lease.ts'
-import { type Lease, NodeLease, scopedLease, untilReleased, withLease } from './lease.ts'
+import { JointLease, releaseAllLeases } from './joint-lease.ts'
+import { type Lease, NodeLease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
 import { Lock } from './lock.ts'
 
 /** Options of a semaphore. */
@@ -91,7 +91,7 @@ export class Semaphore {
         acquire: { rejects: { options: ACQUIRE } },
         tryAcquire: { rejects: { options: waitOptionsRule(PERMITS, PERMITS_ADVICE) } },
         withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
-        permitsTaken: SERVER_CALL_SIGNATURE,
+        permitsTaken: NON_BLOCKING_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -99,11 +99,11 @@ export class Semaphore {
 
   constructor(zk: ZooKeeper, path: string, options: SemaphoreOptions) {
     ;[options] = checkRecipeArguments('Semaphore', { options: OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.permitsMax = checkCount(options.permitsMax, 'permitsMax')
     this.#zk = zk
-    const acl = aclOf(options)
-    this.#isKazoo = isKazoo(options)
+    const acl = aclFromOptions(options)
+    this.#isKazoo = isKazooLayout(options)
     const { requests, leases } = layouts.semaphorePaths(path, this.#isKazoo)
     this.#lock = new Lock(zk, requests, { acl, ...(this.#isKazoo ? { layout: 'kazoo' } : {}) })
     this.#waitQueue = {
@@ -135,10 +135,10 @@ export class Semaphore {
   /** Acquires the permits if they are available now. Returns null if they are taken, or if another request is being served. */
   async tryAcquire(options: WaitOptions & { readonly permits?: number } = {}): Promise<Lease | null> {
     const permits = this.#checkPermits(options.permits ?? 1)
-    return withServerDeadline(this.#zk, `asking for ${this.path}`, options, async (signal) => {
+    return withRecipeTimeout(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       const turn = await this.#lock.tryAcquire({ signal })
       if (turn === null) return null
-      await using _ = scopedLease(turn, signal)
+      await using _ = releaseLeaseOnDispose(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
       return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
         if (error instanceof PlaceLostError) return null
@@ -154,7 +154,7 @@ export class Semaphore {
 
   /** How many permits are taken now. The number may be outdated when you get it. */
   permitsTaken(options?: WaitOptions): Promise<number> {
-    return withServerDeadline(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
+    return withRecipeTimeout(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
   }
 
   async #countTaken(signal: AbortSignal): Promise<number> {
@@ -175,7 +175,7 @@ export class Semaphore {
     cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
     const turn = await this.#lock.acquire({ signal })
-    await using _ = scopedLease(turn, signal)
+    await using _ = releaseLeaseOnDispose(turn, signal)
     await this.#untilPermitsFree(permits, turn.signal, cancellation)
     return await this.#takeAll(permits, turn.signal, signal)
   }
@@ -189,7 +189,7 @@ export class Semaphore {
       turnSignal.throwIfAborted()
       return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilReleased(signal, releaseAll(leases))
+      await untilDoneOrAborted(signal, releaseAllLeases(leases))
       if (turnSignal.aborted && !signal.aborted)
         throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: error })
       throw error

@@ -1,9 +1,16 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
-import { ACL_OPTIONS, checkRecipeArguments, checks, printableRule, SERVER_CALL_SIGNATURE, WAIT_OPTIONS } from '../arguments.ts'
+import {
+  ACL_OPTIONS_RULE,
+  checkRecipeArguments,
+  checks,
+  NON_BLOCKING_METHOD_SIGNATURE,
+  stringLikeRule,
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
 import { MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
-import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, readNode, validateRecipePath } from '../nodes/directory.ts'
+import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 
 /**
  * Maps names to short texts, such as an address or a provider.
@@ -32,19 +39,19 @@ export class NameRegistry {
       NameRegistry.prototype,
       'NameRegistry.',
       {
-        bind: { rejects: { name: printableRule, target: checks.data, options: WAIT_OPTIONS } },
-        resolve: { rejects: { name: printableRule, options: WAIT_OPTIONS } },
-        names: SERVER_CALL_SIGNATURE,
+        bind: { rejects: { name: stringLikeRule, target: checks.data, options: WAIT_OPTIONS_RULE } },
+        resolve: { rejects: { name: stringLikeRule, options: WAIT_OPTIONS_RULE } },
+        names: NON_BLOCKING_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('NameRegistry', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('NameRegistry', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#access = { acl: aclOf(options) }
+    this.#access = { acl: aclFromOptions(options) }
   }
 
   /** Binds a name, waiting while another session holds it. Close the returned node to release the name. */
@@ -54,7 +61,7 @@ export class NameRegistry {
 
   /** Returns the text bound to a name, or null if the name is not bound. */
   async resolve(name: string, options?: WaitOptions): Promise<string | null> {
-    const value = await withServerDeadline(this.#zk, `looking ${name} up in ${this.path}`, options, (signal) =>
+    const value = await withRecipeTimeout(this.#zk, `looking ${name} up in ${this.path}`, options, (signal) =>
       readNode(this.#zk, childPath(this.path, name), signal),
     )
     return value === null ? null : decodeText(value.data)
@@ -62,6 +69,6 @@ export class NameRegistry {
 
   /** Returns all bound names. */
   names(options?: WaitOptions): Promise<string[]> {
-    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withRecipeTimeout(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 }

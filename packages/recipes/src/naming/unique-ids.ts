@@ -1,27 +1,21 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
+  ACL_OPTIONS_RULE,
   checkRecipeArguments,
   checks,
   copiedDataRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   namePrefixRule,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pinContainer } from '../nodes/directory.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, isContainer, listDirectory, nodeNameOf, pinContainer, validateRecipePath } from '../nodes/directory.ts'
 import { createPersistent } from '../nodes/persistent.ts'
 import { createProtected, deleteGuaranteed } from '../nodes/protected-create.ts'
-import { AppliedWrites } from '../session/applied-writes.ts'
-import {
-  Cancellation,
-  unlessAborted,
-  type WaitOptions,
-  withDefaultDeadline,
-  withServerDeadline,
-} from '../session/cancellation.ts'
+import { Cancellation, unlessAborted, type WaitOptions, withDefaultDeadline, withRecipeTimeout } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 
 /** The name of a temporary child that is created and deleted in one transaction to obtain a zxid. */
 const SCRATCH = '_tskeeper_number'
@@ -63,18 +57,18 @@ export class UniqueIds {
       UniqueIds.prototype,
       'UniqueIds.',
       {
-        nextNumber: SERVER_CALL_SIGNATURE,
-        nextName: { rejects: { prefix: namePrefixRule, data: rules.optional(copiedDataRule), options: WAIT_OPTIONS } },
+        nextNumber: NON_BLOCKING_METHOD_SIGNATURE,
+        nextName: { rejects: { prefix: namePrefixRule, data: rules.optional(copiedDataRule), options: WAIT_OPTIONS_RULE } },
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('UniqueIds', { options: ACL_OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    ;[options = {}] = checkRecipeArguments('UniqueIds', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    this.path = validateRecipePath(path)
     this.#zk = zk
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
   }
 
   /** Returns a number below 2^63 that is larger than all earlier ones. */
@@ -132,8 +126,8 @@ export class UniqueIds {
    */
   async nextName(prefix: string, data = '', options?: WaitOptions): Promise<{ readonly name: string; readonly path: string }> {
     const create = { directory: this.path, kind: prefix, data, acl: this.#acl, mode: 'persistent-sequential' } as const
-    const { path } = await withServerDeadline(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
-      AppliedWrites.reported(this.path, async (changes) => {
+    const { path } = await withRecipeTimeout(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
+      WriteOutcomeTracker.reported(this.path, async (changes) => {
         signal.throwIfAborted()
         this.#directory ??= this.#keepDirectory()
         await unlessAborted(signal, this.#directory)
@@ -151,7 +145,7 @@ export class UniqueIds {
         }
       }),
     )
-    const nodeName = nameOf(path)
+    const nodeName = nodeNameOf(path)
     // Skip the protected prefix: `_c_`, a UUID of 36 characters and a dash.
     return { name: nodeName.slice(nodeName.indexOf(prefix, '_c_'.length + 36 + 1)), path }
   }

@@ -14,7 +14,7 @@ export interface AccessOptions {
 }
 
 /** Returns the ACL for new nodes. Throws for an empty one, so that the error surfaces in the recipe's constructor. */
-export function aclOf(options: AccessOptions): readonly Acl[] {
+export function aclFromOptions(options: AccessOptions): readonly Acl[] {
   const { acl = OPEN_ACL } = options
   if (acl.length > 0) return acl
   throw new ZooKeeperError('BAD_ARGUMENTS', 'the access control list is empty; the recipe could not use its own nodes')

@@ -1,5 +1,5 @@
 import { type Acl, isZooKeeperError, type NodeValue, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { loggerOf } from '../arguments.ts'
+import { loggerOf } from '../argument-rules.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /**
@@ -14,12 +14,12 @@ export function childPath(directory: string, name: string): string {
 }
 
 /** The last component of a path. */
-export function nameOf(path: string): string {
+export function nodeNameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
 /** The parent's path, or an empty string for a child of the root. */
-export function parentOf(path: string): string {
+export function parentPathOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/'))
 }
 
@@ -29,7 +29,7 @@ export function rootClientOf(zk: ZooKeeper): ZooKeeper {
 }
 
 /** Validates a recipe's path, so that the error surfaces in its constructor. */
-export function checkDirectory(path: string): string {
+export function validateRecipePath(path: string): string {
   if (/^(?:\/[^/]+)+$/.test(path)) return path
   throw new ZooKeeperError('BAD_ARGUMENTS', `"${path}" is not the path of a node below the root`, { path })
 }
@@ -46,7 +46,7 @@ export async function ensureDirectory(
   signal: AbortSignal | null,
 ): Promise<void> {
   if (path === '') return ensureRoot(zk, acl, signal)
-  await createInDirectory(zk, parentOf(path), acl, signal, () =>
+  await createInDirectory(zk, parentPathOf(path), acl, signal, () =>
     retryAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)),
   )
 }
@@ -70,7 +70,7 @@ export async function createInDirectory<T>(
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }
     } catch (error) {
-      if (isNew && directory !== '' && signal?.aborted === true) void markContainerUsed(zk, directory, acl)
+      if (isNew && directory !== '' && signal?.aborted === true) void makeContainerCollectable(zk, directory, acl)
       throw error
     }
   }
@@ -80,7 +80,7 @@ export async function createInDirectory<T>(
  * Gives the new directory of a cancelled call a child for one transaction, because servers keep a container that never had one.
  * Deleting the directory instead could hit a persistent node that another client has created.
  */
-export async function markContainerUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+export async function makeContainerCollectable(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   const child = childPath(path, CONTAINER_PIN_NAME)
   try {
     // The version check skips a container that holds a value.
@@ -105,7 +105,8 @@ export async function createInWaitQueueDirectory<T>(
   create: () => Promise<T>,
 ): Promise<T> {
   const newest = newestDirectories.get(zk) ?? directory
-  const isExpectedMissing = newest !== directory && parentOf(newest) === parentOf(directory) && !clientsWithoutContainers.has(zk)
+  const isExpectedMissing =
+    newest !== directory && parentPathOf(newest) === parentPathOf(directory) && !clientsWithoutContainers.has(zk)
   const guess = isExpectedMissing ? guessDirectory(zk, directory, acl) : null
   let attempts = 0
   const created = await createInDirectory(zk, directory, acl, null, () => {
@@ -179,7 +180,7 @@ async function ensureRoot(zk: ZooKeeper, acl: readonly Acl[], signal: AbortSigna
   }
   const path = zk.chroot.slice(parent.chroot.length)
   if (path === '') return ensureRoot(parent, acl, signal)
-  await createInDirectory(parent, parentOf(path), acl, signal, () =>
+  await createInDirectory(parent, parentPathOf(path), acl, signal, () =>
     retryAcrossSessions(zk, signal, () => createPersistentDirectory(parent, path, acl)),
   )
 }

@@ -2,14 +2,14 @@
 // client reads the node before it sends such a write (see its `write-guards.ts`), and this file checks the result.
 
 import { type OperationOptions, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
+import { checks } from '../argument-rules.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /** Sends one write. It must pass `options` to its request, because they carry the guard. */
 type Write<T> = (options: OperationOptions) => Promise<T>
 
 /** Identifies one ephemeral node among all that ever have its path. */
-export interface NodeIdentity {
+export interface EphemeralNodeIdentity {
   readonly path: string
   /** The owner: a session of this client. */
   readonly sessionId: bigint
@@ -18,12 +18,12 @@ export interface NodeIdentity {
 }
 
 /** A retryable write to an ephemeral node of this client. It avoids writing to a newer node at the same path. */
-export class GuardedWrite {
+export class GuardedEphemeralWrite {
   readonly #zk: ZooKeeper
-  readonly #node: NodeIdentity
+  readonly #node: EphemeralNodeIdentity
   #isFirst = true
 
-  constructor(zk: ZooKeeper, node: NodeIdentity) {
+  constructor(zk: ZooKeeper, node: EphemeralNodeIdentity) {
     this.#zk = zk
     this.#node = node
   }
@@ -59,7 +59,7 @@ export class GuardedWrite {
  * `NO_NODE` if the node is gone, and with `BAD_VERSION` if it was replaced. An unreadable node is written unchecked.
  * `knownCzxid` saves the read before the first attempt.
  */
-export function writeToCurrentNode<T>(
+export function writeUnlessNodeReplaced<T>(
   zk: ZooKeeper,
   path: string,
   signal: AbortSignal,

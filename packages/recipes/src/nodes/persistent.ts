@@ -5,25 +5,25 @@
 // persistent child, the pin (see `directory.ts`). Where the server cannot tell the type, each recipe guesses it from the node's Stat.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import type { AppliedWrites } from '../session/applied-writes.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
-import { createInDirectory, isContainer, parentOf, pinContainer } from './directory.ts'
+import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { createInDirectory, isContainer, parentPathOf, pinContainer } from './directory.ts'
 
 /** A persistent node to create. */
-export interface PersistentCreate {
+export interface PersistentNodeSpec {
   readonly path: string
   readonly data: DataInput
   readonly acl: readonly Acl[]
   /** Records the create, if the caller's error must report it. */
-  readonly changes?: AppliedWrites
+  readonly changes?: WriteOutcomeTracker
 }
 
 /**
  * Creates a persistent node, and its directory if needed. Returns false if the node exists, which includes the case that an
  * earlier attempt created it and the reply was lost.
  */
-export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, signal: AbortSignal | null): Promise<boolean> {
+export async function createPersistent(zk: ZooKeeper, create: PersistentNodeSpec, signal: AbortSignal | null): Promise<boolean> {
   const { path, data, acl, changes } = create
   const attempt = (): Promise<string> => {
     // Disable the client's retries. They would ignore the signal, and could create the node after the caller has deleted it.
@@ -31,7 +31,7 @@ export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, 
     return changes?.track(creating) ?? creating
   }
   try {
-    await createInDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
+    await createInDirectory(zk, parentPathOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
     return true
   } catch (error) {
     if (isZooKeeperError(error, 'NODE_EXISTS')) return false

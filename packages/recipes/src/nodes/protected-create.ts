@@ -6,35 +6,35 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, type ZooKeeper } from '@tskeeper/client'
-import { loggerOf } from '../arguments.ts'
-import type { AppliedWrites } from '../session/applied-writes.ts'
+import { loggerOf } from '../argument-rules.ts'
 import { pause } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
   exponentialDelayMs,
-  isSessionOver,
-  isTransient,
+  isSessionExpiredError,
+  isTransientError,
   retryAcrossSessions,
   retryInSession,
   untilConnected,
 } from '../session/retry.ts'
 import { monitorSession, untilDoneOrExpired } from '../session/session-monitor.ts'
+import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { childPath, createInDirectory, createInWaitQueueDirectory } from './directory.ts'
-import { GuardedWrite } from './guarded-write.ts'
+import { GuardedEphemeralWrite } from './guarded-write.ts'
 
 /** The modes that `createProtected` supports. */
-export type ProtectedMode = 'ephemeral-sequential' | 'persistent-sequential'
+export type ProtectedCreateMode = 'ephemeral-sequential' | 'persistent-sequential'
 
 /** A node to create. */
-export interface ProtectedCreate {
+export interface ProtectedNodeSpec {
   readonly directory: string
   /** The text between the unique prefix and the number, for example `lock-`. */
   readonly kind: string
   readonly data: DataInput
   readonly acl: readonly Acl[]
-  readonly mode: ProtectedMode
+  readonly mode: ProtectedCreateMode
   /** Records the create, if the caller's error must report it. */
-  readonly changes?: AppliedWrites
+  readonly changes?: WriteOutcomeTracker
   /** Called directly after each attempt, so that a request of the caller shares its round trip. */
   readonly onSent?: (() => void) | undefined
 }
@@ -50,7 +50,7 @@ const RETRY = retries.bounded({ repeatsAmbiguousWrites: true })
  * Creates the node, and its directory if needed. Retries after lost connections, and in the next session if the client renews its
  * session. It cannot be cancelled, because the caller needs the result in order to clean up.
  */
-export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): Promise<CreatedNode> {
+export async function createProtected(zk: ZooKeeper, create: ProtectedNodeSpec): Promise<CreatedNode> {
   const { directory, kind, data, acl, mode, changes, onSent } = create
   // Override the client's default deadline, which would otherwise cancel the create.
   const options = { mode, acl, protected: true, retry: RETRY, deadlineMs: Number.POSITIVE_INFINITY }
@@ -65,8 +65,8 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): P
         ? createInDirectory(zk, directory, acl, null, attempt)
         : createInWaitQueueDirectory(zk, directory, acl, attempt))
     } catch (error) {
-      if (isSessionOver(error)) await untilConnected(zk, null)
-      else if (isTransient(error)) await backOffUntilConnected(zk, null, failures)
+      if (isSessionExpiredError(error)) await untilConnected(zk, null)
+      else if (isTransientError(error)) await backOffUntilConnected(zk, null, failures)
       else throw error
     }
   }
@@ -90,12 +90,17 @@ export async function deleteGuaranteed(zk: ZooKeeper, path: string, signal: Abor
 /**
  * Like `deleteOwnEphemeral`, but also resolves when the session may have expired. The deletion then continues in the background.
  */
-export function deleteOwnEphemeralOrExpire(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
+export function deleteOwnEphemeralWithinSessionTimeout(
+  zk: ZooKeeper,
+  path: string,
+  sessionId: bigint,
+  czxid?: bigint,
+): Promise<void> {
   return untilDoneOrExpired(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
 }
 
 /**
- * Deletes an ephemeral node of this client, but not a successor at its path. See `NodeIdentity` for `czxid`. If the servers refuse,
+ * Deletes an ephemeral node of this client, but not a successor at its path. See `EphemeralNodeIdentity` for `czxid`. If the servers refuse,
  * it rejects and keeps trying in the background, because the node may block other clients. It stops if `isAdopted` says that this
  * client uses the node again.
  */
@@ -106,7 +111,7 @@ export async function deleteOwnEphemeral(
   czxid?: bigint,
   isAdopted?: () => boolean,
 ): Promise<void> {
-  const node = new GuardedWrite(zk, { path, sessionId, czxid })
+  const node = new GuardedEphemeralWrite(zk, { path, sessionId, czxid })
   const remove = (): Promise<boolean> =>
     retryInSession(zk, null, () => node.attempt((once) => zk.delete(path, { missingOk: true, ...once })))
   try {

@@ -7,16 +7,16 @@ import {
   layouts,
   loggerOf,
   rules,
-  WAIT_OPTIONS,
-} from '../arguments.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
-import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
-import { backoffMs, logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
+import { handlerBackoffMs, logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { isClientTerminated } from '../session/retry.ts'
 import { assignedShards, assignShardsByLists, formatShardList, parseShardLists } from './shard-assignment.ts'
@@ -95,7 +95,7 @@ export class Partitioner {
     checks.checkMethods(
       Partitioner.prototype,
       'Partitioner.',
-      { run: { rejects: { work: rules.callback, options: WAIT_OPTIONS } } },
+      { run: { rejects: { work: rules.callback, options: WAIT_OPTIONS_RULE } } },
       (self) => self.#zk,
     )
   }
@@ -107,7 +107,7 @@ export class Partitioner {
       shards,
       options,
     ])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.id = options.id ?? makeUuid(zk.runtime.random)
     this.shards = shards.map((shard) => checkShard(shard, path))
     if (new Set(shards).size < shards.length) {
@@ -115,7 +115,7 @@ export class Partitioner {
     }
     this.#zk = zk
     this.#restarts = options.onError === 'restart'
-    this.#access = { acl: aclOf(options) }
+    this.#access = { acl: aclFromOptions(options) }
     this.#group = new Group(zk, `${path}/${layouts.PARTITIONER_NAMES.members}`, this.#access)
   }
 
@@ -123,7 +123,7 @@ export class Partitioner {
   async run(work: ShardWork, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     using stopping = new Cancellation(this.#zk, `taking part in ${this.path}`, options)
     const failing = new AbortController()
-    using stopController = eitherSignal(stopping.signal, failing.signal)
+    using stopController = combineAbortSignals(stopping.signal, failing.signal)
     const failures: unknown[] = []
     const fail = (error: unknown): void => {
       if (!isCausedByAbort(error, stopController.signal)) logLoopFailure(this.#zk, `taking part in ${this.path}`, error)
@@ -231,10 +231,10 @@ export class Partitioner {
   async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal, failures: number): Promise<number> {
     const { clock } = this.#zk.runtime
     // The lease is disposed of first, so its release aborts the signal and stops the tasks that failed work leaves running.
-    using stopController = eitherSignal(lease.signal, signal)
+    using stopController = combineAbortSignals(lease.signal, signal)
     await using _ = lease
     // The member holds the lock during the backoff, so that the others do not report a shard without an owner.
-    if (failures > 0) await sleepWhileOpen(this.#zk, backoffMs(this.#zk, failures), stopController.signal)
+    if (failures > 0) await sleepWhileOpen(this.#zk, handlerBackoffMs(this.#zk, failures), stopController.signal)
     // The shard may have moved during the grant. Work that waits for the abort event would then never end.
     if (stopController.signal.aborted) return failures
     const startMs = clock.monotonicMs()

@@ -1,20 +1,20 @@
 import { decodeJson, encodeJson, type NodeValue, type ZooKeeper } from '@tskeeper/client'
 import {
-  ACL_OPTIONS,
-  CLEANUP_SIGNATURE,
+  ACL_OPTIONS_RULE,
+  BLOCKING_METHOD_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   childNameRule,
-  printableRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_SIGNATURE,
-} from '../arguments.ts'
+  stringLikeRule,
+} from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
-import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
+import { MaintainedNode, type NodeUpdateWaiter, startMaintainedNodeUpdate } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath } from '../nodes/directory.ts'
+import { childPath, validateRecipePath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 
 /** The progress of a piece of work. */
@@ -38,7 +38,7 @@ const PROGRESS = rules.options<Progress>(
   {
     done: rules.lenient('done', rules.numeric(rules.rule('a finite number', Number.isFinite))),
     total: rules.lenient('total', rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
-    message: rules.lenient('message', printableRule),
+    message: rules.lenient('message', stringLikeRule),
   },
   { instead: { current: 'done', completed: 'done', acl: 'the options of the reporter come after the progress' } },
 )
@@ -65,13 +65,13 @@ const PROGRESS = rules.options<Progress>(
 export class ProgressReporter implements AsyncDisposable {
   readonly node: MaintainedNode
   readonly #zk: ZooKeeper
-  #last: UpdateOutcome | null = null
+  #last: NodeUpdateWaiter | null = null
 
   static {
     checks.checkMethods(
       ProgressReporter.prototype,
       'ProgressReporter.',
-      { report: { throws: { progress: PROGRESS } }, flush: SERVER_CALL_SIGNATURE, close: CLEANUP_SIGNATURE },
+      { report: { throws: { progress: PROGRESS } }, flush: NON_BLOCKING_METHOD_SIGNATURE, close: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#zk,
     )
   }
@@ -79,16 +79,16 @@ export class ProgressReporter implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string, worker: string, progress: Partial<Progress> = {}, options: AccessOptions = {}) {
     ;[worker, progress = {}, options = {}] = checkRecipeArguments(
       'ProgressReporter',
-      { worker: childNameRule, progress: PROGRESS, options: ACL_OPTIONS },
+      { worker: childNameRule, progress: PROGRESS, options: ACL_OPTIONS_RULE },
       [zk, path, worker, progress, options],
     )
-    this.node = new MaintainedNode(zk, childPath(checkDirectory(path), worker), encode(progress), options)
+    this.node = new MaintainedNode(zk, childPath(validateRecipePath(path), worker), encode(progress), options)
     this.#zk = zk
   }
 
   /** Reports the progress without waiting. `flush` rejects after a failure. */
   report(progress: Partial<Progress>): void {
-    this.#last = startUpdate(this.node, encode(progress))
+    this.#last = startMaintainedNodeUpdate(this.node, encode(progress))
   }
 
   /** Waits until the last report is written. */
@@ -128,7 +128,7 @@ export class ProgressBoard implements AsyncDisposable {
     checks.checkMethods(
       ProgressBoard.prototype,
       'ProgressBoard.',
-      { ready: WAIT_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
+      { ready: BLOCKING_METHOD_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_METHOD_SIGNATURE },
       (self) => self.#zk,
     )
   }

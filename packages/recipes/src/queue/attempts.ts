@@ -20,7 +20,7 @@ const REMEMBERED_MAX = 1_000
 const countsOfClient = new WeakMap<ZooKeeper, Map<string, number>>()
 
 /** One claim of an entry. */
-export interface Attempt {
+export interface JobAttempt {
   /** The claims under the entry's present name, including this one. */
   readonly count: number
   /** Subtracts this claim. Rejects with `NO_AUTH` if the servers counted it and the client lacks the permission `admin`. */
@@ -33,7 +33,7 @@ export function claimCountOf(stat: Stat): number {
 }
 
 /** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
-export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): Attempt {
+export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): JobAttempt {
   const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
   countsOfClient.set(rootClientOf(zk), counts)
   const key = `${stat.czxid}${path}`

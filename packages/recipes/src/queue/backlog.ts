@@ -1,8 +1,8 @@
-import { compareEntries, type EntryName, isRepeater, keyMarkOf, parseEntryName } from './entry-name.ts'
+import { compareEntries, deduplicationKeyPrefixOf, type EntryName, isRepeatedRetry, parseEntryName } from './entry-name.ts'
 import { SortedList } from './sorted-list.ts'
 
 /** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
-export class Backlog {
+export class QueueBacklog {
   /** The total length of all entry names. */
   nameLength = 0
   readonly #byName = new Map<string, EntryName>()
@@ -52,7 +52,7 @@ export class Backlog {
     return { repeaters: isRankTime ? this.#repeatersByTime : this.#repeatersByRank, others: this.#ready }
   }
 
-  /** The names of the entries with this `keyMark`. */
+  /** The names of the entries with this `deduplicationKeyPrefix`. */
   withKey(key: string): readonly string[] {
     return this.#byKey.get(key) ?? []
   }
@@ -72,7 +72,7 @@ export class Backlog {
     if (entry.firstName !== name) this.#renamed.set(entry.firstName, name)
     this.nameLength += name.length
     ;(entry.retryAtMs === 0 ? this.#ready : this.#retries).add(entry)
-    const key = keyMarkOf(name)
+    const key = deduplicationKeyPrefixOf(name)
     if (key !== null) this.#byKey.set(key, this.#byKey.get(key)?.concat(name) ?? [name])
   }
 
@@ -83,7 +83,7 @@ export class Backlog {
     if (this.#renamed.get(entry.firstName) === name) this.#renamed.delete(entry.firstName)
     this.nameLength -= name.length
     if (!this.#retries.delete(entry)) for (const list of this.#listsWhenDue(entry)) list.delete(entry)
-    const key = keyMarkOf(name)
+    const key = deduplicationKeyPrefixOf(name)
     if (key === null) return
     const others = this.#byKey.get(key)?.filter((other) => other !== name) ?? []
     if (others.length === 0) this.#byKey.delete(key)
@@ -91,7 +91,7 @@ export class Backlog {
   }
 
   #listsWhenDue(entry: EntryName): SortedList<EntryName>[] {
-    return isRepeater(entry) ? [this.#repeatersByTime, this.#repeatersByRank] : [this.#ready]
+    return isRepeatedRetry(entry) ? [this.#repeatersByTime, this.#repeatersByRank] : [this.#ready]
   }
 }
 

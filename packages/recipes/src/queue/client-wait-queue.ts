@@ -5,7 +5,7 @@
 // waits for too long, it skips all waiters that are in the wait queue at that moment, and does not wait for them again.
 
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
+import { layouts } from '../argument-rules.ts'
 import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
 import { raceWithSignal } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'

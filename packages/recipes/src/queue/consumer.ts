@@ -1,12 +1,12 @@
 // The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, loggerOf, type Rule, rules } from '../arguments.ts'
-import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
-import { nameOf } from '../nodes/directory.ts'
-import { backoffMs, keepRunning } from '../session/background-loop.ts'
+import { checks, failureReasonText, loggerOf, type Rule, rules } from '../argument-rules.ts'
+import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { nodeNameOf } from '../nodes/directory.ts'
+import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
-import { isQuotaOrMemoryError, isSessionOver } from '../session/retry.ts'
+import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { settlesWithin } from './client-wait-queue.ts'
@@ -83,7 +83,7 @@ const BLOCKING_MS = 100
 
 const isDelay = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= RANK_MAX
 
-export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
+export const CONSUMER_OPTIONS_RULE: Rule = rules.options<ProcessOptions>(
   {
     concurrency: rules.numeric(rules.integer(1)),
     backoff: rules.rule(
@@ -164,9 +164,9 @@ export class Consumer<T> implements ConsumerSlots {
 
   async run(): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
-    using stopping = eitherSignal(shutdown.signal, this.#stop.signal)
+    using stopping = combineAbortSignals(shutdown.signal, this.#stop.signal)
     try {
-      await keepRunning(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
+      await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
       await Promise.all(this.#running)
@@ -250,7 +250,7 @@ export class Consumer<T> implements ConsumerSlots {
   #afterFailure(entry: TakenEntry, error: unknown): Promise<void> {
     const { path, attempt, signal } = entry
     const report = (next: string): void =>
-      loggerOf(this.#zk).error(`attempt ${attempt} at a job of ${this.#source.path} failed: ${nameOf(path)} ${next}`, {
+      loggerOf(this.#zk).error(`attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`, {
         path,
         error,
       })
@@ -273,7 +273,7 @@ export class Consumer<T> implements ConsumerSlots {
       await entry.acknowledge()
     } catch (error) {
       await using _ = entry
-      if (!isSessionOver(error)) throw error
+      if (!isSessionExpiredError(error)) throw error
       loggerOf(this.#zk).warn(`the job ${entry.path} is done, but its claim was lost, so it may run again`, { path: entry.path })
     } finally {
       this.#acknowledgingCount -= 1
@@ -281,7 +281,7 @@ export class Consumer<T> implements ConsumerSlots {
   }
 
   #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {
-    const { backoff = backoffMs(this.#zk, attempt) } = this.#options
+    const { backoff = handlerBackoffMs(this.#zk, attempt) } = this.#options
     try {
       const delayMs = typeof backoff === 'function' ? backoff(attempt, cause) : backoff
       if (delayMs === null || isDelay(delayMs)) return { delayMs }
@@ -289,7 +289,10 @@ export class Consumer<T> implements ConsumerSlots {
       throw new ZooKeeperError('BAD_ARGUMENTS', `its result ${rules.mustBe('a number of milliseconds or null', delayMs).message}`)
     } catch (error) {
       const message = `the function backoff failed for the job ${path}, so the default delay applies`
-      return { delayMs: backoffMs(this.#zk, attempt), reportFault: () => loggerOf(this.#zk).error(message, { path, error }) }
+      return {
+        delayMs: handlerBackoffMs(this.#zk, attempt),
+        reportFault: () => loggerOf(this.#zk).error(message, { path, error }),
+      }
     }
   }
 
@@ -298,12 +301,12 @@ export class Consumer<T> implements ConsumerSlots {
     try {
       await (delayMs === null ? entry.fail({ reason }) : entry.retry({ delayMs, reason }))
     } catch (error) {
-      if (isSessionOver(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
+      if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
       loggerOf(this.#zk).error(
         `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds it for a while`,
         { path: entry.path, error },
       )
-      const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
+      const pauseMs = Math.max(delayMs ?? 0, handlerBackoffMs(this.#zk, entry.attempt))
       // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
       const isNearQuota = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
       if (isNearQuota) await this.#source.passOver(entry, pauseMs)

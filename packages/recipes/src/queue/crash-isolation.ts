@@ -10,7 +10,7 @@
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { nameOf, rootClientOf } from '../nodes/directory.ts'
+import { nodeNameOf, rootClientOf } from '../nodes/directory.ts'
 import type { EntryName } from './entry-name.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
@@ -90,7 +90,7 @@ export class CrashIsolation {
 
   /** Records that an admitted entry runs, and returns the function that records its end. */
   start(path: string): () => void {
-    const job = this.#admitted.get(nameOf(path)) as Job
+    const job = this.#admitted.get(nodeNameOf(path)) as Job
     job.untilMs = this.#clock.monotonicMs() + this.#blockingMsMax
     this.#admitted.delete(job.name)
     this.#running.add(job)

@@ -1,17 +1,23 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 
 import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
-import { layouts, loggerOf } from '../arguments.ts'
-import { NodeLease, untilReleased } from '../lock/lease.ts'
-import { childPath, ensureDirectory, nameOf, readNode, rootClientOf } from '../nodes/directory.ts'
-import { backoffMs } from '../session/background-loop.ts'
+import { layouts, loggerOf } from '../argument-rules.ts'
+import { NodeLease, untilDoneOrAborted } from '../lock/lease.ts'
+import { childPath, ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
+import { handlerBackoffMs } from '../session/background-loop.ts'
 import { Cancellation, unlessAborted } from '../session/cancellation.ts'
-import { backOffUntilConnected, isQuotaOrMemoryError, isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isQuotaOrMemoryError,
+  isSessionExpiredError,
+  isTransientError,
+  retryAcrossSessions,
+} from '../session/retry.ts'
 import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { ATTEMPT_NODE_NAME, claimCountOf, countAttempt } from './attempts.ts'
+import { ATTEMPT_NODE_NAME, claimCountOf, countJobAttempt } from './attempts.ts'
 import type { EntryName } from './entry-name.ts'
-import { failureReasonPath, readFailure } from './failures.ts'
+import { failureReasonPath, readFailure } from './failure-reasons.ts'
 import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 import { type SourceQueue, TakenEntry } from './taken-entry.ts'
 
@@ -66,7 +72,7 @@ export class EntryClaimer {
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
       // count toward their entries' `attemptsMax`.
       using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
-      if (this.#zk.state === 'connected') await untilReleased(timeout.signal, givingBack)
+      if (this.#zk.state === 'connected') await untilDoneOrAborted(timeout.signal, givingBack)
       throw error
     })
     const entries: TakenEntry[] = []
@@ -86,7 +92,7 @@ export class EntryClaimer {
     const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return [...entries]
     const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
-    await untilReleased(signal, untilDoneOrExpired(this.#zk, this.#zk.sessionId, givingBack))
+    await untilDoneOrAborted(signal, untilDoneOrExpired(this.#zk, this.#zk.sessionId, givingBack))
     const others = entries.filter((entry) => !lost.includes(entry))
     return await this.stillHeld(others, signal)
   }
@@ -107,7 +113,7 @@ export class EntryClaimer {
 
   /** Releases an entry, and skips it for `delayMs`. */
   skip(entry: TakenEntry, delayMs: number): Promise<void> {
-    this.#queue.picker.skip(nameOf(entry.path), delayMs)
+    this.#queue.picker.skip(nodeNameOf(entry.path), delayMs)
     return entry.release()
   }
 
@@ -142,7 +148,7 @@ export class EntryClaimer {
       if (entry.signal.aborted) await entry.release()
       else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
       // After other errors the claim stays until the session ends, so that the entry does not block the others.
-      if (isQuotaOrMemoryError(error)) await this.skip(entry, backoffMs(this.#zk, entry.attempt))
+      if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
     }
     return null
   }
@@ -195,7 +201,7 @@ export class EntryClaimer {
       try {
         return await this.#claimOnce(claim, isAmbiguous)
       } catch (error) {
-        if (!isTransient(error)) throw error
+        if (!isTransientError(error)) throw error
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         await backOffUntilConnected(this.#zk, null, failures)
       }
@@ -252,7 +258,7 @@ export class EntryClaimer {
   /** Returns the claimed entry, or null if the claim is not this attempt's or the entry is gone. */
   async #hold(claim: Claim, [watching, reading]: Reads = this.#read(claim)): Promise<TakenEntry | null> {
     const { name, isCounted, path, claimPath, mark } = claim
-    const watched = await watching.catch((error: unknown) => (isSessionOver(error) ? null : Promise.reject(error)))
+    const watched = await watching.catch((error: unknown) => (isSessionExpiredError(error) ? null : Promise.reject(error)))
     if (watched === null) return null
     const { data, stat } = watched.value
     if (decodeText(data) !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
@@ -271,7 +277,7 @@ export class EntryClaimer {
       throw error
     })
     if (entry !== null) {
-      const { count, undo } = countAttempt(this.#zk, path, entry.stat, isCounted)
+      const { count, undo } = countJobAttempt(this.#zk, path, entry.stat, isCounted)
       const reasonPath = failureReasonPath(this.#queue.path, name)
       const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
       const attempt = name.attempts + count

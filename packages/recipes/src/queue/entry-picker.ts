@@ -4,8 +4,8 @@
 // take all of a consumer's time. So after such a failure the other entries go first, for as long as the failed attempt has taken.
 
 import type { ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
-import type { Backlog } from './backlog.ts'
+import { layouts } from '../argument-rules.ts'
+import type { QueueBacklog } from './backlog.ts'
 import type { CrashIsolation } from './crash-isolation.ts'
 import { compareEntries, type EntryName } from './entry-name.ts'
 
@@ -13,7 +13,7 @@ import { compareEntries, type EntryName } from './entry-name.ts'
 const TURNS_MAX = 1_000
 
 /** A queue's entries, and the names of its claims. `claims` is null if the claims' directory is missing. */
-export type QueueListing = readonly [backlog: Backlog, claims: readonly string[] | null]
+export type QueueListing = readonly [backlog: QueueBacklog, claims: readonly string[] | null]
 
 export interface PickedEntries {
   readonly names: readonly EntryName[]

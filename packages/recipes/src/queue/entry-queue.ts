@@ -1,31 +1,31 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, copiedDataRule, layouts } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, ensureDirectory, markContainerUsed } from '../nodes/directory.ts'
-import { recheckMs } from '../session/background-loop.ts'
-import { unlessAborted, type WaitOptions, withCancellation, withServerDeadline } from '../session/cancellation.ts'
-import { coalesce } from '../session/coalesce.ts'
+import { checks, copiedDataRule, layouts } from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { ensureDirectory, makeContainerCollectable, validateRecipePath } from '../nodes/directory.ts'
+import { recheckIntervalMs } from '../session/background-loop.ts'
+import { unlessAborted, type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
+import { coalesceReads } from '../session/coalesce-reads.ts'
 import {
   backOffUntilConnected,
   isQuotaOrMemoryError,
-  isSessionOver,
+  isSessionExpiredError,
   retryAcrossSessions,
   retryInSession,
   untilConnected,
 } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { type Codec, encodeChecked } from '../value/codec.ts'
-import { cancelJobs, type JobSelector } from './cancel.ts'
+import { type Codec, encodeAndLogIfUndecodable } from '../value/codec.ts'
+import { readBacklog, retainQueueView, watchBacklog } from './backlog-cache.ts'
+import { cancelJobs, type JobSelector } from './cancel-jobs.ts'
 import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
 import { Consumer, type ConsumerSlots, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { EntryClaimer } from './entry-claimer.ts'
-import { type EntryName, entryKind, keyMark } from './entry-name.ts'
+import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
 import { EntryPicker, type PickedEntries, type QueueListing } from './entry-picker.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { readBacklog, retainQueueView, watchBacklog } from './queue-view.ts'
-import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
+import { claimsSharingQuota, isQuotaNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
@@ -91,14 +91,14 @@ export class EntryQueue<T = never> {
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
     this.#picker = new EntryPicker(zk, isRankTime)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
     this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#codec = options.codec
     this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING_DIRECTORY}`)
     this.#claimer = new EntryClaimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
@@ -112,17 +112,23 @@ export class EntryQueue<T = never> {
   /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
-    const encoded = this.#codec === undefined ? job : encodeChecked(this.zk, this.path, this.#codec, job as T)
+    const encoded = this.#codec === undefined ? job : encodeAndLogIfUndecodable(this.zk, this.path, this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
-    const entry = { dueMs, kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
-    return await withServerDeadline(this.zk, `putting into ${this.path}`, options, (signal) =>
+    const entry = {
+      dueMs,
+      kind: entryNamePrefix(rank),
+      key: key === undefined ? null : deduplicationKeyPrefix(key),
+      data,
+      acl: this.#acl,
+    }
+    return await withRecipeTimeout(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
   cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
     const queue = { zk: this.zk, path: this.path, acl: this.#acl }
-    return withServerDeadline(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
+    return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
   }
 
   decode(data: Uint8Array): Job<T, Uint8Array> {
@@ -146,7 +152,7 @@ export class EntryQueue<T = never> {
   /** The first entry that may be taken; null if there is none. */
   poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return withServerDeadline(this.zk, what, options, async (signal) => {
+    return withRecipeTimeout(this.zk, what, options, async (signal) => {
       for (;;) {
         const outcome = await this.#tryNow(ONE_SLOT, signal)
         if (outcome !== null) return typeof outcome === 'number' ? null : (outcome[0] as TakenEntry)
@@ -167,7 +173,7 @@ export class EntryQueue<T = never> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
-    return withServerDeadline(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
+    return withRecipeTimeout(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
   }
 
   async readListing(signal: AbortSignal): Promise<QueueListing> {
@@ -200,7 +206,7 @@ export class EntryQueue<T = never> {
         hasPolled = true
         await untilConnected(this.zk, signal)
         // Do not join the wait queue near a quota, because the node would use quota that other consumers need for their claims.
-        if (!(await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
+        if (!(await unlessAborted(signal, isQuotaNearlyFull(this.zk, this.path)))) {
           const batch = await this.#tryInWaitQueue(slots, signal).catch(unlessSessionOver)
           if (batch !== null) return batch
           continue
@@ -230,7 +236,7 @@ export class EntryQueue<T = never> {
 
   /** Marks the containers that were created only for waiting as used, so that the servers can delete them. */
   #giveUpDirectories(): void {
-    for (const path of this.#unused) void markContainerUsed(this.zk, path, this.#acl)
+    for (const path of this.#unused) void makeContainerCollectable(this.zk, path, this.#acl)
     this.#unused.clear()
   }
 
@@ -242,7 +248,7 @@ export class EntryQueue<T = never> {
       return await this.#claimDue(listing, slots, null, signal).catch(unlessSessionOver)
     }
     // Calls of `take` and `poll` that begin together get an entry each. They would otherwise all race for the first.
-    const [{ names, nextMs }, position] = await coalesce(this.zk, `take ${this.key}`, signal, async (shared, count) =>
+    const [{ names, nextMs }, position] = await coalesceReads(this.zk, `take ${this.key}`, signal, async (shared, count) =>
       this.#choose(await this.readListing(shared), count, null, shared),
     )
     if (names.length === 0) return nextMs
@@ -312,7 +318,10 @@ export class EntryQueue<T = never> {
     }
     const outcome = await this.#claimDue([entries.value, claims.value], slots, waiter, signal)
     if (typeof outcome !== 'number') return outcome
-    const waitMs = Math.min(outcome - this.zk.runtime.clock.nowMs(), entries.mayMissChanges ? recheckMs(this.zk) : outcome)
+    const waitMs = Math.min(
+      outcome - this.zk.runtime.clock.nowMs(),
+      entries.mayMissChanges ? recheckIntervalMs(this.zk) : outcome,
+    )
     const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
     await settlesWithin(this.zk, delayMs, [claims.changed, entries.changed], signal)
     return outcome
@@ -373,6 +382,6 @@ export class EntryQueue<T = never> {
 }
 
 function unlessSessionOver(error: unknown): null {
-  if (isSessionOver(error)) return null
+  if (isSessionExpiredError(error)) return null
   throw error
 }

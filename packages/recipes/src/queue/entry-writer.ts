@@ -21,31 +21,37 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
+import { layouts } from '../argument-rules.ts'
+import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, ensureDirectory, rootClientOf } from '../nodes/directory.ts'
-import { createEphemeral } from '../nodes/ephemeral.ts'
-import { childrenOrNone, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
-import { markMaybeApplied } from '../session/applied-writes.ts'
+import { childrenOrNone, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
-import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isSessionExpiredError,
+  isTransientError,
+  retryAcrossSessions,
+  untilConnected,
+} from '../session/retry.ts'
+import { markMaybeApplied } from '../session/write-outcome-tracker.ts'
+import { readBacklog, warnIfQueueTooLong } from './backlog-cache.ts'
 import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
-import { readBacklog, warnIfTooLong } from './queue-view.ts'
-import { quotaErrorForPut, remainingNodeQuota, spareNodes } from './quota-reserve.ts'
+import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from './quota-reserve.ts'
 
 /** A new entry. */
-export interface NewEntry {
+export interface NewQueueEntry {
   /** The text between the entry's unique prefix and its number. */
   readonly kind: string
   /** When a delayed entry is due; otherwise 0. */
   readonly dueMs: number
-  /** The `keyMark` of its deduplication key, or null. */
+  /** The `deduplicationKeyPrefix` of its deduplication key, or null. */
   readonly key: string | null
   readonly data: DataInput
   readonly acl: readonly Acl[]
 }
 
 /** An entry whose `put` has not settled yet. */
-interface PendingEntry extends NewEntry {
+interface PendingEntry extends NewQueueEntry {
   /** Aborted when the caller cancels. */
   readonly signal: AbortSignal
   /** The entry's name without its delay prefix and sequence number. Retries never change this part. */
@@ -136,7 +142,7 @@ export class EntryWriter {
    * `mayHaveBeenApplied` if the reply was lost with the session and the entry is missing, or if the signal is aborted while the
    * transaction is in flight.
    */
-  async add(entry: NewEntry, signal: AbortSignal): Promise<string | null> {
+  async add(entry: NewQueueEntry, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
     const prefix = `_c_${makeUuid(this.#zk.runtime.random)}-${entry.key ?? ''}${entry.kind}`
     let pending!: PendingEntry
@@ -160,7 +166,7 @@ export class EntryWriter {
     }
   }
 
-  /** Resolves when no earlier call can still add an entry with this `keyMark`. */
+  /** Resolves when no earlier call can still add an entry with this `deduplicationKeyPrefix`. */
   settled(key: string): Promise<unknown> {
     return this.#keyed.get(key) ?? Promise.resolve()
   }
@@ -173,7 +179,7 @@ export class EntryWriter {
       const reading = remainingNodeQuota(this.#zk, this.#path)
       const capacity = (this.#capacity ?? 0) < NEAR_QUOTA ? await reading : this.#capacity
       this.#capacity = capacity
-      const spare = spareNodes(capacity)
+      const spare = nodeQuotaAboveReserve(capacity)
       const refusal = capacity !== null && spare < 0 ? await this.#refusal(capacity) : null
       const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
       await this.#settle(this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax), refusal)
@@ -197,7 +203,7 @@ export class EntryWriter {
   }
 
   #checkLength(): void {
-    const check = (stat: Stat | null): void => warnIfTooLong(this.#zk, this.#entries, stat?.numChildren ?? 0)
+    const check = (stat: Stat | null): void => warnIfQueueTooLong(this.#zk, this.#entries, stat?.numChildren ?? 0)
     this.#zk.exists(this.#entries).then(check, () => undefined)
   }
 
@@ -333,8 +339,8 @@ export class EntryWriter {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error)) this.#waitQueue.isContended = true
-    else if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
-    else if (isSessionOver(error)) await untilConnected(this.#zk, null)
+    else if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
+    else if (isSessionExpiredError(error)) await untilConnected(this.#zk, null)
     else throw error
   }
 
@@ -342,7 +348,7 @@ export class EntryWriter {
   #retire(): void {
     const receipt = this.#receipt
     this.#receipt = null
-    if (receipt !== null) deleteOwnEphemeralOrExpire(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)
+    if (receipt !== null) deleteOwnEphemeralWithinSessionTimeout(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)
   }
 }
 

@@ -5,19 +5,19 @@ import {
   checkRecipeArguments,
   checks,
   countRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   OPTIONS_ITERATOR_SIGNATURE,
   type Rule,
   rules,
-  SERVER_CALL_SIGNATURE,
   waitOptionsRule,
-} from '../arguments.ts'
-import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { coalesce } from '../session/coalesce.ts'
-import { type JobSelector } from './cancel.ts'
-import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
+} from '../argument-rules.ts'
+import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
+import { coalesceReads } from '../session/coalesce-reads.ts'
+import { type JobSelector } from './cancel-jobs.ts'
+import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
-import { allFailures, countJobs, type JobCounts, oldestFailures, type TypedFailedJob } from './inspection.ts'
+import { allFailures, countJobs, type JobCounts, readOldestFailedJobs, type TypedFailedJob } from './job-inspection.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -76,14 +76,14 @@ const JOBS: Rule = {
   },
 }
 const TAKE_METHODS = {
-  cancel: { rejects: { jobs: JOBS, ...SERVER_CALL_SIGNATURE.rejects } },
+  cancel: { rejects: { jobs: JOBS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: waitOptionsRule({}, { ...NO_ATTEMPTS, ...BLOCKING_OPTION_HINTS }) } },
   poll: { rejects: { options: waitOptionsRule({}, NO_ATTEMPTS) } },
-  size: SERVER_CALL_SIGNATURE,
-  process: { rejects: { handler: rules.callback, options: PROCESS_OPTIONS } },
-  failures: SERVER_CALL_SIGNATURE,
+  size: NON_BLOCKING_METHOD_SIGNATURE,
+  process: { rejects: { handler: rules.callback, options: CONSUMER_OPTIONS_RULE } },
+  failures: NON_BLOCKING_METHOD_SIGNATURE,
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
-  jobCounts: SERVER_CALL_SIGNATURE,
+  jobCounts: NON_BLOCKING_METHOD_SIGNATURE,
 }
 
 /** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
@@ -170,7 +170,7 @@ abstract class Queue<T> implements TakeSide {
 
   /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time, `requeue` and `discard`. */
   failures(options?: PollOptions): Promise<TypedFailedJob<Job<T, Uint8Array>>[]> {
-    return oldestFailures(this.#entries, options)
+    return readOldestFailedJobs(this.#entries, options)
   }
 
   /**
@@ -183,9 +183,9 @@ abstract class Queue<T> implements TakeSide {
 
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
-    return withServerDeadline(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
+    return withRecipeTimeout(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
       // Concurrent calls share one count, because counting visits every job.
-      coalesce(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
+      coalesceReads(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
         ([counts]) => ({ ...counts }),
       ),
     )

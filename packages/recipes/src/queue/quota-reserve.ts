@@ -7,8 +7,8 @@
 // it creates and deletes, and a batch of entries can exceed the quota.
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, layouts } from '../arguments.ts'
-import { childPath, createInDirectory, isContainer, listDirectory, parentOf, rootClientOf } from '../nodes/directory.ts'
+import { checks, layouts } from '../argument-rules.ts'
+import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
@@ -32,14 +32,14 @@ export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<n
 }
 
 /** Whether new nodes would use up the consumers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
-export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
+export async function isQuotaNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
   const capacity = await remainingNodeQuota(zk, path)
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
 }
 
 /** Whether a count quota may explain a refusal. Otherwise bytes or memory are short, and free nodes would not help. */
 export async function mayExceedCountQuota(zk: ZooKeeper, path: string): Promise<boolean> {
-  return spareNodes(await remainingNodeQuota(zk, path)) < 0
+  return nodeQuotaAboveReserve(await remainingNodeQuota(zk, path)) < 0
 }
 
 /** Whether a failure reason fits without using the consumers' reserve. Also true above the quota, which servers may not enforce. */
@@ -49,7 +49,7 @@ export async function hasQuotaForFailureReason(zk: ZooKeeper, path: string): Pro
 }
 
 /** How many nodes can be added without checking the reserve. Negative near the quota, or if the remaining quota is unknown. */
-export function spareNodes(capacity: number | null): number {
+export function nodeQuotaAboveReserve(capacity: number | null): number {
   return (capacity ?? 0) - AMPLE_CAPACITY
 }
 
@@ -122,7 +122,7 @@ function familyOf(queue: string): [main: string, failed: string] {
 /** Whether the queue, or a sibling below the same quota, has claims whose release would free quota. `zxids` changes with the claims. */
 export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
-  const parent = parentOf(family[0]) || '/'
+  const parent = parentPathOf(family[0]) || '/'
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
   const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
   const stats = await Promise.all(
@@ -162,7 +162,7 @@ async function deleteEmpty(zk: ZooKeeper, paths: readonly string[]): Promise<num
     const stat = await zk.exists(path)
     if (stat?.numChildren !== 0 || stat.dataLength !== 0) return 0
     // Apache's servers do not report a node's type. There, delete it only if it and its parent are open, so anybody can recreate it.
-    if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentOf(path) || '/'))))) return 0
+    if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentPathOf(path) || '/'))))) return 0
     await zk.delete(path)
     return 1
   }

@@ -1,26 +1,33 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  CLEANUP_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checks,
   failureReasonText,
   layouts,
+  NON_BLOCKING_METHOD_SIGNATURE,
   type Rule,
   rules,
-  SERVER_CALL_SIGNATURE,
   waitOptionsRule,
-} from '../arguments.ts'
+} from '../argument-rules.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
-import { childPath, ensureDirectory, parentOf } from '../nodes/directory.ts'
-import { GuardedWrite } from '../nodes/guarded-write.ts'
-import { AppliedWrites, markMaybeApplied } from '../session/applied-writes.ts'
+import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'
+import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
-import { backOffUntilConnected, isSessionOver, isTransient, retryInSession } from '../session/retry.ts'
+import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../session/retry.ts'
 import { untilDoneOrExpired } from '../session/session-monitor.ts'
-import type { Attempt } from './attempts.ts'
+import { markMaybeApplied, WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import type { JobAttempt } from './attempts.ts'
 import type { QueueSettings } from './crash-isolation.ts'
-import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
+import {
+  type EntryName,
+  entryNameBeforeFailure,
+  entryNamePrefix,
+  isRepeatedRetry,
+  RANK_MAX,
+  retryEntryName,
+} from './entry-name.ts'
 import type { EntryPicker } from './entry-picker.ts'
-import { type Failure, failureReasonPath, maybeSweepFailureReasons } from './failures.ts'
+import { type Failure, failureReasonPath, maybeSweepFailureReasons } from './failure-reasons.ts'
 import { hasQuotaForFailureReason, mayExceedCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 
 /** The queue of an entry. */
@@ -63,7 +70,7 @@ const NO_DELAY: Rule = rules.lenient(
 )
 const RELEASE: Rule = {
   ...NO_DELAY,
-  check: (value, warn) => CLEANUP_SIGNATURE.rejects['options']?.check(NO_DELAY.check(value, warn), warn),
+  check: (value, warn) => CLEANUP_METHOD_SIGNATURE.rejects['options']?.check(NO_DELAY.check(value, warn), warn),
 }
 
 /**
@@ -90,7 +97,7 @@ export class TakenEntry implements AsyncDisposable {
   readonly #claim: NodeLease
   readonly #queue: SourceQueue
   readonly #name: EntryName
-  readonly #undoAttempt: Attempt['undo']
+  readonly #undoAttempt: JobAttempt['undo']
   readonly #takenMs: number
   readonly #endings = new Map<EndReason, Promise<void>>()
 
@@ -99,10 +106,10 @@ export class TakenEntry implements AsyncDisposable {
       TakenEntry.prototype,
       'TakenEntry.',
       {
-        acknowledge: SERVER_CALL_SIGNATURE,
+        acknowledge: NON_BLOCKING_METHOD_SIGNATURE,
         retry: { rejects: { options: RETRY } },
         fail: { rejects: { options: FAIL } },
-        requeue: SERVER_CALL_SIGNATURE,
+        requeue: NON_BLOCKING_METHOD_SIGNATURE,
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         toJSON: null,
@@ -115,7 +122,7 @@ export class TakenEntry implements AsyncDisposable {
   constructor(
     zk: ZooKeeper,
     queue: SourceQueue,
-    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<Attempt, 'undo'> & { readonly name: EntryName },
+    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<JobAttempt, 'undo'> & { readonly name: EntryName },
     claim: NodeLease,
   ) {
     this.#zk = zk
@@ -177,7 +184,7 @@ export class TakenEntry implements AsyncDisposable {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    if (isRepeater({ attempts: this.attempt, retryAtMs }))
+    if (isRepeatedRetry({ attempts: this.attempt, retryAtMs }))
       this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
@@ -195,14 +202,14 @@ export class TakenEntry implements AsyncDisposable {
    * if another entry has the same deduplication key by now. Rejects as `acknowledge` does.
    */
   async requeue(options?: WaitOptions): Promise<void> {
-    const firstName = this.failure === null ? null : nameBeforeFailure(this.#name)
+    const firstName = this.failure === null ? null : entryNameBeforeFailure(this.#name)
     if (firstName === null) {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    const name = retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
+    const name = retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
     await this.#end('requeuing', options, {
-      path: `${parentOf(this.#queue.path)}/${layouts.ENTRIES_DIRECTORY}/${name}`,
+      path: `${parentPathOf(this.#queue.path)}/${layouts.ENTRIES_DIRECTORY}/${name}`,
       mode: 'persistent',
     })
   }
@@ -253,7 +260,7 @@ export class TakenEntry implements AsyncDisposable {
     const earlier = [...this.#endings.values()]
     const ended =
       this.#endings.get(endReason) ??
-      AppliedWrites.reported(this.path, async (changes) => {
+      WriteOutcomeTracker.reported(this.path, async (changes) => {
         if (earlier.length > 0 && (await Promise.allSettled(earlier)).some(({ status }) => status === 'fulfilled')) {
           const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
           throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
@@ -272,13 +279,13 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
-  async #replace(successor: Successor | null, changes: AppliedWrites): Promise<void> {
+  async #replace(successor: Successor | null, changes: WriteOutcomeTracker): Promise<void> {
     let hasReasons =
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let pathWithoutParent: string | undefined
-    const claim = new GuardedWrite(this.#zk, {
+    const claim = new GuardedEphemeralWrite(this.#zk, {
       path: this.#claim.path,
       sessionId: this.#claim.sessionId,
       czxid: this.fencingToken,
@@ -295,7 +302,7 @@ export class TakenEntry implements AsyncDisposable {
         if (pathWithoutParent !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
+        if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
         else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
@@ -311,7 +318,12 @@ export class TakenEntry implements AsyncDisposable {
     return (await mayExceedCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
-  async #commit(claim: GuardedWrite, successor: Successor | null, hasReasons: boolean, changes: AppliedWrites): Promise<void> {
+  async #commit(
+    claim: GuardedEphemeralWrite,
+    successor: Successor | null,
+    hasReasons: boolean,
+    changes: WriteOutcomeTracker,
+  ): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
     this.#checkClaim()
@@ -327,7 +339,7 @@ export class TakenEntry implements AsyncDisposable {
       this.#checkClaim()
     }
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
-    const staysInQueue = successor !== null && parentOf(successor.path) === parentOf(this.path)
+    const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
     if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
     if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(transaction.commit(once))))) return
     this.#checkClaim()
@@ -351,8 +363,8 @@ export class TakenEntry implements AsyncDisposable {
    * same clients may delete entries.
    */
   async #createDirectory(path: string): Promise<void> {
-    const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentOf(this.path), path) : this.#queue.acl
-    await ensureDirectory(this.#zk, parentOf(path), acl, null)
+    const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentPathOf(this.path), path) : this.#queue.acl
+    await ensureDirectory(this.#zk, parentPathOf(path), acl, null)
   }
 
   /** Returns the ACL to pass when creating `targets`, so that they end up with the ACL of `path`. */
@@ -364,7 +376,7 @@ export class TakenEntry implements AsyncDisposable {
     // The claim was created with the open ACL. If it has had another one from the start, the servers let new nodes inherit (`acl.inherit`).
     const inherited = await Promise.all([
       this.#zk.getAcl(this.#claim.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
-      ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentOf(target)))),
+      ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentPathOf(target)))),
     ])
     if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
     const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
@@ -372,15 +384,15 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   #putBack(attempts: number, atMs: number): Successor {
-    const name = retryName(this.#name, attempts, atMs)
-    return { path: childPath(parentOf(this.path), name), mode: 'persistent' }
+    const name = retryEntryName(this.#name, attempts, atMs)
+    return { path: childPath(parentPathOf(this.path), name), mode: 'persistent' }
   }
 
   #deadLetter(reason: unknown): Successor {
     const failed = `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`
     const { firstName } = this.#name
     return {
-      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${entryKind(0)}`,
+      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${entryNamePrefix(0)}`,
       mode: 'persistent-sequential',
       ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: failureReasonText(reason) } }),
     }
@@ -411,12 +423,12 @@ async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> 
     return await lastingAcl(zk, path || '/')
   } catch (error) {
     if (path === '' || !isZooKeeperError(error, 'NO_NODE')) throw error
-    return await nearestAcl(zk, parentOf(path))
+    return await nearestAcl(zk, parentPathOf(path))
   }
 }
 
 function isLoss(error: unknown): boolean {
-  return isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED') || isSessionOver(error)
+  return isZooKeeperError(error, 'NO_NODE') || isZooKeeperError(error, 'ABORTED') || isSessionExpiredError(error)
 }
 
 function lost(path: string, mayHaveBeenApplied: boolean, cause: unknown): ZooKeeperError {

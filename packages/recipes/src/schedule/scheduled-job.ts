@@ -1,11 +1,11 @@
 import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACL_OPTION_RULES, checkRecipeArguments, checks, loggerOf, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
+import { ACL_OPTION_RULES, checkRecipeArguments, checks, loggerOf, NO_DEADLINE_OPTION_HINTS, rules } from '../argument-rules.ts'
 import type { Lease } from '../lock/lease.ts'
-import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, readNode } from '../nodes/directory.ts'
-import { backoffMs, keepRunning, logLoopFailure } from '../session/background-loop.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { readNode, validateRecipePath } from '../nodes/directory.ts'
+import { handlerBackoffMs, logLoopFailure, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
@@ -82,7 +82,7 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
 )
 const RUN = rules.options(
   { signal: checks.signal },
-  { instead: { ...SIGNAL_ONLY_HINTS.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
+  { instead: { ...NO_DEADLINE_OPTION_HINTS.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
 )
 
 /**
@@ -122,12 +122,12 @@ export class ScheduledJob {
 
   constructor(zk: ZooKeeper, path: string, options: ScheduledJobOptions) {
     ;[options] = checkRecipeArguments('ScheduledJob', { options: OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.#zk = zk
     this.#schedule = options.schedule
     this.#makesUp = options.missed === 'make-up'
     this.#timeoutMs = options.timeoutMs
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#recordPath = `${path}/record`
   }
 
@@ -139,7 +139,7 @@ export class ScheduledJob {
   async run(handler: (period: Period) => unknown, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `running ${this.path}`, options)
     const lock = new Lock(this.#zk, `${this.path}/lock`, { acl: this.#acl })
-    await keepRunning(this.#zk, shutdown.signal, async () => {
+    await repeatAcrossSessions(this.#zk, shutdown.signal, async () => {
       await using lease = await lock.acquire({ signal: shutdown.signal })
       return await this.#lead(handler, lease, shutdown.signal)
     }).catch((error: unknown) => {
@@ -161,7 +161,7 @@ export class ScheduledJob {
     { lease, signal, ...access }: AccessOptions & { readonly lease: Lease; readonly signal: AbortSignal },
   ): Promise<Date | null> {
     const job = new ScheduledJob(zk, path, { schedule: period.lengthMs, ...access })
-    using ending = eitherSignal(lease.signal, signal)
+    using ending = combineAbortSignals(lease.signal, signal)
     const last = await job.#read(ending.signal)
     if (last !== null && last.timeMs >= period.startMs) return dateOf(last.timeMs)
     const timeMs = Math.max(period.startMs, Math.floor(zk.runtime.clock.nowMs()))
@@ -171,7 +171,7 @@ export class ScheduledJob {
 
   /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */
   async #lead(handler: (period: Period) => unknown, lease: Lease, shutdown: AbortSignal): Promise<boolean> {
-    using ending = eitherSignal(lease.signal, shutdown)
+    using ending = combineAbortSignals(lease.signal, shutdown)
     const record: Recorder = (timeMs, nextMs) => this.#write(timeMs, lease, shutdown, nextMs)
     try {
       for (;;) {
@@ -187,7 +187,7 @@ export class ScheduledJob {
         await record(timeMs)
       }
       // Release the lock after the delay, because another instance may succeed.
-      await pause(this.#zk, backoffMs(this.#zk, this.#failures), ending.signal)
+      await pause(this.#zk, handlerBackoffMs(this.#zk, this.#failures), ending.signal)
     } catch (error) {
       const isFencedOff = error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_NODE'
       if (!isFencedOff && !isCausedByAbort(error, ending.signal)) throw error

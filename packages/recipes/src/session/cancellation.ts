@@ -137,7 +137,7 @@ function waitersOf(promise: Promise<unknown>): Set<Waiter> {
 }
 
 /** How many calls of `raceWithSignal` and `unlessAborted` wait for a pending promise. Null if none ever has. */
-export function waiterCount(promise: Promise<unknown>): number | null {
+export function promiseWaiterCount(promise: Promise<unknown>): number | null {
   return waitersByPromise.get(promise)?.size ?? null
 }
 
@@ -204,24 +204,24 @@ export async function withCancellation<T>(
 }
 
 /** The signals given to job handlers. Calls with one get no default deadline, so that a short outage does not cost a job its attempt. */
-export const jobSignals: WeakSet<AbortSignal> = new WeakSet()
+export const jobHandlerSignals: WeakSet<AbortSignal> = new WeakSet()
 
 /** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless it belongs to another recipe's call or a job. */
 export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefined): WaitOptions | undefined {
   const recipeTimeoutMs = internalChecks.hooksOf(zk)?.recipeTimeoutMs
   if (!recipeTimeoutMs || options?.deadlineMs !== undefined) return options
   const signal = options?.signal
-  return signal && (bySignal.has(signal) || jobSignals.has(signal))
+  return signal && (bySignal.has(signal) || jobHandlerSignals.has(signal))
     ? options
     : { ...(signal && { signal }), deadlineMs: recipeTimeoutMs }
 }
 
 /** Like `withCancellation`, for a call that waits only for servers. */
-export const withServerDeadline: typeof withCancellation = (zk, what, options, task) =>
+export const withRecipeTimeout: typeof withCancellation = (zk, what, options, task) =>
   withCancellation(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
- * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLEANUP_SIGNATURE`. If they
+ * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLEANUP_METHOD_SIGNATURE`. If they
  * end the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {

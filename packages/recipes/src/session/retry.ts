@@ -2,7 +2,7 @@
 // transactions) must find out for themselves whether they took effect.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
+import { checks } from '../argument-rules.ts'
 import { pause, unlessAborted } from './cancellation.ts'
 
 /** The delay after the first failure. It doubles up to PAUSE_MS_MAX. */
@@ -10,7 +10,7 @@ const PAUSE_MS = 20
 const PAUSE_MS_MAX = 2_000
 
 /** Whether the same request may well succeed on the next connection, or a moment later. */
-export function isTransient(error: unknown): boolean {
+export function isTransientError(error: unknown): boolean {
   return isZooKeeperError(error) && (error.category === 'connection' || error.isRetryable)
 }
 
@@ -20,7 +20,7 @@ export function isQuotaOrMemoryError(error: unknown): boolean {
 }
 
 /** Whether the error means that the session expired. A client with `renewSession` can continue in a new one. */
-export function isSessionOver(error: unknown): boolean {
+export function isSessionExpiredError(error: unknown): boolean {
   return isZooKeeperError(error, 'SESSION_EXPIRED') || isZooKeeperError(error, 'UNKNOWN_SESSION')
 }
 
@@ -34,7 +34,7 @@ export async function retryInSession<T>(zk: ZooKeeper, signal: AbortSignal | nul
     try {
       return await (signal === null ? attempt() : attemptUnlessAborted(zk, signal, attempt))
     } catch (error) {
-      if (!isTransient(error)) throw error
+      if (!isTransientError(error)) throw error
       await backOffUntilConnected(zk, signal, failures)
     }
   }
@@ -61,7 +61,7 @@ export async function retryAcrossSessions<T>(zk: ZooKeeper, signal: AbortSignal 
     try {
       return await retryInSession(zk, signal, attempt)
     } catch (error) {
-      if (!isSessionOver(error)) throw error
+      if (!isSessionExpiredError(error)) throw error
       await untilConnected(zk, signal)
     }
   }

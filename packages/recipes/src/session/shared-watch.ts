@@ -3,8 +3,8 @@
 // so recipes always act on fresh data.
 
 import { isZooKeeperError, type NodeValue, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
-import { waiterCount } from './cancellation.ts'
+import { checks } from '../argument-rules.ts'
+import { promiseWaiterCount } from './cancellation.ts'
 import { retryInSession } from './retry.ts'
 
 interface SharedWatch {
@@ -108,7 +108,7 @@ function sharedWatch(zk: ZooKeeper, key: string, path: string): SharedWatch {
 
 /** Whether all waits have ended, or the caller was cancelled before it began to wait. */
 function isAbandoned({ fired, signal }: SharedWatch): boolean {
-  const count = waiterCount(fired)
+  const count = promiseWaiterCount(fired)
   return count === null ? signal?.aborted === true : count === 0
 }
 

@@ -1,9 +1,9 @@
 // The option `timeoutMs` of a queue's consumer and of a scheduled job.
 
 import { afterDeadline, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { type Rule, rules } from '../arguments.ts'
-import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
-import { cancellationOf, jobSignals, unlessAborted } from './cancellation.ts'
+import { type Rule, rules } from '../argument-rules.ts'
+import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
+import { cancellationOf, jobHandlerSignals, unlessAborted } from './cancellation.ts'
 
 /** The time that a handler gets to clean up after its time limit. */
 const GRACE_MS = 2_000
@@ -27,12 +27,12 @@ export async function runWithTimeLimit(
     `the job, limited to ${timeoutMs} ms,`,
     timeoutMs === undefined ? {} : { deadlineMs: timeoutMs },
   )
-  let ending = null as ReturnType<typeof eitherSignal> | null
+  let ending = null as ReturnType<typeof combineAbortSignals> | null
   let isRunning = true
   const signalOf = (): AbortSignal => {
-    ending ??= eitherSignal(lease.signal, limit?.signal ?? lease.signal)
+    ending ??= combineAbortSignals(lease.signal, limit?.signal ?? lease.signal)
     if (!isRunning) ending[Symbol.dispose]()
-    jobSignals.add(ending.signal)
+    jobHandlerSignals.add(ending.signal)
     return ending.signal
   }
   // Create the signal now, so that it records whether the timeout or the loss of the lease came first.

@@ -1,17 +1,17 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTION_RULES,
-  CLEANUP_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
-  type OptionHints,
+  NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
+  type UnknownOptionHints,
+  WAIT_OPTIONS_RULE,
   waitOptionsRule,
-} from '../arguments.ts'
+} from '../argument-rules.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
-import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'
 
@@ -23,7 +23,7 @@ const OPTIONS = rules.options(
 const isOtherStep = (value: unknown): boolean => rules.isNumeric(value) && Number(value) !== 1
 const BY_ONE = waitOptionsRule(
   {},
-  rules.sameAdviceFor<OptionHints[string]>('by amount delta step', (_, value, key) => {
+  rules.sameAdviceFor<UnknownOptionHints[string]>('by amount delta step', (_, value, key) => {
     if (isOtherStep(value)) throw rules.unknownKeyError(key, 'use add(difference)')
     return null
   }),
@@ -53,12 +53,12 @@ export class AtomicCounter implements AsyncDisposable {
       AtomicCounter.prototype,
       'AtomicCounter.',
       {
-        get: SERVER_CALL_SIGNATURE,
-        add: { rejects: { difference: integerRule, options: WAIT_OPTIONS } },
+        get: NON_BLOCKING_METHOD_SIGNATURE,
+        add: { rejects: { difference: integerRule, options: WAIT_OPTIONS_RULE } },
         increment: { rejects: { options: BY_ONE } },
         decrement: { rejects: { options: BY_ONE } },
-        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT_OPTIONS } },
-        close: CLEANUP_SIGNATURE,
+        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT_OPTIONS_RULE } },
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -90,7 +90,7 @@ export class AtomicCounter implements AsyncDisposable {
 
   /** Sets the counter to `value` if it currently equals `expected`. Returns whether it did. */
   compareAndSet(expected: bigint, value: bigint, options?: WaitOptions): Promise<boolean> {
-    return withServerDeadline(this.#zk, `changing ${this.path}`, options, async (signal) => {
+    return withRecipeTimeout(this.#zk, `changing ${this.path}`, options, async (signal) => {
       for (;;) {
         const now = await this.#value.get({ signal })
         if (now.value !== expected) return false

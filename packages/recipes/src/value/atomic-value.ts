@@ -11,21 +11,20 @@ import {
 } from '@tskeeper/client'
 import {
   ACL_OPTION_RULES,
-  CLEANUP_SIGNATURE,
+  CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   codecRule,
+  NON_BLOCKING_METHOD_SIGNATURE,
   notPromiseRule,
   rules,
-  SERVER_CALL_SIGNATURE,
-  WAIT_OPTIONS,
-} from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
-import { checkDirectory, childPath, isContainer, pinContainer, readNode, rootClientOf } from '../nodes/directory.ts'
-import { createEphemeral } from '../nodes/ephemeral.ts'
+  WAIT_OPTIONS_RULE,
+} from '../argument-rules.ts'
+import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
+import { createEphemeral } from '../nodes/create-ephemeral.ts'
+import { childPath, isContainer, pinContainer, readNode, rootClientOf, validateRecipePath } from '../nodes/directory.ts'
 import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
 import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
-import { AppliedWrites } from '../session/applied-writes.ts'
 import {
   awaitCleanup,
   Cancellation,
@@ -33,11 +32,18 @@ import {
   unlessAborted,
   type WaitOptions,
   withDefaultDeadline,
-  withServerDeadline,
+  withRecipeTimeout,
 } from '../session/cancellation.ts'
-import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
+import {
+  backOffUntilConnected,
+  isSessionExpiredError,
+  isTransientError,
+  retryAcrossSessions,
+  untilConnected,
+} from '../session/retry.ts'
 import { untilDoneOrExpired } from '../session/session-monitor.ts'
-import { type Codec, encodeChecked, textCodec } from './codec.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { type Codec, encodeAndLogIfUndecodable, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
 /** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
@@ -162,10 +168,10 @@ export class AtomicValue<T> implements AsyncDisposable {
       AtomicValue.prototype,
       'AtomicValue.',
       {
-        get: SERVER_CALL_SIGNATURE,
-        compareAndSet: { rejects: { version: checks.version, value: notPromiseRule, options: WAIT_OPTIONS } },
-        update: { rejects: { change: rules.callback, options: WAIT_OPTIONS } },
-        close: CLEANUP_SIGNATURE,
+        get: NON_BLOCKING_METHOD_SIGNATURE,
+        compareAndSet: { rejects: { version: checks.version, value: notPromiseRule, options: WAIT_OPTIONS_RULE } },
+        update: { rejects: { change: rules.callback, options: WAIT_OPTIONS_RULE } },
+        close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -173,20 +179,20 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   constructor(zk: ZooKeeper, path: string, options: AtomicValueOptions<T>) {
     ;[options] = checkRecipeArguments('AtomicValue', { options: OPTIONS }, [zk, path, options])
-    this.path = checkDirectory(path)
+    this.path = validateRecipePath(path)
     this.#zk = zk
     this.#codec = options.codec
     // JavaScript callers may omit `initial`. With `textCodec`, that means an empty string, as in earlier releases.
     this.#initial = options.initial ?? (Object.is(options.codec, textCodec) ? ('' as T) : options.initial)
     this.#initialData = checks.inspected(() => copyOf(options.codec.encode(this.#initial)), null)
-    this.#acl = aclOf(options)
+    this.#acl = aclFromOptions(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
     this.#marker = childPath(path, `${MARKER_PREFIX}${makeUuid(zk.runtime.random)}`)
   }
 
   /** The value now, creating the node if it is missing. Rejects with the error of the codec if that throws. */
   get(options?: WaitOptions): Promise<Versioned<T>> {
-    return withServerDeadline(this.#zk, `reading ${this.path}`, options, async (signal) => {
+    return withRecipeTimeout(this.#zk, `reading ${this.path}`, options, async (signal) => {
       for (;;) {
         const node = await readNode(this.#zk, this.path, signal)
         if (node !== null) {
@@ -200,7 +206,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** Writes the value if the node has this version. Returns the new value and version, or null if the version differs. */
   async compareAndSet(version: number, value: T, options?: WaitOptions): Promise<Versioned<T> | null> {
-    const data = encodeChecked(this.#zk, this.path, this.#codec, value)
+    const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, value)
     return await this.#enqueue(options, (signal, changes) => this.#write(version, value, data, signal, changes))
   }
 
@@ -218,7 +224,7 @@ export class AtomicValue<T> implements AsyncDisposable {
           changed = change(value)
         }
         if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
-        const data = encodeChecked(this.#zk, this.path, this.#codec, changed)
+        const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, changed)
         const written = await this.#write(version, changed, data, signal, changes)
         if (written !== null) return written
         await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
@@ -258,10 +264,13 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   /** Runs writes one at a time, because the marker records only the last one. */
-  #enqueue<R>(options: WaitOptions | undefined, task: (signal: AbortSignal, changes: AppliedWrites) => Promise<R>): Promise<R> {
+  #enqueue<R>(
+    options: WaitOptions | undefined,
+    task: (signal: AbortSignal, changes: WriteOutcomeTracker) => Promise<R>,
+  ): Promise<R> {
     const cancellation = new Cancellation(this.#zk, `changing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
-    return AppliedWrites.reported(this.path, (changes) => {
+    return WriteOutcomeTracker.reported(this.path, (changes) => {
       const run = this.#queue.then(() => {
         signal.throwIfAborted()
         return task(signal, changes)
@@ -281,7 +290,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     value: T,
     data: Uint8Array,
     signal: AbortSignal,
-    changes: AppliedWrites,
+    changes: WriteOutcomeTracker,
   ): Promise<Versioned<T> | null> {
     const isFirstValue = version === 0 && hasNeverHadData(await this.#stat(signal))
     try {
@@ -297,14 +306,14 @@ export class AtomicValue<T> implements AsyncDisposable {
    * Returns false if the version does not match. After a lost reply the same transaction is sent again. The marker is read only
    * after that retry is refused, because until then the first transaction may still be in flight.
    */
-  async #commit(version: number, data: Uint8Array, signal: AbortSignal, changes: AppliedWrites): Promise<boolean> {
+  async #commit(version: number, data: Uint8Array, signal: AbortSignal, changes: WriteOutcomeTracker): Promise<boolean> {
     this.#writes += 1
     const number = String(this.#writes)
-    for (let failures = 1, doubtful = 0n, czxid = 0n; ; failures += 1) {
+    for (let failures = 1, ambiguousWriteSession = 0n, czxid = 0n; ; failures += 1) {
       signal.throwIfAborted()
       try {
         await this.#makeMarker(signal)
-        if (doubtful !== 0n && czxid !== this.#czxid) throw replaced(this.path)
+        if (ambiguousWriteSession !== 0n && czxid !== this.#czxid) throw replaced(this.path)
         czxid = this.#czxid
         await this.#pinner.pin(signal)
         signal.throwIfAborted()
@@ -312,9 +321,10 @@ export class AtomicValue<T> implements AsyncDisposable {
         await changes.track(transaction.commit({ retry: retries.none }))
         return true
       } catch (error) {
-        if (isZooKeeperError(error, 'BAD_VERSION')) return doubtful !== 0n && (await this.#hasMarked(number, doubtful, signal))
-        if (isZooKeeperError(error) && error.mayHaveBeenApplied) doubtful ||= this.#markerSession ?? 0n
-        if (isSessionOver(error) && doubtful !== 0n) throw unknownOutcome(this.path, error)
+        if (isZooKeeperError(error, 'BAD_VERSION'))
+          return ambiguousWriteSession !== 0n && (await this.#hasMarked(number, ambiguousWriteSession, signal))
+        if (isZooKeeperError(error) && error.mayHaveBeenApplied) ambiguousWriteSession ||= this.#markerSession ?? 0n
+        if (isSessionExpiredError(error) && ambiguousWriteSession !== 0n) throw unknownOutcome(this.path, error)
         await this.#prepareNextAttempt(error, signal, failures)
       }
     }
@@ -324,9 +334,9 @@ export class AtomicValue<T> implements AsyncDisposable {
     if (isZooKeeperError(error, 'NO_NODE') && error instanceof TransactionError) {
       if (error.failedIndex === 0) await this.#createNode(signal)
       else this.#markerSession = null
-    } else if (isTransient(error)) {
+    } else if (isTransientError(error)) {
       await backOffUntilConnected(this.#zk, signal, failures)
-    } else if (isSessionOver(error)) {
+    } else if (isSessionExpiredError(error)) {
       await untilConnected(this.#zk, signal)
     } else {
       throw error
@@ -386,7 +396,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   async #createNode(signal: AbortSignal | null): Promise<void> {
     // Encode in any case, because that reports a value which the codec cannot write or read.
-    const encoded = encodeChecked(this.#zk, this.path, this.#codec, this.#initial)
+    const encoded = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, this.#initial)
     const data = this.#initialData ?? encoded
     await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)
   }

@@ -1,5 +1,5 @@
 import { decodeJson, decodeText, encodeJson, encodeText, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, loggerOf, printableRule, type Rule, rules } from '../arguments.ts'
+import { checks, failureReasonText, loggerOf, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -40,7 +40,7 @@ export const integerCodec: Codec<bigint> = {
 }
 
 // Validate values before encoding, because undecodable data would break all other clients of the node.
-checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: printableRule } }, decode: null })
+checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: stringLikeRule } }, decode: null })
 checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: integerOrDigitsRule } }, decode: null })
 
 /** The codecs of `jsonCodec`, which encode values that they cannot decode. */
@@ -58,7 +58,7 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 }
 
 /** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
-export function encodeChecked<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
+export function encodeAndLogIfUndecodable<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
   const encoded = codec.encode(value)
   // Copy the bytes, because the write may be sent much later and the codec may reuse its buffer.
   const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded

@@ -4,13 +4,13 @@
 // release wakes one client and not all.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../arguments.ts'
-import { childPath, listDirectory, nameOf } from '../nodes/directory.ts'
-import { childrenOrNone, createProtected, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
+import { checks, layouts } from '../argument-rules.ts'
+import { childPath, listDirectory, nodeNameOf } from '../nodes/directory.ts'
+import { childrenOrNone, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
-import { isSessionOver, retryInSession } from '../session/retry.ts'
+import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { WAIT_QUEUE_MARKERS } from './layout.ts'
+import { WAIT_QUEUE_MARKERS } from './node-name-layout.ts'
 import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
 const { SEQUENCE_DIGITS, SEQUENCE_MAX } = layouts
@@ -59,7 +59,7 @@ export class PlaceLostError extends Error {
 
 /** Whether the waiting caller may rejoin the wait queue in the client's present session. */
 export function isContenderLost(error: unknown): boolean {
-  return error instanceof PlaceLostError || isSessionOver(error)
+  return error instanceof PlaceLostError || isSessionExpiredError(error)
 }
 
 /** Joins the end of the wait queue. If the signal is aborted, any node that the server still creates is deleted. */
@@ -73,7 +73,15 @@ export async function createContender(
   const { directory, kind, data, acl, recipe } = options
   const create = { directory, kind, data, acl, mode: 'ephemeral-sequential', onSent } as const
   const creating = createProtected(zk, create).then(({ path, stat }): ContenderNode => {
-    const contender = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null }
+    const contender = {
+      zk,
+      path,
+      name: nodeNameOf(path),
+      options,
+      sessionId: stat.ephemeralOwner,
+      czxid: stat.czxid,
+      listing: null,
+    }
     if (recipe !== undefined) ownNames(zk, recipe).add(contender.name)
     return contender
   })
@@ -107,7 +115,7 @@ export function forgetContender(contender: ContenderNode): void {
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
 export function deleteContender(contender: ContenderNode): Promise<void> {
   forgetContender(contender)
-  return deleteOwnEphemeralOrExpire(contender.zk, contender.path, contender.sessionId, contender.czxid)
+  return deleteOwnEphemeralWithinSessionTimeout(contender.zk, contender.path, contender.sessionId, contender.czxid)
 }
 
 /**
@@ -121,7 +129,11 @@ export function deleteContenderLater(contender: ContenderNode | Promise<Contende
 }
 
 /** Resolves when no other node blocks the contender. If its node is gone, rejects with an error that satisfies `isContenderLost`. */
-export async function untilTurn(contender: ContenderNode, blocker: BlockingRule, signal: AbortSignal | null): Promise<void> {
+export async function waitUntilUnblocked(
+  contender: ContenderNode,
+  blocker: BlockingRule,
+  signal: AbortSignal | null,
+): Promise<void> {
   for (;;) {
     const obstacle = await findBlockingNode(contender, blocker, signal)
     if (obstacle === null) return

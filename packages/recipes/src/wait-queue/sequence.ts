@@ -1,6 +1,6 @@
 // The numbers of sequential nodes, for programs. Unlike the functions in `layouts`, these check their arguments.
 
-import { checks, layouts, rules } from '../arguments.ts'
+import { checks, layouts, rules } from '../argument-rules.ts'
 
 const SEQUENCE = rules.number('a number from parseSequence')
 

@@ -1,6 +1,6 @@
 import { decodeText } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { treeSource } from '../../src/cache/sources.ts'
+import { createTreeObservationSource } from '../../src/cache/observation-sources.ts'
 import { ChildrenCache, NodeCache, TreeCache } from '../../src/index.ts'
 import { until, World } from '../support/test-world.ts'
 
@@ -110,14 +110,14 @@ test('the recheck of a cache of the root counts its children', async () => {
   await using world = await World.start()
   await (await world.client()).create('/app/a/b', '', { withParents: true })
   await using cache = new TreeCache(await world.client({}, '/app'), '/')
-  expect(treeSource().children(await cache.ready(), '/')).toEqual(new Set(['/a']))
+  expect(createTreeObservationSource().children(await cache.ready(), '/')).toEqual(new Set(['/a']))
 })
 
 test('a new observer reports the changes that the previous one read but never published', async () => {
   await using world = await World.start()
   const zk = await world.client()
   await zk.create('/top/gone', '', { withParents: true })
-  const source = treeSource()
+  const source = createTreeObservationSource()
   const observer = zk.observeTree('/top')[Symbol.asyncIterator]()
   const { value: last } = await observer.next()
   source.published?.(last)

@@ -2,7 +2,7 @@ import { CREATOR_ALL_ACL, decodeText, OPEN_ACL, Perm, type ZooKeeper } from '@ts
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
-import { compareEntries, entryKind, parseEntryName } from '../../src/queue/entry-name.ts'
+import { compareEntries, entryNamePrefix, parseEntryName } from '../../src/queue/entry-name.ts'
 import { EntryQueue } from '../../src/queue/entry-queue.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -396,7 +396,7 @@ test('a delayed entry is not taken early, and wakes a waiting consumer when it i
 })
 
 test('names of entries sort by rank and then by number, across the wrap of the number', () => {
-  const name = (rank: number, suffix: string): string => `_c_x-${entryKind(rank)}${suffix}`
+  const name = (rank: number, suffix: string): string => `_c_x-${entryNamePrefix(rank)}${suffix}`
   const sorted = [name(1, '2147483647'), name(1, '-2147483648'), name(2, '0000000000'), name(1_700_000_000_000, '0000000007')]
   const parsed = sorted.toReversed().flatMap((text) => parseEntryName(text) ?? [])
   expect(parsed.sort(compareEntries).map((entry) => entry.name)).toEqual(sorted)
@@ -406,7 +406,7 @@ test('names of entries sort by rank and then by number, across the wrap of the n
 test('every rank is read back from a name', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 10 ** 15 - 1 }), fc.nat({ max: 2_147_483_647 }), (rank, sequence) => {
-      const parsed = parseEntryName(`_c_u-${entryKind(rank)}${String(sequence).padStart(10, '0')}`)
+      const parsed = parseEntryName(`_c_u-${entryNamePrefix(rank)}${String(sequence).padStart(10, '0')}`)
       expect(parsed).toMatchObject({ rank, sequence })
     }),
   )

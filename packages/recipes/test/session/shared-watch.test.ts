@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { raceWithSignal, unlessAborted, waiterCount } from '../../src/session/cancellation.ts'
+import { promiseWaiterCount, raceWithSignal, unlessAborted } from '../../src/session/cancellation.ts'
 import { watchExistence, watchNode } from '../../src/session/shared-watch.ts'
 import { latch, World } from '../support/test-world.ts'
 
@@ -8,9 +8,9 @@ test('waits that end early leave one callback on a pending promise', async () =>
   const then = vi.spyOn(opened, 'then')
   await expect(unlessAborted(AbortSignal.abort('stop'), opened)).rejects.toBe('stop')
   await raceWithSignal(null, [opened, Promise.resolve()])
-  expect(waiterCount(opened)).toBe(0)
+  expect(promiseWaiterCount(opened)).toBe(0)
   const waiting = raceWithSignal(null, [opened])
-  expect([waiterCount(opened), then.mock.calls.length]).toEqual([1, 1])
+  expect([promiseWaiterCount(opened), then.mock.calls.length]).toEqual([1, 1])
   open()
   await waiting
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { sortWaitQueue } from '../../src/wait-queue/contender-node.ts'
-import { WAIT_QUEUE_MARKERS } from '../../src/wait-queue/layout.ts'
+import { WAIT_QUEUE_MARKERS } from '../../src/wait-queue/node-name-layout.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
 const LINE = { directory: '/l', kinds: ['lock-'] }

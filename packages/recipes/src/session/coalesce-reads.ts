@@ -16,7 +16,7 @@ const openGroups = new WeakMap<ZooKeeper, Map<string, Group>>()
  * none gets older data than it would alone. Each call also gets its position among those that are not cancelled. The read is cancelled
  * when all calls are.
  */
-export async function coalesce<T>(
+export async function coalesceReads<T>(
   zk: ZooKeeper,
   key: string,
   signal: AbortSignal,

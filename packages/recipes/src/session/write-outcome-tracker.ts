@@ -1,7 +1,7 @@
 import { afterChange, isZooKeeperError } from '@tskeeper/client'
 
 /** The writes of one call. If the call fails after one of them may have taken effect, its error says so. */
-export class AppliedWrites {
+export class WriteOutcomeTracker {
   #count = 0
 
   /** How many writes are under way, have succeeded, or have an unknown outcome. */
@@ -10,8 +10,8 @@ export class AppliedWrites {
   }
 
   /** Runs a call that passes its writes to `track`. */
-  static async reported<T>(path: string, call: (changes: AppliedWrites) => Promise<T>): Promise<T> {
-    const changes = new AppliedWrites()
+  static async reported<T>(path: string, call: (changes: WriteOutcomeTracker) => Promise<T>): Promise<T> {
+    const changes = new WriteOutcomeTracker()
     try {
       return await call(changes)
     } catch (error) {

@@ -20,7 +20,7 @@ export interface LayoutOptions {
 }
 
 /** The name marker of this recipe's nodes, and the markers of all nodes in the same wait queue. */
-export interface NameMarkers {
+export interface ContenderNameMarkers {
   readonly kind: string
   readonly kinds: readonly string[]
 }
@@ -28,12 +28,12 @@ export interface NameMarkers {
 export const WAIT_QUEUE_MARKERS: readonly string[] = layouts.WAIT_QUEUE_MARKERS
 
 /** Returns the markers of an exclusive lock or election. `curatorKind` is its marker in Curator's layout. */
-export function exclusiveLockMarkers(options: LayoutOptions, curatorKind: string): NameMarkers {
-  return { kind: isKazoo(options) ? layouts.KAZOO_LOCK_MARKER : curatorKind, kinds: WAIT_QUEUE_MARKERS }
+export function exclusiveLockMarkers(options: LayoutOptions, curatorKind: string): ContenderNameMarkers {
+  return { kind: isKazooLayout(options) ? layouts.KAZOO_LOCK_MARKER : curatorKind, kinds: WAIT_QUEUE_MARKERS }
 }
 
 /** Whether the options select kazoo's layout. Throws for an unknown layout. */
-export function isKazoo({ layout = 'curator' }: LayoutOptions): boolean {
+export function isKazooLayout({ layout = 'curator' }: LayoutOptions): boolean {
   if (layout === 'kazoo' || layout === 'curator') return layout === 'kazoo'
   throw new ZooKeeperError('BAD_ARGUMENTS', `the layout is "${String(layout)}"; it must be "curator" or "kazoo"`)
 }

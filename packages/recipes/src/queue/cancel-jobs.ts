@@ -2,15 +2,15 @@
 // if a consumer has the entry, and no consumer can get it afterwards.
 
 import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
-import { ensureDirectory, nameOf, parentOf } from '../nodes/directory.ts'
-import { AppliedWrites } from '../session/applied-writes.ts'
+import { layouts } from '../argument-rules.ts'
+import { ensureDirectory, nodeNameOf, parentPathOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
-import { type Backlog } from './backlog.ts'
-import { keyMark, parseEntryName } from './entry-name.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { type QueueBacklog } from './backlog.ts'
+import { readBacklog } from './backlog-cache.ts'
+import { deduplicationKeyPrefix, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { readBacklog } from './queue-view.ts'
 import { withQuotaAdvice } from './quota-reserve.ts'
 
 /** Selects jobs to cancel: one by the path that `put` returned, or all with a deduplication key. */
@@ -26,16 +26,16 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
   if (jobs === null) return false
   const { zk } = queue
   const entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
-  const named = typeof jobs === 'string' && parentOf(jobs) === entries ? parseEntryName(nameOf(jobs)) : null
+  const named = typeof jobs === 'string' && parentPathOf(jobs) === entries ? parseEntryName(nodeNameOf(jobs)) : null
   if (typeof jobs === 'string' && named === null) {
     const forms = `the path that put has returned, below ${entries}, or { deduplicationKey }`
     throw new ZooKeeperError('BAD_ARGUMENTS', `cancel needs ${forms}, and got ${JSON.stringify(jobs)}`)
   }
-  const read = async (): Promise<Backlog> => {
+  const read = async (): Promise<QueueBacklog> => {
     await retryAcrossSessions(zk, signal, () => zk.sync(entries))
     return await readBacklog(zk, entries, signal)
   }
-  const key = typeof jobs === 'string' ? '' : keyMark(jobs.deduplicationKey)
+  const key = typeof jobs === 'string' ? '' : deduplicationKeyPrefix(jobs.deduplicationKey)
   if (named === null) await unlessAborted(signal, EntryWriter.of(zk, queue.path).settled(key))
   // Try the given name without reading the queue, because most jobs have not been renamed.
   const wanted = named === null ? (await read()).withKey(key) : [named.name]
@@ -43,7 +43,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
   const firstNames = wanted.flatMap((name) => parseEntryName(name)?.firstName ?? [])
   const findAgain = (): Promise<string[]> =>
     read().then((backlog) => firstNames.flatMap((name) => backlog.currentName(name) ?? []))
-  return await AppliedWrites.reported(entries, async (changes) => {
+  return await WriteOutcomeTracker.reported(entries, async (changes) => {
     for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []
       for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
@@ -56,7 +56,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
 async function remove(
   { zk, path, acl }: Queue,
   name: string,
-  changes: AppliedWrites,
+  changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
   const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
@@ -74,7 +74,7 @@ async function remove(
       if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
       if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw withQuotaAdvice(error, path, 'cancel a job')
       if (error.failedIndex === 0) return 'missing'
-      await ensureDirectory(zk, parentOf(claim), acl, signal)
+      await ensureDirectory(zk, parentPathOf(claim), acl, signal)
     }
   }
 }

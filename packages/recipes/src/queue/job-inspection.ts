@@ -1,15 +1,15 @@
 // Inspects and repairs a queue without taking its jobs: the counts, and the jobs in `failed`.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
-import { scopedLease } from '../lock/lease.ts'
+import { layouts } from '../argument-rules.ts'
+import { releaseLeaseOnDispose } from '../lock/lease.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
-import { unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
+import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
+import { readBacklog } from './backlog-cache.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
-import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failures.ts'
-import { readBacklog } from './queue-view.ts'
+import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failure-reasons.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** The jobs of a queue, by state. */
@@ -81,9 +81,9 @@ function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => num
 }
 
 /** The oldest jobs of the queue `failed`. */
-export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
+export function readOldestFailedJobs<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
   const failed = new EntryQueue(...queue.failed)
-  return withServerDeadline(failed.zk, `reading ${failed.path}`, options, async (signal) =>
+  return withRecipeTimeout(failed.zk, `reading ${failed.path}`, options, async (signal) =>
     readJobs(queue, failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
   )
 }
@@ -92,7 +92,7 @@ export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | u
 export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
   const failed = new EntryQueue(...queue.failed)
   const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
-    withServerDeadline(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
+    withRecipeTimeout(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
   const names = await step((signal) => failedNames(failed, signal))
   for (let start = 0; start < names.length; start += PAGE) {
     yield* await step((signal) => readJobs(queue, failed, names.slice(start, start + PAGE), signal))
@@ -124,10 +124,10 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
   const ending =
     (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
     (options?: WaitOptions): Promise<boolean> =>
-      withServerDeadline(zk, `${what} ${path}`, options, async (signal) => {
+      withRecipeTimeout(zk, `${what} ${path}`, options, async (signal) => {
         const entry = await failed.takeNamed(name, signal)
         if (entry === null) return false
-        await using _ = scopedLease(entry, signal)
+        await using _ = releaseLeaseOnDispose(entry, signal)
         await end(entry, signal)
         return true
       })

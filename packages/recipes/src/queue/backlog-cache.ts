@@ -9,16 +9,16 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
-import { listDirectory, nameOf, parentOf, rootClientOf } from '../nodes/directory.ts'
+import { checks } from '../argument-rules.ts'
+import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
-import { isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
+import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { Backlog } from './backlog.ts'
+import { QueueBacklog } from './backlog.ts'
 
 /** A queue with this many entries gets a watched view. Listing a shorter one costs less than the events of other consumers' claims. */
-const LONG_FROM = 100
+const WATCHED_QUEUE_SIZE_MIN = 100
 /** The largest backlog that has been measured. */
 const BACKLOG_TESTED_MAX = 200_000
 /** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
@@ -29,8 +29,8 @@ const UNUSED_MS = 120_000
 const EVENTS_SPARE = 1_000
 
 interface Listing {
-  readonly result: Promise<Backlog>
-  next?: Promise<Backlog>
+  readonly result: Promise<QueueBacklog>
+  next?: Promise<QueueBacklog>
 }
 
 /** The views of long queues, by client and by path on the server. */
@@ -44,10 +44,10 @@ const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 
 /** Disables retries, whose wrapper promise would settle after later watch events. Without event zxids, that forces a new listing. */
-const AT_THE_REPLY = { retry: retries.none }
+const WITHOUT_RETRY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
-export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<Backlog> {
+export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<QueueBacklog> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
   const lists = listsOfClient.get(rootClientOf(zk)) ?? new Map<string, Listing>()
@@ -71,7 +71,7 @@ export async function watchBacklog(
   zk: ZooKeeper,
   directory: string,
   signal: AbortSignal,
-): Promise<{ readonly value: Backlog; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
+): Promise<{ readonly value: QueueBacklog; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
   const view = viewOf(zk, directory)
   if (view !== undefined) {
     const { changed } = view
@@ -91,12 +91,12 @@ export function retainQueueView(zk: ZooKeeper, directory: string): void {
 }
 
 /** Warns if the queue has too many entries, or if their names are too long. `nameLength` is the total length of all names. */
-export function warnIfTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
+export function warnIfQueueTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
   const excess =
     size > BACKLOG_TESTED_MAX ? `${BACKLOG_TESTED_MAX} entries, the largest tested backlog` : '32 MiB of names and keys'
   const advice = 'add consumers, or slow the producers down: a client cannot list a queue that exceeds its maxReplyBytes'
-  checks.warn(`${parentOf(directory)} has more than ${excess}; ${advice}`, zk)
+  checks.warn(`${parentPathOf(directory)} has more than ${excess}; ${advice}`, zk)
 }
 
 function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
@@ -104,12 +104,13 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
 }
 
 /** Builds a backlog from entry names. For a long queue, also creates a `QueueView` that later calls reuse. */
-function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): Backlog {
-  const backlog = new Backlog()
+function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): QueueBacklog {
+  const backlog = new QueueBacklog()
   backlog.replace(names)
-  warnIfTooLong(zk, directory, backlog.size, backlog.nameLength)
+  warnIfQueueTooLong(zk, directory, backlog.size, backlog.nameLength)
   const root = rootClientOf(zk)
-  if (backlog.size < LONG_FROM || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined) return backlog
+  if (backlog.size < WATCHED_QUEUE_SIZE_MIN || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined)
+    return backlog
   const views = viewsOfClient.get(root) ?? new Map<string, QueueView>()
   const key = zk.chroot + directory
   viewsOfClient.set(root, views.set(key, new QueueView(zk, directory, backlog, () => views.delete(key))))
@@ -120,7 +121,7 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
 class QueueView {
   readonly #zk: ZooKeeper
   readonly #directory: string
-  readonly #backlog: Backlog
+  readonly #backlog: QueueBacklog
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
   /** The directory's Stat as of `#backlog`. Null if the directory is missing; undefined if `#events` may lack later events. */
@@ -129,11 +130,11 @@ class QueueView {
   isUsed = true
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> = Promise.resolve()
-  #next: Promise<Backlog> | null = null
+  #next: Promise<QueueBacklog> | null = null
   #changed: Promise<void> | null = null
   #wake: () => void = () => {}
 
-  constructor(zk: ZooKeeper, directory: string, backlog: Backlog, onEnd: () => void) {
+  constructor(zk: ZooKeeper, directory: string, backlog: QueueBacklog, onEnd: () => void) {
     this.#zk = zk
     this.#directory = directory
     this.#backlog = backlog
@@ -149,12 +150,12 @@ class QueueView {
     return (this.#changed ??= new Promise((resolve) => (this.#wake = resolve)))
   }
 
-  read(): Promise<Backlog> {
+  read(): Promise<QueueBacklog> {
     this.isUsed = true
     this.#next ??= this.#updating.then(async () => {
       this.#next = null
       await retryAcrossSessions(this.#zk, null, () => this.#update())
-      warnIfTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
+      warnIfQueueTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
       if (this.#backlog.size === 0) this.#end.abort()
       return this.#backlog
     })
@@ -171,10 +172,10 @@ class QueueView {
 
   async #update(): Promise<void> {
     const [zk, directory] = [this.#zk, this.#directory]
-    if (this.#stat !== undefined && (await zk.exists(directory, AT_THE_REPLY).then((stat) => this.#catchUp(stat)))) return
+    if (this.#stat !== undefined && (await zk.exists(directory, WITHOUT_RETRY).then((stat) => this.#catchUp(stat)))) return
     this.#unwatch()
     await this.#addWatch()
-    await zk.childrenWithStat(directory, AT_THE_REPLY).then(
+    await zk.childrenWithStat(directory, WITHOUT_RETRY).then(
       ({ children, stat }) => this.#load(children, stat),
       (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.#load([], null) : Promise.reject(error)),
     )
@@ -187,7 +188,7 @@ class QueueView {
       this.#watch = await this.#zk.addWatch(this.#directory, 'persistent-recursive', (event) => this.#onEvent(event))
       if (this.#end.signal.aborted) this.#unwatch()
     } catch (error) {
-      if (isTransient(error) || isSessionOver(error)) throw error
+      if (isTransientError(error) || isSessionExpiredError(error)) throw error
       if (isZooKeeperError(error, 'UNIMPLEMENTED')) clientsWithoutWatches.add(rootClientOf(this.#zk))
       this.#end.abort()
     }
@@ -206,7 +207,7 @@ class QueueView {
     if (before === null || stat === null) return true
     const pzxid = events.length === 0 ? before.pzxid : (events.at(-1)?.zxid ?? stat.pzxid)
     if (stat.cversion !== ((before.cversion + events.length) | 0) || stat.pzxid !== pzxid) return false
-    for (const { type, path } of events) this.#backlog[type === 'created' ? 'add' : 'delete'](nameOf(path))
+    for (const { type, path } of events) this.#backlog[type === 'created' ? 'add' : 'delete'](nodeNameOf(path))
     this.#stat = stat
     return true
   }

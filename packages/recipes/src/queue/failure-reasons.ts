@@ -2,9 +2,9 @@
 // the program, and a child would keep earlier releases and kazoo from deleting the entry.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { layouts, loggerOf } from '../arguments.ts'
+import { layouts, loggerOf } from '../argument-rules.ts'
 import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
-import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
+import { type EntryName, entryNameBeforeFailure, parseEntryName } from './entry-name.ts'
 
 /** The last failure of a job. */
 export interface Failure {
@@ -19,7 +19,7 @@ const FAILURES_PER_SWEEP = 16
 
 /** The node with the reason of an entry. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
 export function failureReasonPath(queuePath: string, entry: EntryName): string | null {
-  const name = queuePath.endsWith('/failed') ? nameBeforeFailure(entry) : null
+  const name = queuePath.endsWith('/failed') ? entryNameBeforeFailure(entry) : null
   return name === null ? null : `${queuePath}/reasons/${name}`
 }
 
@@ -54,7 +54,7 @@ export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Pr
     const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(
       (name) => parseEntryName(name) ?? [],
     )
-    const needed = new Set(entries.map(nameBeforeFailure))
+    const needed = new Set(entries.map(entryNameBeforeFailure))
     await Promise.all(
       reasons
         .filter((name) => !needed.has(name))

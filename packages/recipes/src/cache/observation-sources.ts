@@ -1,10 +1,10 @@
 // The two kinds of observation that a `WatchedCache` can keep in memory.
 
 import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { parentOf } from '../nodes/directory.ts'
+import { parentPathOf } from '../nodes/directory.ts'
 
 /** Observes a path, and compares observations. */
-export interface CacheSource<O> {
+export interface ObservationSource<O> {
   observe(zk: ZooKeeper, path: string, signal: AbortSignal): AsyncIterable<O>
   /** The Stat of the node at `path` in an observation. */
   statOf(observation: O, path: string): Stat | undefined
@@ -18,7 +18,7 @@ export interface CacheSource<O> {
   resume(last: O, first: O): O
 }
 
-export const NODE_SOURCE: CacheSource<Observation<NodeValue>> = {
+export const NODE_OBSERVATION_SOURCE: ObservationSource<Observation<NodeValue>> = {
   observe: (zk, path, signal) => zk.observe(path, { signal, resume: false }),
   statOf: ({ value }) => value?.stat,
   mayHideRefusal: () => false,
@@ -27,14 +27,15 @@ export const NODE_SOURCE: CacheSource<Observation<NodeValue>> = {
 }
 
 /** Creates a source that observes a subtree. It is stateful, so each cache needs its own. */
-export function treeSource(): CacheSource<TreeObservation> {
+export function createTreeObservationSource(): ObservationSource<TreeObservation> {
   // The published mzxid of each node. The last observation cannot tell these, because the observer updates its map in place.
   const mzxids = new Map<string, bigint>()
   return {
     observe: (zk, path, signal) => zk.observeTree(path, { signal }),
     statOf: ({ nodes }, path) => nodes.get(path)?.stat,
     mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
-    children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => node !== path && (parentOf(node) || '/') === path)),
+    children: ({ nodes }, path) =>
+      new Set([...nodes.keys()].filter((node) => node !== path && (parentPathOf(node) || '/') === path)),
     published({ nodes, changed }) {
       for (const path of changed) {
         const value = nodes.get(path)

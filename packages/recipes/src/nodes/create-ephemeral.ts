@@ -1,9 +1,9 @@
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { retryInSession } from '../session/retry.ts'
-import { createInDirectory, parentOf } from './directory.ts'
+import { createInDirectory, parentPathOf } from './directory.ts'
 
 /** An ephemeral node with a given name. */
-export interface EphemeralCreate {
+export interface EphemeralNodeSpec {
   readonly path: string
   readonly data: DataInput
   readonly acl: readonly Acl[]
@@ -13,13 +13,17 @@ export interface EphemeralCreate {
  * Creates an ephemeral node in the current session, and its directory if needed. Returns its Stat, even if an earlier attempt
  * created it and the reply was lost. Returns null if another session owns the node.
  */
-export async function createEphemeral(zk: ZooKeeper, create: EphemeralCreate, signal: AbortSignal | null): Promise<Stat | null> {
+export async function createEphemeral(
+  zk: ZooKeeper,
+  create: EphemeralNodeSpec,
+  signal: AbortSignal | null,
+): Promise<Stat | null> {
   const { path, data, acl } = create
   // Disable the client's retries. They would ignore the signal, and could create the node after the caller has cleaned up.
   const options = { mode: 'ephemeral', acl, retry: retries.none } as const
   for (;;) {
     try {
-      const created = await createInDirectory(zk, parentOf(path), acl, signal, () =>
+      const created = await createInDirectory(zk, parentPathOf(path), acl, signal, () =>
         retryInSession(zk, signal, () => zk.createWithStat(path, data, options)),
       )
       return created.stat

@@ -5,14 +5,14 @@
 import { internalChecks as checks, type ZooKeeper } from '@tskeeper/client'
 import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
-import type { LayoutOptions } from './wait-queue/layout.ts'
+import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
 
 export { checks }
 export const rules: typeof checks.rules = checks.rules
 /** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
 export const layouts: typeof checks.layouts = checks.layouts
 export type Rule = checks.rules.Rule
-export type RuleTable<T> = checks.rules.OptionRules<T>
+export type OptionRuleTable<T> = checks.rules.OptionRules<T>
 type Signature = checks.rules.Signature
 
 /** Validates a recipe constructor's arguments, and returns those after the client and the path. Missing options are undefined. */
@@ -28,7 +28,7 @@ export function checkRecipeArguments<const Rest extends readonly unknown[]>(
 // ---- values
 
 /** A string, or a value with a meaningful `toString`, such as a number or a URL. */
-export const printableRule: Rule = {
+export const stringLikeRule: Rule = {
   check(value) {
     if (typeof value === 'string') return value
     const print: unknown = value === null || value === undefined ? null : Reflect.get(Object(value), 'toString')
@@ -44,7 +44,7 @@ export const printableRule: Rule = {
 function matching(pattern: RegExp, form: string): Rule {
   return {
     check(value, warn) {
-      const text = printableRule.check(value, warn) as string
+      const text = stringLikeRule.check(value, warn) as string
       if (pattern.test(text)) return text
       throw rules.mustBe(form, value)
     },
@@ -115,30 +115,32 @@ function withCauses(thrown: unknown, seen: Set<unknown>): string {
 
 // ---- options
 
-export const ACL_OPTION_RULES: RuleTable<AccessOptions> = { acl: checks.acl }
-export const ACL_OPTIONS: Rule = rules.options<AccessOptions>(ACL_OPTION_RULES)
-export const WAIT_QUEUE_OPTION_RULES: RuleTable<AccessOptions & LayoutOptions> = {
+export const ACL_OPTION_RULES: OptionRuleTable<AccessOptions> = { acl: checks.acl }
+export const ACL_OPTIONS_RULE: Rule = rules.options<AccessOptions>(ACL_OPTION_RULES)
+export const WAIT_QUEUE_OPTION_RULES: OptionRuleTable<AccessOptions & LayoutOptions> = {
   ...ACL_OPTION_RULES,
   layout: rules.withDefault('curator', rules.text),
 }
 
-export type OptionHints = NonNullable<checks.rules.OptionAdvice['instead']>
+export type UnknownOptionHints = NonNullable<checks.rules.OptionAdvice['instead']>
 
 /** The rule for `WaitOptions` plus the options in `table`. */
 export function waitOptionsRule<T>(
-  table: RuleTable<T>,
-  instead: OptionHints = {},
+  table: OptionRuleTable<T>,
+  instead: UnknownOptionHints = {},
   claims: (value: unknown) => boolean = () => false,
 ): Rule {
-  const waits: RuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
+  const waits: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
   return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, claims })
 }
 
 const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
 
 /** Hints for other libraries' options that turn blocking on or off. */
-export const BLOCKING_OPTION_HINTS: OptionHints = {
-  ...rules.sameAdviceFor<OptionHints[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
+export const BLOCKING_OPTION_HINTS: UnknownOptionHints = {
+  ...rules.sameAdviceFor<UnknownOptionHints[string]>('blocking block', (_, value) =>
+    rules.isOff(value) ? WITHOUT_WAITING : null,
+  ),
   wait: (_, value) => (value === true ? null : WITHOUT_WAITING),
   ...rules.sameAdviceFor('nonBlocking noWait', WITHOUT_WAITING),
 }
@@ -147,7 +149,7 @@ export const BLOCKING_OPTION_HINTS: OptionHints = {
  * Like `waitOptionsRule`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
  * counts as `deadlineMs`. Keys without a unit, such as `timeout`, only cause a warning.
  */
-export function acquireOptionsRule<T>(table: RuleTable<T>, instead: OptionHints = {}): Rule {
+export function acquireOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints = {}): Rule {
   const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead })
   return {
     ...inner,
@@ -160,12 +162,12 @@ export function acquireOptionsRule<T>(table: RuleTable<T>, instead: OptionHints 
   }
 }
 
-export const ACQUIRE_OPTIONS: Rule = acquireOptionsRule({})
-export const WAIT_OPTIONS: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
-export const TRY_OPTIONS: Rule = waitOptionsRule({})
+export const ACQUIRE_OPTIONS_RULE: Rule = acquireOptionsRule({})
+export const WAIT_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
+export const NON_BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({})
 
 /** Hints for calls that accept a signal but no deadline. */
-export const SIGNAL_ONLY_HINTS: checks.rules.OptionAdvice = {
+export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = {
   instead: { abortSignal: 'signal', ...rules.sameAdviceFor('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
 }
 
@@ -175,9 +177,9 @@ type Rejecting = { readonly rejects: Signature }
 type Throwing = { readonly throws: Signature }
 
 /** The signature of a method that takes only `WaitOptions` and waits for other clients. */
-export const WAIT_SIGNATURE: Rejecting = { rejects: { options: WAIT_OPTIONS } }
+export const BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: WAIT_OPTIONS_RULE } }
 /** The signature of a method that waits only for the servers, not for other clients. */
-export const SERVER_CALL_SIGNATURE: Rejecting = { rejects: { options: TRY_OPTIONS } }
+export const NON_BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: NON_BLOCKING_OPTIONS_RULE } }
 
 const CLEANUP_LIMITS = rules.options<WaitOptions>(
   { signal: rules.lenient('signal', checks.signal), deadlineMs: rules.lenient('deadlineMs', rules.numeric(checks.deadlineMs)) },
@@ -192,7 +194,7 @@ function isMeantAsLimits(value: unknown): boolean {
 }
 
 /** The signature of a cleanup method. It accepts any arguments, because a rejected cleanup would leak locks and registrations. */
-export const CLEANUP_SIGNATURE: Rejecting = {
+export const CLEANUP_METHOD_SIGNATURE: Rejecting = {
   rejects: {
     options: {
       ignoresSurplus: true,
@@ -202,17 +204,20 @@ export const CLEANUP_SIGNATURE: Rejecting = {
   },
 }
 
-export const LEASE_METHODS: { readonly release: Rejecting; readonly toJSON: null } = { release: CLEANUP_SIGNATURE, toJSON: null }
+export const LEASE_METHOD_SIGNATURES: { readonly release: Rejecting; readonly toJSON: null } = {
+  release: CLEANUP_METHOD_SIGNATURE,
+  toJSON: null,
+}
 
-export const LOCK_METHODS: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
-  acquire: { rejects: { options: ACQUIRE_OPTIONS } },
-  tryAcquire: { rejects: { options: TRY_OPTIONS } },
-  withLock: { rejects: { task: rules.callback, options: ACQUIRE_OPTIONS } },
+export const LOCK_METHOD_SIGNATURES: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
+  acquire: { rejects: { options: ACQUIRE_OPTIONS_RULE } },
+  tryAcquire: { rejects: { options: NON_BLOCKING_OPTIONS_RULE } },
+  withLock: { rejects: { task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
 }
 
 // Some iterators take a signal and others `{ signal }`. All accept both forms, because an ignored signal would make a loop
 // endless.
-const SIGNAL_OPTIONS = rules.options<Pick<WaitOptions, 'signal'>>({ signal: checks.signal }, SIGNAL_ONLY_HINTS)
+const SIGNAL_OPTIONS = rules.options<Pick<WaitOptions, 'signal'>>({ signal: checks.signal }, NO_DEADLINE_OPTION_HINTS)
 
 function signalOf(value: unknown, warn: checks.rules.Warn): unknown {
   if (typeof Reflect.get(Object(value), 'addEventListener') === 'function') return value

@@ -3,7 +3,7 @@
 import { decodeText, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
-import { warnIfTooLong } from '../../src/queue/queue-view.ts'
+import { warnIfQueueTooLong } from '../../src/queue/backlog-cache.ts'
 import { until, World } from '../support/test-world.ts'
 
 const PATH = '/jobs'
@@ -203,8 +203,8 @@ test('too many entries, and too long names, cause one warning each', async () =>
   await using world = await World.start()
   const warn = vi.fn()
   const zk = await world.client({ logger: { ...silentLogger, warn } })
-  for (const count of [200_000, 200_001, 300_000]) warnIfTooLong(zk, ENTRIES, count)
-  warnIfTooLong(zk, ENTRIES, 40_000, 40_000_000)
+  for (const count of [200_000, 200_001, 300_000]) warnIfQueueTooLong(zk, ENTRIES, count)
+  warnIfQueueTooLong(zk, ENTRIES, 40_000, 40_000_000)
   expect(warn.mock.calls).toEqual(
     ['200000 entries', '32 MiB'].map((excess) => [expect.stringContaining(`/jobs has more than ${excess}`)]),
   )
