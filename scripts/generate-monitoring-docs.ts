@@ -4,7 +4,7 @@ import { WORDS } from '../packages/server/src/admin/four-letter-words.ts'
 import { COMMANDS } from '../packages/server/src/admin/http/commands.ts'
 import type { MetricDefinition } from '../packages/server/src/telemetry/metrics/metric-definition.ts'
 import { METRICS } from '../packages/server/src/telemetry/metrics/metric-table.ts'
-import { PERCENTILE_ROTATION_MS } from '../packages/server/src/telemetry/metrics/percentile-window.ts'
+import { PERCENTILE_ROTATION_MS } from '../packages/server/src/telemetry/metrics/percentile-rotator.ts'
 
 const TURN_MINUTES = PERCENTILE_ROTATION_MS / 60_000
 

@@ -11,7 +11,7 @@ import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { Console } from '../../packages/server/src/admin/console/console.ts'
 import { WORDS } from '../../packages/server/src/admin/four-letter-words.ts'
-import { COMMAND_RULES } from '../../packages/server/src/admin/http/commands.ts'
+import { COMMAND_ACCESS_RULES } from '../../packages/server/src/admin/http/commands.ts'
 import { generateDigest } from '../../packages/server/src/security/auth/digest-provider.ts'
 import { ADMIN } from './admin-properties.ts'
 import { ask } from './ask.ts'
@@ -139,7 +139,7 @@ async function readAdminPort(stage: Stage, authorization: string): Promise<strin
   ]
   const paths = [
     ...questions.map((question) => `/history?question=${encodeURIComponent(JSON.stringify(question))}`),
-    ...[...COMMAND_RULES.keys()].flatMap(({ name }) => (name === 'top' ? [] : `/commands/${name}`)),
+    ...[...COMMAND_ACCESS_RULES.keys()].flatMap(({ name }) => (name === 'top' ? [] : `/commands/${name}`)),
     ...['/commands/restore?forecast=true', '/health/ready', '/console/', '/console/api/export'],
   ]
   const texts: string[] = []

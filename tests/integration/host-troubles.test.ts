@@ -79,7 +79,7 @@ function crowd(port: number, count: number) {
 
 function script(lines: string) {
   const path = join(folder(), 'script.mjs')
-  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { ProcessOutput } from '${RUNTIME}process-output.js'`
+  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { ProcessOutput } from '${RUNTIME}non-blocking-stdio.js'`
   writeFileSync(path, `${imports}\n${lines}`)
   return launch(process.execPath, [path])
 }

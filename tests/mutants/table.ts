@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'socket-error-ignored',
-    file: 'packages/server/src/runtime/node/direct-write.ts',
+    file: 'packages/server/src/runtime/node/native-socket-write.ts',
     text: 'complete(status === 0)',
     replacement: 'complete(true)',
     finder: { file: 'packages/server/test/runtime/node/accepted-connection.test.ts', tests: /pending write that fails/ },
@@ -196,10 +196,10 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'short-write-of-output',
-    file: 'packages/server/src/runtime/node/process-output.ts',
+    file: 'packages/server/src/runtime/node/non-blocking-stdio.ts',
     text: 'error === null ? this.batch.subarray(count) : EMPTY_BATCH',
     replacement: 'EMPTY_BATCH',
-    finder: { file: 'packages/server/test/runtime/node/process-output.test.ts', tests: /during startup short/ },
+    finder: { file: 'packages/server/test/runtime/node/non-blocking-stdio.test.ts', tests: /during startup short/ },
   },
   {
     name: 'init-without-sync',

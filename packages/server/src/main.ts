@@ -11,7 +11,7 @@ import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
 import { configFromProperties, loadConfig } from './config/load-config.ts'
 import { findLogFormat } from './config/log-format.ts'
-import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
+import { QUICKSTART_OPTION, quickstartConfigFromArgs } from './config/quickstart.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import {
   type LaunchArguments,
@@ -26,10 +26,10 @@ import { defaultIoThreadCount, permissionModelProblem, supportsReusePort, tuneV8
 import { explainListenError } from './runtime/node/listen-errors.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { nodeClock } from './runtime/node/node-timers.ts'
-import { ProcessOutput } from './runtime/node/process-output.ts'
+import { NonBlockingStdio } from './runtime/node/non-blocking-stdio.ts'
 import { countProcessors } from './runtime/node/system-info.ts'
 import type { Runtime } from './runtime/runtime.ts'
-import { LOOPBACK_REMEDY, loopbackAtStart, whyOnLoopbackOnly } from './security/loopback-check.ts'
+import { LOOPBACK_REMEDY, startupLoopbackWarning, whyOnLoopbackOnly } from './security/loopback-check.ts'
 import { startServer } from './server.ts'
 import type { RunningServer } from './serving/running-server.ts'
 import { type SignalSource, StopSignals } from './stop-signals.ts'
@@ -37,7 +37,7 @@ import { type SignalSource, StopSignals } from './stop-signals.ts'
 const STDOUT = 1
 const STDERR = 2
 /** Standard output and error by file descriptor, each opened on first use. */
-const outputs = new Map<number, ProcessOutput>()
+const outputs = new Map<number, NonBlockingStdio>()
 /** With `log.format=json`, this logger wraps non-log output in JSON too, because supervisors merge stdout and stderr. */
 let printer: ConsoleLogger | null = null
 
@@ -114,7 +114,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     announceRole(config, logger, isQuickstart)
     // Not awaited, because a slow name server must not delay the start.
     void whyOnLoopbackOnly(config).then((reason) => {
-      loopbackAtStart.reason = reason
+      startupLoopbackWarning.reason = reason
       if (reason !== null) logger.warn(`${reason} ${LOOPBACK_REMEDY}`)
     })
     tuneV8()
@@ -204,7 +204,7 @@ function readConfig(
     workingDirectory: process.cwd(),
     properties: launch.properties,
   }
-  if (rest.includes(QUICKSTART_OPTION)) return readQuickstart(rest, sources)
+  if (rest.includes(QUICKSTART_OPTION)) return quickstartConfigFromArgs(rest, sources)
   const [first, second, tickTime, maxClientCnxns, ...more] = rest
   if (first === undefined || more.length > 0) return null
   if (second === undefined) return loadConfig(first, sources)
@@ -293,8 +293,8 @@ export function writeToStandardError(text: string): void {
   outputOf(STDERR).write(text)
 }
 
-function outputOf(descriptor: number): ProcessOutput {
-  const output = outputs.get(descriptor) ?? new ProcessOutput(descriptor)
+function outputOf(descriptor: number): NonBlockingStdio {
+  const output = outputs.get(descriptor) ?? new NonBlockingStdio(descriptor)
   outputs.set(descriptor, output)
   return output
 }

@@ -7,7 +7,7 @@ import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
-import { RecentLog } from './admin/recent-log.ts'
+import { RecentLog } from './admin/recent-log-buffer.ts'
 import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { SERVER_VERSION } from './config/version.ts'
@@ -15,7 +15,7 @@ import type { IoThreads } from './connections/threads/io-threads.ts'
 import { startQuorumPeer } from './roles/quorum/quorum-peer.ts'
 import { startStandaloneServer } from './roles/standalone-server.ts'
 import type { Runtime, StartOptions } from './runtime/runtime.ts'
-import { saslOf, whyClientSaslUnavailable } from './security/sasl/start-sasl.ts'
+import { startSaslIfConfigured, whyClientSaslUnavailable } from './security/sasl/start-sasl.ts'
 import type { PeerTls } from './security/tls/peer-tls.ts'
 import type { RunningServer } from './serving/running-server.ts'
 import type { Tracing } from './telemetry/tracing/tracing.ts'
@@ -51,10 +51,11 @@ async function auditLogOf({ isAuditEnabled, logDirectory }: ServerConfig, option
 
 async function startRole(config: ServerConfig, options: StartOptions, auditLog: AuditLog | null): Promise<RunningServer> {
   // Report problems with keys and certificates now, before the slow loading of the data.
-  if (hasClientTls(config)) (await import('./connections/client-tls.ts')).checkClientKeys(config.clientTls, options.runtime.disk)
+  if (hasClientTls(config))
+    (await import('./connections/client-tls.ts')).checkClientTlsKeys(config.clientTls, options.runtime.disk)
   const hasConsole = config.isConsoleEnabled && config.admin.isEnabled && options.runtime.http !== undefined
   const logger = hasConsole ? new RecentLog(options.logger, options.runtime.clock) : options.logger
-  const sasl = await saslOf(config, { ...options, logger })
+  const sasl = await startSaslIfConfigured(config, { ...options, logger })
   const { disk, clock, timers } = options.runtime
   let lock: ReturnType<typeof lockDirectories> = null
   let ownFiles: PinnedFiles | null = null

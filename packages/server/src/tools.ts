@@ -40,8 +40,8 @@ export { AWAITS_RESTORE_TEXT } from './admin/why-not-serving.ts'
 export { sharedLimits } from './config/ensemble-wide-limits.ts'
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from './config/version.ts'
 export { EXTRA_AUTHORITIES } from './runtime/node/default-ca-certificates.ts'
-export { directHandle, writeDirectly } from './runtime/node/direct-write.ts'
 export { isUsedByConnection } from './runtime/node/listen-errors.ts'
+export { directHandle, writeDirectly } from './runtime/node/native-socket-write.ts'
 export { isSameDirectory } from './runtime/node/system-info.ts'
 export { remoteBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from './security/auth/auth-options.ts'
 export { generateDigest } from './security/auth/digest-provider.ts'
@@ -109,7 +109,7 @@ export async function loadOwnPortOptions(sources: OwnPortSources): Promise<Local
   return (await import('./security/tls/local-tls-options.ts')).localTlsOptions(sources)
 }
 export { portClashOf } from './config/check-ensemble.ts'
-export { recordPath } from './config/membership-record.ts'
+export { recordPath } from './config/membership-fallback-file.ts'
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
 export { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './security/loopback-check.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'

@@ -2,7 +2,7 @@
 
 import { LeaderTransfer } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { Endpoints, ForwardedRequests, Handshake, WriteBudget } from '@tskeeper/server/internals'
+import { ForwardedRequests, ServerEndpoints, SessionHandshakeHandler, WriteBudget } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -82,7 +82,7 @@ async function answersAfterReusedXid(): Promise<string[]> {
 
 test("an abandoned connection neither writes nor gets the reply to its successor's write", async () => {
   expect(await answersAfterReusedXid()).toEqual([])
-  plant(Handshake, 'resumptionApplied', () => () => null)
+  plant(SessionHandshakeHandler, 'resumptionApplied', () => () => null)
   plant(ForwardedRequests, 'forgetWritesOf', () => () => {})
   expect(await answersAfterReusedXid()).toEqual(['1 /new'])
 })
@@ -277,7 +277,7 @@ test('a member without a leader tells restart scripts that it does not serve', a
     return ensemble.node(serverId).server?.mode
   }
   expect(await modeWithoutLeader()).toBeNull()
-  plant(Endpoints, 'refuseNewClients', () => () => {})
+  plant(ServerEndpoints, 'refuseNewClients', () => () => {})
   expect(await modeWithoutLeader()).toBe('follower')
 })
 

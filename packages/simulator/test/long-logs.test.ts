@@ -1,6 +1,6 @@
 // An archive returns after a long absence, and the leader needs a long time to read the logs that it has missed.
 
-import { SyncSender } from '@tskeeper/server/internals'
+import { LearnerSyncSender } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -47,7 +47,7 @@ test.each([
   await write(MISSED_COUNT, WRITE_BYTES)
   onTestFinished(
     patchMethod(
-      SyncSender,
+      LearnerSyncSender,
       'pause',
       (own) =>
         function (this: object, resume: () => void) {

@@ -3,7 +3,7 @@
 
 import { SessionCheckResult, SessionTracker, UnansweredRequests } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { ForwardedRequests, Handshake, ProposingPipeline } from '@tskeeper/server/internals'
+import { ForwardedRequests, ProposingPipeline, SessionHandshakeHandler } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -65,7 +65,7 @@ test('the next leader executes no write of an abandoned connection (rule log-res
 
 test('a member forwards no write of a connection that the log shows as abandoned (rule close-at-resumption)', async () => {
   expect(await writesUnderNextLeader()).toBe(false)
-  plant(Handshake, 'resumptionApplied', () => () => null)
+  plant(SessionHandshakeHandler, 'resumptionApplied', () => () => null)
   expect(await writesUnderNextLeader()).toBe(true)
 })
 

@@ -4,7 +4,7 @@ import { SessionTracker } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, onTestFinished, test } from 'vitest'
-import { LearnerRequests } from '../../server/src/roles/quorum/leader/learner-requests.ts'
+import { LearnerRequestHandler } from '../../server/src/roles/quorum/leader/learner-requests.ts'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists, RawClient, sync, TIMEOUT_MS } from './raw-client.ts'
@@ -54,10 +54,10 @@ test('with local sessions, a create that arrives after the expiry of its session
 /** The leaders of Apache and of earlier releases do not renew a session when they get its write. */
 function renewOnlyByReports() {
   const restore = patchMethod(
-    LearnerRequests,
+    LearnerRequestHandler,
     'submit',
     (original) =>
-      function (this: object, ...call: Parameters<LearnerRequests['submit']>) {
+      function (this: object, ...call: Parameters<LearnerRequestHandler['submit']>) {
         const restoreTouch = call[1].op === Op.create ? patchMethod(SessionTracker, 'touch', () => () => true) : null
         original.apply(this, call)
         restoreTouch?.()

@@ -1,6 +1,6 @@
 // A server handles a whole request in the socket's chunk, and a split one in the connection's buffer. Clients must see no difference.
 
-import { Handshake } from '@tskeeper/server/internals'
+import { SessionHandshakeHandler } from '@tskeeper/server/internals'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
@@ -72,7 +72,7 @@ test.each<Record<string, string>>([
 
 test('the conversations find a planted bug: a resumption reads the input that is being handled', async () => {
   const remove = patchMethod(
-    Handshake,
+    SessionHandshakeHandler,
     'caughtUp',
     (original) =>
       function (this: object, connection: { isHandlingInput: boolean }, session: object): void {

@@ -13,7 +13,7 @@ export interface SnapshotFile {
 }
 
 /** The current data, which a restore would replace. */
-export interface DataDescription {
+export interface RestoreTargetInfo {
   /** The sessions of the whole ensemble. */
   readonly sessionIds: readonly bigint[]
   /** The zxid at which the data was restored from a backup; 0 if it never was. */
@@ -28,7 +28,7 @@ export interface RestoreOptions extends RestoreRequest {
 }
 
 export interface BackupControl {
-  describe(): DataDescription
+  describe(): RestoreTargetInfo
   ephemeralMarks(): Steps<EphemeralChecksums>
   /**
    * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.

@@ -5,7 +5,7 @@ import { type Database, NodeField } from '@tskeeper/core'
 import type { ListInForce } from '@tskeeper/history/change-access-filter'
 import type { Question } from '@tskeeper/history/query'
 import { Perm, parentPath } from '@tskeeper/protocol/server'
-import type { Access } from '../security/auth/access.ts'
+import type { CallerPermissions } from '../security/auth/access-control.ts'
 import { HistoryQueryQueue } from './history-query-queue.ts'
 import type { HistoryOrder, LiveReader } from './history-thread.ts'
 import type { AdminContext } from './http/admin-context.ts'
@@ -28,7 +28,7 @@ export interface HistoryRefusal {
 }
 
 export interface HistoryCaller {
-  readonly access: Access
+  readonly access: CallerPermissions
   /** True for a signed-in console user, who may read the whole journal. */
   readonly isVisitor: boolean
   /** Aborts when the caller disconnects. */
@@ -79,7 +79,7 @@ function rightsOf({ access, isVisitor }: HistoryCaller, { accessControl }: Admin
   return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
 }
 
-function liveReader(historyQuery: Question, access: Access, database: () => Database): LiveReader {
+function liveReader(historyQuery: Question, access: CallerPermissions, database: () => Database): LiveReader {
   const requested = ('path' in historyQuery ? historyQuery.path : null) ?? '/'
   return {
     mayRead: (acl) => access.isGranted(acl, Perm.read),

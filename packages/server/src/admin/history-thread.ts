@@ -50,7 +50,7 @@ type Query = { readonly acl: readonly Acl[] } | { readonly path: string; readonl
 /** Lines of the answer, and the paths that they reveal. */
 type Batch = { text: string; readonly paths: string[] }
 type FromThread = Batch | (Query & { readonly number: number })
-type ToThreadRecordKind = { readonly isTaken: true } | { readonly number: number; readonly reply: boolean | Present }
+type ToHistoryWorker = { readonly isTaken: true } | { readonly number: number; readonly reply: boolean | Present }
 
 /** Yields the answer in batches of lines. Stops early when `ended` aborts. */
 export async function* askInThread(
@@ -85,7 +85,7 @@ export async function* askInThread(
     })
     return
   }
-  const post = (message: ToThreadRecordKind): void => thread.post(message)
+  const post = (message: ToHistoryWorker): void => thread.post(message)
   const stop = (): void => thread.stop()
   ended.addEventListener('abort', stop)
   try {
@@ -126,7 +126,7 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
   let lastNumber = 0
   let taken: () => void = () => {}
   thread.onMessage((message) => {
-    const received = message as ToThreadRecordKind
+    const received = message as ToHistoryWorker
     if ('isTaken' in received) taken()
     else {
       waiting.get(received.number)?.(received.reply)

@@ -8,13 +8,13 @@ import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
-import type { Access, AccessControl } from '../security/auth/access.ts'
+import type { AccessControl, CallerPermissions } from '../security/auth/access-control.ts'
 import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
 import type { ServerView } from '../telemetry/server-view.ts'
-import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
+import { PathSampler, type PathSampleSink } from '../telemetry/top/path-sampler.ts'
 import { type SubtreeFigures, SubtreeTally, weighByRequests, weighBySize } from '../telemetry/top/subtree-tally.ts'
-import { ClientTally, type TopReport } from '../telemetry/top/top-view.ts'
-import { measureSubtreeSizes, SUBTREES_MAX, trackSubtreeGrowth } from '../telemetry/top/tree-sizes.ts'
+import { ClientLoadTally, type TopReport } from '../telemetry/top/top-view.ts'
+import { measureSubtreeSizes, REPORTED_SUBTREES_MAX, trackSubtreeGrowth } from '../telemetry/top/tree-sizes.ts'
 
 const MEASUREMENT_MS = 2000
 const CLIENTS_MAX = 100
@@ -60,13 +60,13 @@ export class LoadMeter {
   }
 
   /** Measures the load, and returns the part that the caller may see. Null if the server stops serving or replaces its tree. */
-  async report(access: Access): Promise<TopReport | 'too many callers' | null> {
+  async report(access: CallerPermissions): Promise<TopReport | 'too many callers' | null> {
     if (this.callerCount >= CALLERS_MAX) return 'too many callers'
     this.callerCount++
     return this.reportTo(access).finally(() => this.callerCount--)
   }
 
-  private async reportTo(access: Access): Promise<TopReport | null> {
+  private async reportTo(access: CallerPermissions): Promise<TopReport | null> {
     this.running ??= this.measure().finally(() => {
       this.running = null
       this.endedMs = this.deps.runtime.clock.monotonicMs()
@@ -92,7 +92,7 @@ export class LoadMeter {
     this.wake()
   }
 
-  private visible(figures: readonly SubtreeFigures[], access: Access): SubtreeFigures[] {
+  private visible(figures: readonly SubtreeFigures[], access: CallerPermissions): SubtreeFigures[] {
     const database = this.deps.accessControl.database()
     const displayed: SubtreeFigures[] = []
     let hidden: SubtreeFigures | null = null
@@ -111,12 +111,12 @@ export class LoadMeter {
     const { metrics } = view
     const database = accessControl.database()
     const busy = SubtreeTally.ofPaths(weighByRequests)
-    const sink: SampleSink = (path, reads, writes) => busy.add(path, reads, writes)
+    const sink: PathSampleSink = (path, reads, writes) => busy.add(path, reads, writes)
     await threads?.samplePaths(sink)
     metrics.pathSampler = new PathSampler(sink)
     const endGrowth = trackSubtreeGrowth(database.tree)
     const startMs = runtime.clock.monotonicMs()
-    const clients = new ClientTally()
+    const clients = new ClientLoadTally()
     let requests = 0
     /** The connections that were open at the start, until they are counted. */
     const older = new Set<ClientConnection>()
@@ -163,7 +163,7 @@ export class LoadMeter {
       zxid: view.lastZxid,
       requests,
       clients: clients.busiest(CLIENTS_MAX),
-      busy: await this.existing(busy.list(SUBTREES_MAX), database),
+      busy: await this.existing(busy.list(REPORTED_SUBTREES_MAX), database),
       growth,
       sizes: this.sizes === null ? null : await this.existing(this.sizes.list, database),
     }
@@ -203,7 +203,7 @@ export class LoadMeter {
       tally.add(deepestExisting(path ?? '/', database), first, second)
       if (index % PATHS_PER_STEP === PATHS_PER_STEP - 1) await this.scheduler.pause()
     }
-    return tally.list(SUBTREES_MAX)
+    return tally.list(REPORTED_SUBTREES_MAX)
   }
 
   /** Recomputes the cached subtree sizes if they are stale. For a large tree, the result is ready only for a later measurement. */

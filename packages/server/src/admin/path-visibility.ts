@@ -1,10 +1,10 @@
 // Removes the paths that a caller may not see from the lists of ephemeral nodes and watches. Both admin commands and four-letter
 // words use it.
 
-import type { Access } from '../security/auth/access.ts'
+import type { CallerPermissions } from '../security/auth/access-control.ts'
 import type { LazyList } from '../telemetry/server-view.ts'
 
-export type PathAccess = Pick<Access, 'mayKnow'>
+export type PathAccess = Pick<CallerPermissions, 'mayKnow'>
 
 /** Filters each session's paths. A session stays in the list even if none remain. */
 export function* visiblePathsBySession(

@@ -35,7 +35,7 @@ export function checkEnsemble(info: EnsembleCheckInput, logger: Logger): void {
 }
 
 /** Throws `ConfigError` for settings with which an archive would keep nothing, or fill its disk. */
-export function checkArchive(config: ServerConfig, logger: Logger): void {
+export function checkArchiveSettings(config: ServerConfig, logger: Logger): void {
   const { quorum, myId, membership } = config
   const local = membership?.members.get(myId ?? -1)
   const form = `server.${myId ?? 'N'}=HOST:0:3888:observer`

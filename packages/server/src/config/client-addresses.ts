@@ -48,7 +48,7 @@ function readAddress(settings: Settings, logger: Logger, portKey: string, port: 
 }
 
 /** Drops the client addresses in zoo.cfg that this server's `server.N` line replaces, as rewriting that file would have done. */
-export function withoutAddressesOf(local: Member | null, listener: ListenerAddresses): ListenerAddresses {
+export function withoutOverriddenAddresses(local: Member | null, listener: ListenerAddresses): ListenerAddresses {
   return {
     ...listener,
     ...(local?.client ? { port: null, host: '' } : {}),
@@ -57,7 +57,7 @@ export function withoutAddressesOf(local: Member | null, listener: ListenerAddre
 }
 
 /** Drops the client addresses that cannot be served, because a member must be able to start with a committed `server.N` line. */
-export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
+export function withoutUnusableClientPorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
   const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
     if (address === null) return null
     const isTaken = collidesWithPeerPort(address, local)

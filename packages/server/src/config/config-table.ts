@@ -22,7 +22,7 @@ export const configSections: readonly ConfigSection[] = [
 export const configEntries: readonly ConfigEntry[] = configSections.flatMap((section) => section.entries)
 
 /** Logging properties that Apache's launch scripts set. They are not server settings, so they cause no warning. */
-export const PROPERTIES_OF_LAUNCHERS: ReadonlySet<string> = new Set([
+export const LAUNCH_SCRIPT_PROPERTIES: ReadonlySet<string> = new Set([
   'zookeeper.root.logger',
   'zookeeper.console.threshold',
   'zookeeper.log.file',
@@ -39,7 +39,7 @@ const inFile = indexNames(fileNames)
 const asProperty = indexNames(propertyNames)
 
 /** Finds a row by its exact key. */
-export function entryWithKey(key: string): ConfigEntry | null {
+export function configEntryByKey(key: string): ConfigEntry | null {
   return byKey.get(key) ?? null
 }
 

@@ -53,7 +53,7 @@ export function rejectIgnoredSecuritySettings(settings: Settings, config: Server
 export function warnOfIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
-  const cases: Idleness[] = [
+  const cases: IneffectiveSettingRule[] = [
     [
       String.raw`ssl\.(?!quorum\.|client\.).+`,
       !hasClientTls,
@@ -110,7 +110,7 @@ export function warnOfIneffectiveSecuritySettings(settings: Settings, config: Se
 }
 
 /** A pattern of keys, whether they have no effect, and why. */
-type Idleness = readonly [keys: string, isIdle: boolean, reason: string]
+type IneffectiveSettingRule = readonly [keys: string, isIdle: boolean, reason: string]
 
 function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
   const { key, hasPrefix } = withoutPrefix(name)

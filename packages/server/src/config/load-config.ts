@@ -14,25 +14,25 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { parseAclInheritPaths } from './acl-inherit.ts'
 import { readAdminSettings, readMetricsEndpoint } from './admin-settings.ts'
-import { checkArchive, checkEnsemble } from './check-ensemble.ts'
+import { checkArchiveSettings, checkEnsemble } from './check-ensemble.ts'
 import {
   disableAdminOnPortConflict,
   listenersConflict,
   readListenerAddresses,
   reconcileClientAddress,
   reconcileSecureAddress,
-  withoutAddressesOf,
-  withUsablePorts,
+  withoutOverriddenAddresses,
+  withoutUnusableClientPorts,
 } from './client-addresses.ts'
 import { entryOfFileKey } from './config-table.ts'
 import { type DuplicateKey, findDuplicateKeys, rejectAccidentalSingleVoter, warnOfDuplicateKeys } from './duplicate-keys.ts'
 import { formerMember } from './former-member.ts'
 import { rejectIgnoredSecuritySettings, warnOfIneffectiveSecuritySettings } from './ignored-security-settings.ts'
 import { logFormatOf } from './log-format.ts'
-import { activeMembershipRecord } from './membership-record.ts'
+import { activeMembershipRecord } from './membership-fallback-file.ts'
 import { lastValueByKey, type Property, readPropertyLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
-import { checkDistributed, readMembership } from './read-membership.ts'
+import { readMembership, validateIsEnsemble } from './read-membership.ts'
 import { readSaslSettings } from './sasl-settings.ts'
 import { shownLine } from './secret-redaction.ts'
 import { type ServerConfig, type SnapshotCompression } from './server-config.ts'
@@ -122,16 +122,16 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const membership = record?.committed ?? listed.membership
   const lastSeen = record === null ? listed.lastSeen : record.proposed
   rejectAccidentalSingleVoter([...origin.repeated, ...listed.repeated], membership)
-  const isDistributed = checkDistributed(membership, standaloneEnabled, logger)
+  const isDistributed = validateIsEnsemble(membership, standaloneEnabled, logger)
   const myId = readMyId(disk, directories.dataDir)
   const localMember = myId === null ? null : (membership?.members.get(myId) ?? null)
   const inFiles = myId === null ? undefined : listed.membership?.members.get(myId)
   const removed: Member | null = inFiles === undefined ? null : { ...inFiles, role: 'participant' }
   const former = localMember === null ? (removed ?? findFormerMember(sources, origin, settings, myId, dynamicConfigFile)) : null
-  const listener = record === null ? configured : withoutAddressesOf(localMember, configured)
+  const listener = record === null ? configured : withoutOverriddenAddresses(localMember, configured)
   const isCommitted = membership !== null && membership.version > 0
   const hasKeys = (): boolean => configured.securePort !== null || readClientTls(settings, false).keyStore.path !== null
-  const line = isCommitted && localMember !== null ? withUsablePorts(localMember, hasKeys, logger) : localMember
+  const line = isCommitted && localMember !== null ? withoutUnusableClientPorts(localMember, hasKeys, logger) : localMember
   const named = reconcileClientAddress(listener, line ?? (listener.port === null ? former : null))
   const secure = reconcileSecureAddress(listener, line)
   const isLineForTls = listener.port === null && listenersConflict(named, secure)
@@ -248,7 +248,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   settings.checkUnread()
   rejectIgnoredSecuritySettings(settings, config)
   warnOfIneffectiveSecuritySettings(settings, config, logger)
-  checkArchive(config, logger)
+  checkArchiveSettings(config, logger)
   return config
 }
 

@@ -23,7 +23,7 @@ import {
   readMembershipRecord,
   recordPath,
   writeMembershipRecord,
-} from './membership-record.ts'
+} from './membership-fallback-file.ts'
 import { parseProperties } from './properties-file.ts'
 import { readMembership } from './read-membership.ts'
 

@@ -27,7 +27,7 @@ const SETTINGS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Builds the configuration from the arguments, which may include `--port N`. Returns null for any other argument. */
-export function readQuickstart(words: readonly string[], sources: ConfigSources): ServerConfig | null {
+export function quickstartConfigFromArgs(words: readonly string[], sources: ConfigSources): ServerConfig | null {
   const properties = new Map(SETTINGS)
   const options = words.filter((argument) => argument !== QUICKSTART_OPTION)
   const [option, value] = options.length === 1 ? (options[0] ?? '').split('=') : options

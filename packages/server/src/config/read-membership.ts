@@ -13,7 +13,7 @@ import { lastValueByKey, readPropertyLines } from './properties-file.ts'
 import { shownValue } from './secret-redaction.ts'
 
 /** The membership found in the configuration files. */
-export interface MembershipFiles {
+export interface ConfiguredMembership {
   readonly membership: Membership | null
   /**
    * A newer membership from `<config>.dynamic.next`, which was proposed but not known to be committed when the server stopped.
@@ -37,7 +37,7 @@ export interface MembershipSources {
 }
 
 /** Reads the members; throws `ConfigError`. */
-export function* readMembership(sources: MembershipSources): DiskJob<MembershipFiles> {
+export function* readMembership(sources: MembershipSources): DiskJob<ConfiguredMembership> {
   // Hide stray text before parsing, because it may be a secret and the error message would quote it. The line is invalid either
   // way.
   const inline = [...sources.fileProperties]
@@ -82,7 +82,7 @@ function rejectTruncatedFile(membership: Membership, path: string, isStandaloneE
 }
 
 /** Whether the members form an ensemble. Throws `ConfigError` for an invalid list, and warns about a fragile one. */
-export function checkDistributed(membership: Membership | null, standaloneEnabled: boolean, logger: Logger): boolean {
+export function validateIsEnsemble(membership: Membership | null, standaloneEnabled: boolean, logger: Logger): boolean {
   const voterCount = membership === null ? 0 : participants(membership).length
   const observerCount = membership === null ? 0 : membership.members.size - voterCount
   if (voterCount === 0) {

@@ -3,14 +3,14 @@
 // previous line.
 
 import type { ConfigEntry } from './config-entry.ts'
-import { entryOfFileKey, entryOfProperty, PROPERTIES_OF_LAUNCHERS } from './config-table.ts'
+import { entryOfFileKey, entryOfProperty, LAUNCH_SCRIPT_PROPERTIES } from './config-table.ts'
 import { type Property, readPropertiesWithSource } from './properties-file.ts'
 
 export const REDACTED = '(hidden)'
 
 /** Properties that are not in the table of settings, but common and harmless. */
 const HARMLESS_PROPERTIES: ReadonlySet<string> = new Set([
-  ...PROPERTIES_OF_LAUNCHERS,
+  ...LAUNCH_SCRIPT_PROPERTIES,
   'file.encoding',
   'java.io.tmpdir',
   'java.net.preferIPv4Stack',
@@ -34,7 +34,7 @@ export function shownValue(entry: ConfigEntry | null, value: string): string {
  * The value that the server uses. If stray text makes the value invalid, that text is cut off, because the error message would
  * quote it and it may be a secret. Data directories are never altered, because any name is valid.
  */
-export function effectiveValue(entry: ConfigEntry, value: string): string {
+export function valueWithoutStraySecrets(entry: ConfigEntry, value: string): string {
   if (entry.isSecret || entry.key === 'dataDir' || entry.key === 'dataLogDir') return value
   const isFreeText = entry.choices === null && ['text', 'path', 'address', 'pattern'].includes(entry.type)
   return upToStrayText(value, isFreeText ? JOINED_SECRET : STRAY_TEXT)

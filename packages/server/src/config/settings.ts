@@ -6,15 +6,15 @@ import { type Logger, nearestName, silentLogger } from '@tskeeper/protocol/basic
 import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import {
   configEntries,
+  configEntryByKey,
   entryOfFileKey,
   entryOfProperty,
-  entryWithKey,
   fileNames,
-  PROPERTIES_OF_LAUNCHERS,
+  LAUNCH_SCRIPT_PROPERTIES,
   propertyNames,
 } from './config-table.ts'
 import { hoursOf } from './parse-hours.ts'
-import { effectiveValue, isKeySafeToDisplay, REDACTED, redactFlagName, shownValue } from './secret-redaction.ts'
+import { isKeySafeToDisplay, REDACTED, redactFlagName, shownValue, valueWithoutStraySecrets } from './secret-redaction.ts'
 
 /** A setting as the user wrote it. */
 interface Given {
@@ -57,7 +57,7 @@ export class Settings {
     const patterned = new Map<string, Map<string, string>>()
     const systemProperties = new Map(properties)
     const take = (entry: ConfigEntry, name: string, written: string, isFromFile: boolean, origin: string): void => {
-      const text = effectiveValue(entry, written)
+      const text = valueWithoutStraySecrets(entry, written)
       if (entry.type === 'pattern') {
         const values = patterned.get(entry.key) ?? new Map<string, string>()
         const key = isFromFile ? name : name.slice(PROPERTY_PREFIX.length)
@@ -290,7 +290,7 @@ export class Settings {
   }
 
   private read(key: string): { entry: ConfigEntry; text: string | null } {
-    const entry = entryWithKey(key)
+    const entry = configEntryByKey(key)
     if (entry === null) throw new Error(`the table of settings has no row ${key}`)
     this.keysRead.add(key)
     return { entry, text: this.values.get(key)?.text ?? entry.defaultText }
@@ -318,7 +318,7 @@ export class Settings {
 
   /** Warns only about properties with the `zookeeper.` prefix. Others belong to the runtime or to other programs. */
   private warnAboutUnknownProperty(name: string): void {
-    if (!name.startsWith(PROPERTY_PREFIX) || PROPERTIES_OF_LAUNCHERS.has(name)) return
+    if (!name.startsWith(PROPERTY_PREFIX) || LAUNCH_SCRIPT_PROPERTIES.has(name)) return
     const key = name.slice(PROPERTY_PREFIX.length)
     if (entryOfFileKey(key) !== null) {
       this.logger.warn(`-D${redactFlagName(name)} has no effect: ${key} can only be set in the configuration file`)

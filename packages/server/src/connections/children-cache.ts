@@ -3,7 +3,7 @@
 
 import { type ByteArea, byteAreaOf, type CrossThreadTreeReader, type DataTree, NodeField, nodesBelow } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { IncrementalList } from './incremental-list.ts'
+import { IncrementalNodeList } from './incremental-node-list.ts'
 
 /** Shorter lists are not cached, because building them is as fast as looking them up. */
 const CHILD_COUNT_MIN = 16
@@ -14,7 +14,7 @@ const COPIED_BYTES_MAX = 512 * 1024
  * A list that exceeds this size is built in slices, so that the memory guard can stop it. Even a few names can exceed it if they
  * are long. The size is below the limit of Apache's Java client, because only sliced lists are checked against that.
  */
-export const SHORT_LIST_BYTES_MAX = 1_000_000
+export const UNSLICED_CHILD_LIST_BYTES_MAX = 1_000_000
 
 export interface ChildrenCacheLimits {
   /** 0 or less turns the cache off. */
@@ -31,7 +31,7 @@ interface CachedList {
   // is exhausted. The pzxid rises with every delete.
   readonly cversion: number
   readonly pzxid: number
-  readonly names: Uint8Array | IncrementalList
+  readonly names: Uint8Array | IncrementalNodeList
   /** Counted in `ChildrenCache.byteCount`. */
   byteCount: number
 }
@@ -48,7 +48,7 @@ export class ChildrenCache {
     this.limits = limits
   }
 
-  /** Appends the children's names, or nothing if they exceed `SHORT_LIST_BYTES_MAX`. Returns true if it cached a new list. */
+  /** Appends the children's names, or nothing if they exceed `UNSLICED_CHILD_LIST_BYTES_MAX`. Returns true if it cached a new list. */
   write(node: number, out: ByteWriter): boolean {
     const { tree, limits } = this
     const isWanted = limits.countMax > 0 && tree.nodes.getInt(node, NodeField.CHILD_COUNT) >= CHILD_COUNT_MIN
@@ -58,7 +58,7 @@ export class ChildrenCache {
       return false
     }
     const begin = out.position
-    tree.writeChildNames(node, out, SHORT_LIST_BYTES_MAX)
+    tree.writeChildNames(node, out, UNSLICED_CHILD_LIST_BYTES_MAX)
     if (!isWanted || out.position === begin || out.position - begin > limits.bytesMax) return false
     // A copy, because the output buffer is reused.
     const names = new Uint8Array(out.bytes.subarray(begin, out.position))
@@ -67,13 +67,13 @@ export class ChildrenCache {
   }
 
   /** Like `write`, for the main thread. A list that takes several turns to build or send is returned instead of appended. */
-  writeOrDefer(tree: DataTree, node: number, out: ByteWriter): IncrementalList | null {
+  writeOrDefer(tree: DataTree, node: number, out: ByteWriter): IncrementalNodeList | null {
     const count = tree.nodes.getInt(node, NodeField.CHILD_COUNT)
     const begin = out.position
     if (count <= tree.sliceNodes) this.write(node, out)
     if (out.position > begin) return null
     const cached = this.find(node)
-    if (!(cached instanceof IncrementalList) || cached.isGivenUp) return this.beginLongList(tree, node)
+    if (!(cached instanceof IncrementalNodeList) || cached.isGivenUp) return this.beginLongList(tree, node)
     if (!cached.isComplete || cached.byteCount > COPIED_BYTES_MAX) return cached
     for (const chunk of cached.chunks) out.writeBytes(chunk)
     return null
@@ -85,7 +85,7 @@ export class ChildrenCache {
     this.lists.delete(node)
   }
 
-  private find(node: number): Uint8Array | IncrementalList | null {
+  private find(node: number): Uint8Array | IncrementalNodeList | null {
     const list = this.lists.get(node)
     return list !== undefined && this.isCurrent(node, list) ? list.names : null
   }
@@ -100,9 +100,9 @@ export class ChildrenCache {
     )
   }
 
-  private beginLongList(tree: DataTree, node: number): IncrementalList {
+  private beginLongList(tree: DataTree, node: number): IncrementalNodeList {
     const prefixLength = tree.nodes.pathLength(node) + 1
-    const names = new IncrementalList(tree, nodesBelow(tree, node, false), (child, out) => {
+    const names = new IncrementalNodeList(tree, nodesBelow(tree, node, false), (child, out) => {
       tree.nodes.writeName(child, prefixLength, out)
       return true
     })
@@ -116,7 +116,7 @@ export class ChildrenCache {
     return names
   }
 
-  private add(node: number, names: Uint8Array | IncrementalList): CachedList {
+  private add(node: number, names: Uint8Array | IncrementalNodeList): CachedList {
     const { nodes } = this.tree
     const list: CachedList = {
       path: byteAreaOf(nodes.pathBytes(node)),

@@ -6,7 +6,7 @@ import type { ClientTlsSettings } from '../config/tls-settings.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork } from '../runtime/tls.ts'
-import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
+import { CertificateExpiryMonitor } from '../security/tls/certificate-expiry-monitor.ts'
 import { CertificateReloader } from '../security/tls/certificate-reloader.ts'
 import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
 import type { SecurityMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -26,9 +26,9 @@ export interface ClientTlsDeps {
 export class ClientTls {
   readonly network: SecureNetwork
   private readonly renewal: CertificateReloader
-  private readonly watch: CertificateMonitor
+  private readonly watch: CertificateExpiryMonitor
 
-  private constructor(network: SecureNetwork, renewal: CertificateReloader, watch: CertificateMonitor) {
+  private constructor(network: SecureNetwork, renewal: CertificateReloader, watch: CertificateExpiryMonitor) {
     this.network = network
     this.renewal = renewal
     this.watch = watch
@@ -43,7 +43,7 @@ export class ClientTls {
       countMax: settings.handshakesMax,
     })
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
-    const watch = new CertificateMonitor({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
+    const watch = new CertificateExpiryMonitor({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
     watch.watch(options)
     const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
     renewal.start()
@@ -59,7 +59,7 @@ export class ClientTls {
 }
 
 /** Throws a `StartupError` if the keys or certificates are invalid. */
-export function checkClientKeys(settings: ClientTlsSettings, disk: Disk): void {
+export function checkClientTlsKeys(settings: ClientTlsSettings, disk: Disk): void {
   loadListenerKeys(settings, FOR_CLIENTS, disk)
 }
 

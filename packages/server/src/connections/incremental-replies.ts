@@ -4,7 +4,7 @@
 import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
-import { Priority, type Scheduler } from '../runtime/scheduler.ts'
+import { type Scheduler, TaskPriority } from '../runtime/scheduler.ts'
 import type { ClientConnection } from './listener/client-connection.ts'
 import type { OutputSlot } from './listener/client-output.ts'
 import { REPLY_HEADER_SIZE } from './listener/reply-frame.ts'
@@ -25,14 +25,14 @@ export interface IncrementalReplyPart {
   leave(): void
 }
 
-export interface DeferredList {
+export interface DeferredReplyPart {
   readonly list: IncrementalReplyPart
   /** Called when its reply is about to be sent. */
   readonly onComplete: (() => void) | null
 }
 
 /** A part, and the position in the connection's buffer at which it must be inserted. */
-interface Gap extends DeferredList {
+interface Gap extends DeferredReplyPart {
   readonly at: number
 }
 
@@ -113,7 +113,7 @@ export class IncrementalReplies {
       onSent(new DataView(frame.buffer).getInt32(0))
       slot.close()
     }
-    this.scheduler.run(complete(), Priority.NORMAL)
+    this.scheduler.run(complete(), TaskPriority.NORMAL)
   }
 }
 

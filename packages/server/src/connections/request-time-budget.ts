@@ -9,8 +9,8 @@
 // release thousands of them.
 
 import { Op } from '@tskeeper/protocol/server'
-import { ActionQueue, Priority, REQUEST_BUDGET_FACTOR, type Scheduler } from '../runtime/scheduler.ts'
-import { PauseReason, type ReadPause } from './listener/read-pause.ts'
+import { ActionQueue, REQUEST_BUDGET_FACTOR, type Scheduler, TaskPriority } from '../runtime/scheduler.ts'
+import { PauseReason, type SocketPauseState } from './listener/socket-pause-state.ts'
 
 /** For the time budget, every 2^8 bytes of a request count as one additional quick request. */
 const BYTES_SHIFT = 8
@@ -45,7 +45,7 @@ export class RequestTimeBudget {
 
   constructor(scheduler: Scheduler) {
     this.scheduler = scheduler
-    this.queue = new ActionQueue(scheduler, Priority.REQUESTS)
+    this.queue = new ActionQueue(scheduler, TaskPriority.REQUESTS)
     this.requestsPerClockRead = scheduler.limits.requestsPerClockRead
   }
 
@@ -73,7 +73,7 @@ export class RequestTimeBudget {
   }
 
   /** Continues the connection after those that already wait. */
-  enqueue(connection: { continueInput(): void }, pause: ReadPause): void {
+  enqueue(connection: { continueInput(): void }, pause: SocketPauseState): void {
     // Pausing a socket takes two system calls, so it is only done to a client that keeps sending.
     if (pause.isQueued) {
       pause.add(PauseReason.TURN_FULL)
@@ -129,7 +129,7 @@ export class RequestTimeBudget {
     this.streaming = null
     const action = (): void => this.runScheduled({ continueInput: resume })
     // Queue a connection that still has time. A full turn can stop thousands, and as tasks only one per turn might resume under load.
-    if (this.hasUsedShare()) this.scheduler.defer(action, Priority.NORMAL)
+    if (this.hasUsedShare()) this.scheduler.defer(action, TaskPriority.NORMAL)
     else this.queue.add(action)
   }
 }

@@ -100,7 +100,7 @@ export async function replayDirectory(
     const [log] = listStoredFiles(disk, logDirectory, LOG_PREFIX)
     if (snapshot === undefined || log === undefined || log.zxid <= snapshot.zxid + 1 || isSuccessor(snapshot.zxid, log.zxid))
       throw new HistoryError(`before ${error.file}, ${error.gap}. Add the missing log, or name an earlier moment with --at`)
-    return bridge(disk, snapshot, log, logDirectory)
+    return replayAcrossLogGap(disk, snapshot, log, logDirectory)
   }
 }
 
@@ -108,7 +108,7 @@ export async function replayDirectory(
  * Handles a gap between the snapshot's zxid and the first log. The snapshot may contain the missing transactions if it was still being
  * written then. The digests show whether it does.
  */
-async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<ReplayedBackup> {
+async function replayAcrossLogGap(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<ReplayedBackup> {
   const { database, digest } = await loadSnapshotIntoNewDatabase(disk, snapshot, true)
   if (digest !== null && digest.zxid >= log.zxid - 1) {
     const { entryCount, lastZxid } = replayLogRange({ disk, directory, afterZxid: log.zxid - 1 }, database)
@@ -131,7 +131,7 @@ export async function replayOntoSnapshotFile(
 ): Promise<ReplayedBackup> {
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) throw new HistoryError(`${logDirectory} has no transaction logs`)
-  const { name, zxid } = asStoredFile(disk, file)
+  const { name, zxid } = asStoredSnapshot(disk, file)
   // The overlay replaces the file with a directory that holds only this snapshot, so that messages name the user's path.
   const overlay = new OverlayDisk(disk)
   overlay.remove(file.path)
@@ -151,7 +151,7 @@ export async function replayOntoSnapshotFile(
 }
 
 /** The name that a data directory would have for a snapshot whose last transaction is `file.zxid`. */
-export function asStoredFile(disk: Disk, file: { readonly path: string; readonly zxid: number }): StoredFile {
+export function asStoredSnapshot(disk: Disk, file: { readonly path: string; readonly zxid: number }): StoredFile {
   // A server's own snapshot is fuzzy, and needs the transactions from the zxid in its name on.
   const namedZxid = parseFileZxid(basename(file.path), SNAPSHOT_PREFIX)
   const zxid = namedZxid < 0 ? file.zxid : Math.min(namedZxid, file.zxid)

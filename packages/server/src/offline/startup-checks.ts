@@ -22,8 +22,8 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { readAuthOptions } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
 import { lookUp } from '../security/loopback-check.ts'
-import { saslOf, whyClientSaslUnavailable } from '../security/sasl/start-sasl.ts'
-import { CertificateMonitor, type CertificateUse } from '../security/tls/certificate-monitor.ts'
+import { startSaslIfConfigured, whyClientSaslUnavailable } from '../security/sasl/start-sasl.ts'
+import { CertificateExpiryMonitor, type CertificateUse } from '../security/tls/certificate-expiry-monitor.ts'
 import { loadTlsOptions } from '../security/tls/key-material.ts'
 import { openSecureNetwork } from '../security/tls/tls-network-setup.ts'
 import { SecurityMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -97,7 +97,7 @@ async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger)
     if (errorCodeOf(error) === 'EACCES') throw error
   }
   // The JAAS file's warnings are reported with those of the configuration file.
-  const sasl = await saslOf(config, { runtime, logger: silentLogger })
+  const sasl = await startSaslIfConfigured(config, { runtime, logger: silentLogger })
   sasl?.close()
   const lockout = whyClientSaslUnavailable(config, sasl)
   if (lockout !== null) throw new Error(lockout)
@@ -106,7 +106,7 @@ async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger)
 }
 
 async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Runtime, logger: Logger): Promise<void> {
-  const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics: new SecurityMetrics() })
+  const watch = new CertificateExpiryMonitor({ use, settings, ...runtime, logger, metrics: new SecurityMetrics() })
   const purpose = { name: `TLS (${use})`, need: `TLS is on (${use})`, settings: settings.keyStore.key.replace('keyStore', '*') }
   try {
     watch.watch((await openSecureNetwork(settings, purpose, runtime, { begin: () => false, end: () => {} })).options)

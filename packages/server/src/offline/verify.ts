@@ -26,7 +26,7 @@ import { nodeRuntime } from '../runtime/node/node-runtime.ts'
 import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { isDirectory, openBackup, ownLogDirectory, UnusableSnapshotError } from './backup-reader.ts'
-import { asStoredFile } from './backup-replay.ts'
+import { asStoredSnapshot } from './backup-replay.ts'
 import { checkAuthentication, credentialErrors } from './startup-checks.ts'
 
 const MIB = 2 ** 20
@@ -132,7 +132,7 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   const { path, logPath, workingDirectory } = options
   if (!disk.exists(path)) throw new HistoryError(`There is nothing at ${path}`)
   if (!isDirectory(disk, path)) {
-    const snapshot = asStoredFile(disk, { path, zxid: (await openBackup(path, null, '', null, options.isPiped)).zxid })
+    const snapshot = asStoredSnapshot(disk, { path, zxid: (await openBackup(path, null, '', null, options.isPiped)).zxid })
     const logFiles = logPath === null ? [] : listStoredFiles(disk, resolveVersion2Directory(disk, logPath), LOG_PREFIX)
     const overlay = new OverlayDisk(disk)
     for (const file of [snapshot, ...logFiles]) overlay.link(file.path, `${BACKUP_DIRECTORY}/${VERSION_DIRECTORY}/${file.name}`)

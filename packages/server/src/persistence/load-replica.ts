@@ -10,8 +10,8 @@ import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
 import { incompleteDataError } from './data-directory-errors.ts'
-import { DiskIntegrity } from './disk-integrity.ts'
-import { freeSpaceWhenFull } from './disk-space.ts'
+import { registerDiskFullCleanup } from './disk-full-cleanup.ts'
+import { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
 
 /**
@@ -36,14 +36,14 @@ export async function loadReplica(
     logger,
   })
   const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
-  freeSpaceWhenFull(config, store, deps.ownFiles)
+  registerDiskFullCleanup(config, store, deps.ownFiles)
   finishHistorySwitch(store)
   const beganMs = runtime.clock.monotonicMs()
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
-  const disk = new DiskIntegrity(deps, directories, logLocation)
+  const disk = new DiskIntegrityMonitor(deps, directories, logLocation)
   const recovery = await disk.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
@@ -52,7 +52,7 @@ export async function loadReplica(
   const replica = new Replica(deps, disk, recovery, window, memory)
   const { loss } = disk
   if (loss !== null && !config.isDistributed) {
-    if (!isLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === logLocation.doubt)
+    if (!isDataLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === logLocation.doubt)
     acceptLoss(replica, config)
   }
   // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in
@@ -69,7 +69,7 @@ export async function loadReplica(
 }
 
 /** Whether the configuration accepts the loss that the disk has now. */
-export function isLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
+export function isDataLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
   return loss !== null && config.acceptedLosses?.includes(acceptLossValue(loss)) === true
 }
 

@@ -39,21 +39,21 @@ import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
-import { OversizedTxnWarnings, readableBytesMax, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
+import { logEntryReadLimitBytes, OversizedTxnWarnings, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
-import { DiskIntegrity, type DiskIntegrityDeps } from './disk-integrity.ts'
-import { freeSpaceForSnapshot } from './disk-space.ts'
-import { HistoryMonitor } from './history-monitor.ts'
+import { freeSpaceForSnapshot } from './disk-full-cleanup.ts'
+import { DiskIntegrityMonitor, type DiskIntegrityMonitorDeps } from './disk-integrity-monitor.ts'
+import { RestorableRangeMonitor } from './restorable-range-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
 /** How long the committed window stays extended. A member that is away for longer has lost its clients anyway. */
 const EXTENDED_WINDOW_MS = 15_000
 
-export const OPEN_ROOT_ADVICE =
+export const OPEN_ROOT_ACL_WARNING =
   'The root is open: everybody may change, download and replace all data. To close it, run "setAcl / world:anyone:r", and then "tskeeper doctor --security"'
 
-export interface ReplicaDeps extends DiskIntegrityDeps {
+export interface ReplicaDeps extends DiskIntegrityMonitorDeps {
   /** Null if the journal is disabled. */
   readonly journal: EventJournal | null
 }
@@ -72,8 +72,8 @@ interface ReplacedHistory {
 export class Replica {
   readonly directories: DataDirectories
   readonly snapshots: SnapshotService
-  readonly disk: DiskIntegrity
-  readonly history: HistoryMonitor
+  readonly disk: DiskIntegrityMonitor
+  readonly history: RestorableRangeMonitor
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
   /** Queues the log reads for learners, so that a reconnecting learner cannot exhaust the thread pool while the disk hangs. */
@@ -106,7 +106,7 @@ export class Replica {
 
   constructor(
     deps: ReplicaDeps,
-    disk: DiskIntegrity,
+    disk: DiskIntegrityMonitor,
     recovery: RecoveryResult<Database>,
     window: CommittedWindow,
     memory: MemoryGuard,
@@ -123,7 +123,7 @@ export class Replica {
     const { runtime, config, logger, metrics, onFailure } = deps
     this.oversizedTxnWarnings = new OversizedTxnWarnings(runtime.clock, logger)
     this.memory = memory
-    this.history = new HistoryMonitor(deps, this)
+    this.history = new RestorableRangeMonitor(deps, this)
     this.snapshots = new SnapshotService({
       runtime,
       config,
@@ -281,7 +281,7 @@ export class Replica {
         this.oversizedTxnWarnings.refused(refused)
       },
     })
-    preparer.transactionBytesMax = transactionBytesMaxOf(readableBytesMax(config))
+    preparer.transactionBytesMax = transactionBytesMaxOf(logEntryReadLimitBytes(config))
     return preparer
   }
 

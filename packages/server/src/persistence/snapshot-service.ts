@@ -18,8 +18,8 @@ import { noSpaceError, RESERVED_INODES, requireFreeSpace, snapshotBytesOf } from
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
-import { deleteRetainedHistory } from './disk-space.ts'
+import { Scheduler, type Task, TaskPriority, type TaskSteps } from '../runtime/scheduler.ts'
+import { deleteRetainedHistory } from './disk-full-cleanup.ts'
 import { type PurgeDeps, PurgeSchedule } from './purge-schedule.ts'
 
 export interface SnapshotServiceDeps extends PurgeDeps {
@@ -71,7 +71,7 @@ interface SnapshotRequest {
 }
 
 /** Writes a snapshot, one slice per step. */
-export function* snapshotSteps(writer: SnapshotWriter, pauseMs: () => number = () => 0): TaskSteps {
+export function* writeSnapshotInSteps(writer: SnapshotWriter, pauseMs: () => number = () => 0): TaskSteps {
   while (writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
 }
 
@@ -345,7 +345,7 @@ export class SnapshotService {
     const scheduler = Scheduler.of(this.deps.runtime)
     const pauseMs = (): number => (isAwaited() ? 0 : scheduler.limits.snapshotPauseMs)
     this.writer = writer
-    this.task = scheduler.run(snapshotSteps(writer, pauseMs), Priority.LOW)
+    this.task = scheduler.run(writeSnapshotInSteps(writer, pauseMs), TaskPriority.LOW)
   }
 
   private backupOf(database: Database): SnapshotSource {

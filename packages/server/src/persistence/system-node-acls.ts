@@ -2,14 +2,14 @@
 
 import { byteAreaOf, type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { Perm, utf8Bytes } from '@tskeeper/protocol/server'
-import type { OpenSystemNodes } from '../telemetry/server-view.ts'
+import type { UnprotectedSystemNodes } from '../telemetry/server-view.ts'
 
 const QUOTA_PATH = '/zookeeper/quota'
 const CHANGING_PERMS = Perm.all & ~Perm.read
 /** Bounds the walk, which runs in a single turn of the event loop. */
 const QUOTA_NODES_MAX = 10_000
 
-export function findOpenSystemNodes(database: Database): OpenSystemNodes {
+export function findOpenSystemNodes(database: Database): UnprotectedSystemNodes {
   const { tree } = database
   const changeable = ['/', '/zookeeper', '/zookeeper/config'].filter((path) => isChangeable(database, tree.findPath(path)))
   return {

@@ -5,7 +5,7 @@ import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslReq
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
-import type { SaslFailure, SaslStep } from '../security/auth/sasl-authenticator.ts'
+import type { SaslFailure, SaslStepResult } from '../security/auth/sasl-authenticator.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { SessionJournal } from './session-journal.ts'
 
@@ -91,7 +91,7 @@ export class ClientAuthentication {
   }
 
   /** Returns false if the connection must end. */
-  private answerSasl(connection: ClientConnection, xid: number, step: SaslStep): boolean {
+  private answerSasl(connection: ClientConnection, xid: number, step: SaslStepResult): boolean {
     if (step.failure !== null) return this.refuseSasl(connection, xid, step)
     const { token, identities } = step
     if (identities !== null) {

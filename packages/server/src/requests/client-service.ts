@@ -14,16 +14,16 @@ import { RequestLimits, type RequestLimitsDeps } from './request-limits.ts'
 import { RequestReader, type RequestReaderDeps } from './request-reader.ts'
 import { RequestRouter, type RequestRouterDeps } from './request-router.ts'
 import { RequestTimestamps } from './request-timestamps.ts'
-import { StaleRequests, type StaleRequestsDeps } from './stale-requests.ts'
+import { StaleRequestDetector, type StaleRequestDetectorDeps } from './stale-requests.ts'
 
-export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestsDeps {
+export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestDetectorDeps {
   readonly clock: Clock
   readonly timers: Timers
   readonly warnings: RateLimitedWarnings
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
   readonly fanOut: FanOut | null
   /** The I/O threads, which must be told when the tree changes; null if there are none. */
-  readonly threads: TreeSharing | null
+  readonly threads: TreeChangeNotifier | null
   readonly removeWatcher: (connection: ClientConnection) => void
   /** Called when the server starts to close a connection, whose last replies may still be unsent. */
   readonly onEnding: (connection: ClientConnection) => void
@@ -31,7 +31,7 @@ export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps,
 }
 
 /** See `IoThreads`. */
-export interface TreeSharing {
+export interface TreeChangeNotifier {
   beginChange(): void
   endChange(): void
 }
@@ -41,7 +41,7 @@ export class ClientService implements ConnectionService {
   private readonly deps: ClientServiceDeps
   private readonly times: RequestTimestamps
   private readonly limits: RequestLimits
-  private readonly stale: StaleRequests
+  private readonly stale: StaleRequestDetector
   private readonly router: RequestRouter
   private readonly reader: RequestReader
 
@@ -50,7 +50,7 @@ export class ClientService implements ConnectionService {
     this.flusher = new ReplyFlusher(deps.metrics, deps, deps.fanOut)
     this.times = new RequestTimestamps(deps.clock, deps.metrics)
     this.limits = new RequestLimits(deps, (connection, ended) => this.reader.continue(connection, ended))
-    this.stale = new StaleRequests(deps)
+    this.stale = new StaleRequestDetector(deps)
     this.router = new RequestRouter(deps, this.limits, this.times)
     this.reader = new RequestReader(deps, this.router, this.limits, this.stale, this.times, this.flusher)
   }

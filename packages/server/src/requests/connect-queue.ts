@@ -4,7 +4,7 @@
 import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { ConnectionList } from '../connections/listener/connection-list.ts'
-import { Priority, type Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
+import { type Scheduler, type Task, TaskPriority, type TaskSteps } from '../runtime/scheduler.ts'
 import type { WritePath } from '../writes/write-path.ts'
 import { SessionOpLimiter } from './session-op-limiter.ts'
 
@@ -40,7 +40,7 @@ export interface ConnectQueueDeps {
   readonly connectCount: () => number
 }
 
-export interface ConnectAttempt {
+export interface PendingConnectRequest {
   readonly connection: ClientConnection
   /** 0 for a new session. Otherwise the client has shown the password. */
   readonly sessionId: bigint
@@ -49,7 +49,7 @@ export interface ConnectAttempt {
   readonly start: () => void
 }
 
-interface Entry extends ConnectAttempt {
+interface Entry extends PendingConnectRequest {
   readonly lane: Lane
   list: ConnectionList<Entry> | null
   previousInList: Entry | null
@@ -117,12 +117,12 @@ export class ConnectQueue {
     return this.byConnection.size
   }
 
-  waiting(): Iterable<ConnectAttempt> {
+  waiting(): Iterable<PendingConnectRequest> {
     return this.byConnection.values()
   }
 
   /** Returns true if the attempt has started at once. `isReturning` says that its session is known to exist. */
-  add(attempt: ConnectAttempt, isReturning: boolean): boolean {
+  add(attempt: PendingConnectRequest, isReturning: boolean): boolean {
     const { connection, sessionId } = attempt
     const isHeld = this.areClientsLeaving || this.hasBacklog
     if (this.size === 0 && this.window.count < this.equalShare) {
@@ -151,7 +151,7 @@ export class ConnectQueue {
 
   private hold(entry: Entry): void {
     this.held.add(entry)
-    if (!this.isHolding) this.scheduler.run(this.releaseHeld(), Priority.HIGH)
+    if (!this.isHolding) this.scheduler.run(this.releaseHeld(), TaskPriority.HIGH)
     this.isHolding = true
   }
 
@@ -202,7 +202,7 @@ export class ConnectQueue {
     this.bySession.delete(entry.sessionId)
   }
 
-  private start(attempt: ConnectAttempt): void {
+  private start(attempt: PendingConnectRequest): void {
     attempt.start()
     if (attempt.connection.state === ConnectionState.CONNECTING) this.window.add()
   }
@@ -213,7 +213,7 @@ export class ConnectQueue {
   }
 
   private wake(): void {
-    if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), Priority.HIGH)
+    if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), TaskPriority.HIGH)
   }
 
   /** Updates this member's fraction of all connects. It samples a whole window, because requests reach the log in bursts. */

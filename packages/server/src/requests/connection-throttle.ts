@@ -22,7 +22,7 @@ export interface ConnectionThrottleOptions {
 }
 
 /** The session that a client asks for: a new global one, a new local one, or an existing one. */
-export type ConnectKind = 'global' | 'local' | 'renewed'
+export type RequestedSessionKind = 'global' | 'local' | 'renewed'
 
 /**
  * Rate-limits connect requests with a token bucket. It also drops requests at random, so that a storm of reconnecting clients
@@ -61,7 +61,7 @@ export class ConnectionThrottle {
   }
 
   /** Whether to serve a connect request that arrives at the monotonic time `nowMs`. If so, it takes its tokens. */
-  admit(kind: ConnectKind, nowMs: number): boolean {
+  admit(kind: RequestedSessionKind, nowMs: number): boolean {
     this.fill(nowMs)
     if (this.options.freezeTimeMs >= 0) this.adapt(nowMs)
     if (this.dropProbability > 0 && this.random() < this.dropProbability) return false
@@ -90,7 +90,7 @@ export class ConnectionThrottle {
       this.dropProbability = Math.max(this.dropProbability - dropDecrease, 0)
   }
 
-  private costOf(kind: ConnectKind): number {
+  private costOf(kind: RequestedSessionKind): number {
     const { isWeighted, localSessionWeight, renewedSessionWeight } = this.options
     if (!isWeighted || kind === 'global') return this.unit
     return kind === 'local' ? localSessionWeight : renewedSessionWeight

@@ -19,9 +19,9 @@ import { type ClientConnection, ConnectionState } from '../connections/listener/
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import { FutureZxidRefusals } from '../telemetry/future-zxid-refusals.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import type { ConnectAttempt } from './connect-queue.ts'
+import type { PendingConnectRequest } from './connect-queue.ts'
 import type { ConnectionThrottle } from './connection-throttle.ts'
-import type { SessionAuthority, SessionService, SessionServiceDeps } from './session-service.ts'
+import type { LeaderSessionApi, SessionService, SessionServiceDeps } from './session-service.ts'
 
 /** The requests that a resumed session must wait for. */
 type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
@@ -34,7 +34,7 @@ interface PendingRevalidation {
   olderRequests: OlderRequests
 }
 
-export interface HandshakeDeps extends SessionServiceDeps {
+export interface SessionHandshakeHandlerDeps extends SessionServiceDeps {
   readonly warnings: RateLimitedWarnings
   /** The longest timeout that each session has had. */
   readonly loggedTimeouts: ReadonlyMap<bigint, number>
@@ -59,9 +59,9 @@ const EXTENSION_WARNING_INTERVAL_MS = 60_000
 /** The position of the password's length in a connect request. */
 const PASSWORD_LENGTH_AT = 24
 
-export class Handshake {
+export class SessionHandshakeHandler {
   readonly refusedZxids: FutureZxidRefusals = new FutureZxidRefusals()
-  private readonly deps: HandshakeDeps
+  private readonly deps: SessionHandshakeHandlerDeps
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource
   /** The connections that wait for the leader to revalidate their session, by session id, oldest first. */
@@ -71,7 +71,7 @@ export class Handshake {
   /** A monotonic time. */
   private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: HandshakeDeps, sessions: SessionService) {
+  constructor(deps: SessionHandshakeHandlerDeps, sessions: SessionService) {
     this.deps = deps
     this.sessions = sessions
     this.ids = new SessionIdSource(deps.serverId, deps.clock.nowMs())
@@ -193,11 +193,11 @@ export class Handshake {
       connection.destroy()
       return
     }
-    const attempt: ConnectAttempt = { connection, sessionId, timeoutMs, start: () => this.resumeGlobal(attempt) }
+    const attempt: PendingConnectRequest = { connection, sessionId, timeoutMs, start: () => this.resumeGlobal(attempt) }
     if (!this.sessions.connects.add(attempt, loggedTimeouts.has(sessionId))) this.sessions.keepAlive([attempt])
   }
 
-  private resumeGlobal({ connection, sessionId, timeoutMs }: ConnectAttempt): void {
+  private resumeGlobal({ connection, sessionId, timeoutMs }: PendingConnectRequest): void {
     const { authority } = this.sessions
     const { tracker, clock } = this.deps
     if (authority !== null) {
@@ -211,7 +211,7 @@ export class Handshake {
   }
 
   private requestRevalidation(
-    authority: SessionAuthority,
+    authority: LeaderSessionApi,
     connection: ClientConnection,
     sessionId: bigint,
     timeoutMs: number,

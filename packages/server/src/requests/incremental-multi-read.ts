@@ -3,13 +3,13 @@
 
 import { type DataTree, type LongRead, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { CHUNK_BYTES } from '../connections/incremental-list.ts'
-import type { DeferredList, IncrementalReplyPart } from '../connections/incremental-replies.ts'
+import { REPLY_CHUNK_BYTES } from '../connections/incremental-node-list.ts'
+import type { DeferredReplyPart, IncrementalReplyPart } from '../connections/incremental-replies.ts'
 import { type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../runtime/process-memory.ts'
-import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
+import { MultiReadOpCursor, multiReadOpsPerSlice, STAT_BYTES } from './multi-read-format.ts'
 
 /** Appends the answer to one op. If the answer ends with a long list, that list is returned instead of appended. */
-export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => DeferredList | null
+export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => DeferredReplyPart | null
 
 export interface MultiReadBounds {
   /** Reading stops once the answers exceed this. */
@@ -25,7 +25,7 @@ const COPIED_BYTES_MAX = 4096
 
 interface EarlyResult {
   readonly bytes: Uint8Array
-  readonly late: DeferredList | null
+  readonly late: DeferredReplyPart | null
 }
 
 export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
@@ -43,7 +43,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private out = new ByteWriter()
   private chunksBytes = 0
   /** The long list of the latest op, while it is being built. */
-  private late: DeferredList | null = null
+  private late: DeferredReplyPart | null = null
   /** Finds the remaining ops by path. Built when the tree first changes. */
   private index: OpIndex | null = null
   /** The early answers, by the position of their op in the request. */
@@ -77,24 +77,24 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
     if (this.isOutOfMemory) return
     if (this.late !== null && !this.continueList(this.late)) return
     const { input, part, out } = this
-    for (let left = opsPerSlice(this.tree); left > 0 && this.late === null && out.position < CHUNK_BYTES; left--) {
+    for (let left = multiReadOpsPerSlice(this.tree); left > 0 && this.late === null && out.position < REPLY_CHUNK_BYTES; left--) {
       const at = input.position
       this.isComplete = !part.read(input)
       if (this.isComplete) break
       this.late = this.early.has(at) ? this.takeEarly(at) : this.answer(part, out, false)
     }
     if (this.isComplete) this.tree.readers.delete(this)
-    if (this.isComplete || this.late !== null || out.position >= CHUNK_BYTES) this.endChunk()
+    if (this.isComplete || this.late !== null || out.position >= REPLY_CHUNK_BYTES) this.endChunk()
   }
 
-  private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): DeferredList | null {
+  private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): DeferredReplyPart | null {
     const late = this.handleOp(part, out, isEarly)
     late?.list.use()
     return late
   }
 
   /** Builds more of the list. Returns true once it is complete and has been added to `chunks`. */
-  private continueList({ list, onComplete }: DeferredList): boolean {
+  private continueList({ list, onComplete }: DeferredReplyPart): boolean {
     if (!list.isComplete) {
       list.step()
       return false
@@ -110,7 +110,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private endChunk(): void {
     const { out } = this
     this.chunksBytes += out.position
-    if (out.position >= CHUNK_BYTES) {
+    if (out.position >= REPLY_CHUNK_BYTES) {
       // A large buffer becomes the chunk itself, because a copy would use memory that the guard does not count.
       this.chunks.push(out.written())
       this.out = new ByteWriter()
@@ -164,7 +164,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
     return this.earlyBytes + dataBytes < TRACKED_BUFFER_BYTES_MIN || this.memory.takeSpare(2 * (dataBytes + STAT_BYTES))
   }
 
-  private takeEarly(at: number): DeferredList | null {
+  private takeEarly(at: number): DeferredReplyPart | null {
     const { bytes, late } = this.early.get(at) as EarlyResult
     this.early.delete(at)
     this.earlyBytes -= bytes.length

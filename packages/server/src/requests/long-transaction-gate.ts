@@ -6,7 +6,7 @@ import { isWriteOp, Op } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../connections/listener/client-output.ts'
 import { HEADER_BYTES } from '../connections/listener/request-cursor.ts'
-import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
+import { type Scheduler, type Task, TaskPriority } from '../runtime/scheduler.ts'
 
 const RELEASED_PER_STEP = 64
 
@@ -57,7 +57,7 @@ export class LongTransactionGate {
   /** Resumes the waiting connections if the transaction has ended. The first ones resume now, before another transaction can close the gate. */
   open(): void {
     if (this.waiting.size === 0 || this.isClosed || this.task?.isActive) return
-    this.task = this.scheduler.run(this.releaseRest(), Priority.HIGH)
+    this.task = this.scheduler.run(this.releaseRest(), TaskPriority.HIGH)
     this.releaseSome()
   }
 

@@ -53,7 +53,7 @@ export function countMultiReadOps(input: ByteReader, part: MultiReadOpCursor, op
 }
 
 /** Checks a reply against `multiRead.maxResponseBytes`, which counts only data, and child names with their length fields. */
-export class PayloadLimit {
+export class MultiReadPayloadLimit {
   private readonly bytesMax: number
   /** The bytes that do not count, initially those of the header that ends the reply. */
   private overheadBytes = MULTI_HEADER_BYTES
@@ -76,7 +76,7 @@ export class PayloadLimit {
   }
 }
 
-export function opsPerSlice(tree: DataTree): number {
+export function multiReadOpsPerSlice(tree: DataTree): number {
   return Math.ceil(tree.sliceNodes / CHANGE_COST_IN_NODE_VISITS)
 }
 

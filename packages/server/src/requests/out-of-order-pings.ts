@@ -1,5 +1,5 @@
 // Pings are normally answered in order. The reply to a reconfig can wait for a slow disk for longer than its client's read timeout, so
-// pings overtake it. They stay in the connection's queue or input, and `ReadReplies` skips them when their turn comes. A timer polls
+// pings overtake it. They stay in the connection's queue or input, and `ReadReplyWriter` skips them when their turn comes. A timer polls
 // for them, which also notices a renewed lease.
 
 import { ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'

@@ -11,8 +11,8 @@ import { MultiReadOpCursor } from './multi-read-format.ts'
 /** A write waits while the reads queued before it cost more than this, in expected reply bytes. */
 const READ_COST_MAX = 8 * 1024 * 1024
 /** This many reads of any size may precede a write. */
-export const LARGE_READS_MAX = 16
-const LARGE_COST = READ_COST_MAX / LARGE_READS_MAX
+export const LARGE_READS_BEFORE_WRITE_MAX = 16
+const LARGE_COST = READ_COST_MAX / LARGE_READS_BEFORE_WRITE_MAX
 /** The minimum cost of a read, since even tiny ones delay other clients. It allows about the default `globalOutstandingLimit`. */
 const LEAST_COST = READ_COST_MAX / 512
 const OP_COST = 1024
@@ -39,11 +39,11 @@ const PART = new MultiReadOpCursor()
  */
 export function areReadsTooCostly({ readCost, frameCount }: RequestQueue, deferredReads: number): boolean {
   if (readCost > READ_COST_MAX) return true
-  return frameCount > LARGE_READS_MAX && readCost * deferredReads > 2 * READ_COST_MAX * frameCount
+  return frameCount > LARGE_READS_BEFORE_WRITE_MAX && readCost * deferredReads > 2 * READ_COST_MAX * frameCount
 }
 
 /** Estimates a read's reply size, and consumes its record. `writeBytesMax` is the largest data that a pending write may set. */
-export function costOfRead(
+export function estimateReadCost(
   tree: DataTree,
   connection: ClientConnection,
   { op, record, frameLength }: RequestCursor,

@@ -35,26 +35,26 @@ import {
   writeWhoAmIResponse,
 } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../config/server-config.ts'
-import { ChildrenCache, SHORT_LIST_BYTES_MAX } from '../connections/children-cache.ts'
-import { CHUNK_BYTES, IncrementalList } from '../connections/incremental-list.ts'
-import type { DeferredList, IncrementalReplies } from '../connections/incremental-replies.ts'
+import { ChildrenCache, UNSLICED_CHILD_LIST_BYTES_MAX } from '../connections/children-cache.ts'
+import { IncrementalNodeList, REPLY_CHUNK_BYTES } from '../connections/incremental-node-list.ts'
+import type { DeferredReplyPart, IncrementalReplies } from '../connections/incremental-replies.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
-import type { OversizedList } from '../telemetry/oversized-lists.ts'
+import type { OversizedChildList } from '../telemetry/oversized-child-lists.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
 import { IncrementalMultiRead, type MultiReadBounds, type MultiReadOpHandler } from './incremental-multi-read.ts'
 import {
   countMultiReadOps,
   MultiReadOpCursor,
-  opsPerSlice,
-  PayloadLimit,
+  MultiReadPayloadLimit,
+  multiReadOpsPerSlice,
   STAT_BYTES,
   writeMultiHeader,
 } from './multi-read-format.ts'
-import { costOfRead } from './read-costs.ts'
+import { estimateReadCost } from './read-costs.ts'
 import { countWatchedPaths, SetWatchesHandler } from './set-watches-handler.ts'
 
 /** A pseudo-operation for a request that is refused because it has waited too long. */
@@ -73,10 +73,10 @@ export interface MultiReadDialect extends MultiReadBounds {
   readonly answer: (
     part: MultiReadOpCursor,
     identities: readonly Identity[],
-    limit: PayloadLimit | null,
+    limit: MultiReadPayloadLimit | null,
     out: ByteWriter,
     isEarly: boolean,
-  ) => DeferredList | null
+  ) => DeferredReplyPart | null
 }
 
 export class ReadHandler {
@@ -90,7 +90,7 @@ export class ReadHandler {
   protected readonly traffic: NamespaceTraffic
   protected readonly part: MultiReadOpCursor = new MultiReadOpCursor()
   private readonly apacheDialect: MultiReadDialect
-  private readonly onOversized: (list: OversizedList) => void
+  private readonly onOversized: (list: OversizedChildList) => void
 
   constructor(
     database: Database,
@@ -100,7 +100,7 @@ export class ReadHandler {
     traffic: NamespaceTraffic,
     long: IncrementalReplies,
     limits: ReadLimits,
-    onOversized: (list: OversizedList) => void,
+    onOversized: (list: OversizedChildList) => void,
   ) {
     this.database = database
     this.schemes = schemes
@@ -167,9 +167,9 @@ export class ReadHandler {
     }
   }
 
-  /** See `costOfRead`. */
+  /** See `estimateReadCost`. */
   costOf(connection: ClientConnection, request: RequestCursor, writeBytesMax: number): number {
-    return costOfRead(this.database.tree, connection, request, writeBytesMax)
+    return estimateReadCost(this.database.tree, connection, request, writeBytesMax)
   }
 
   /** Sends the client's deferred events. They must precede its next reply, which could show the change. */
@@ -236,7 +236,7 @@ export class ReadHandler {
     length: number,
     otherBytes: number,
     out: ByteWriter,
-  ): DeferredList | null {
+  ): DeferredReplyPart | null {
     const begin = out.position
     const list = this.childrenCache.writeOrDefer(this.database.tree, node, out)
     if (list !== null) return this.childrenLater(node, list, length, otherBytes)
@@ -244,7 +244,7 @@ export class ReadHandler {
     return null
   }
 
-  private childrenLater(node: number, list: IncrementalList, pathLength: number, otherBytes: number): DeferredList {
+  private childrenLater(node: number, list: IncrementalNodeList, pathLength: number, otherBytes: number): DeferredReplyPart {
     const path = this.database.tree.path(node)
     const { bytes, view } = byteAreaOf(utf8Bytes(path))
     const onComplete = (): void => {
@@ -285,7 +285,7 @@ export class ReadHandler {
     if (!this.mayRead(node, connection.identities)) return ErrorCode.NO_AUTH
     const count = tree.countDescendants(node, tree.sliceNodes)
     if (count >= 0) out.writeInt(count)
-    else this.long.leaveGap(out, new IncrementalList(tree, nodesBelow(tree, node, true), () => true))
+    else this.long.leaveGap(out, new IncrementalNodeList(tree, nodesBelow(tree, node, true), () => true))
     return ErrorCode.OK
   }
 
@@ -303,8 +303,9 @@ export class ReadHandler {
     const owner = connection.session?.id ?? 0n
     const owned = tree.ephemerals.numbersOf(owner)
     const addPathBytes = (sum: number, node: number): number => (node === 0 ? sum : sum + tree.nodes.pathLength(node))
-    if (owned.length <= tree.sliceNodes && owned.reduce(addPathBytes, 0) <= SHORT_LIST_BYTES_MAX) writeList(owned, write, out)
-    else this.long.leaveGap(out, new IncrementalList(tree, ephemeralsOwnedBy(tree, owner), write))
+    if (owned.length <= tree.sliceNodes && owned.reduce(addPathBytes, 0) <= UNSLICED_CHILD_LIST_BYTES_MAX)
+      writeList(owned, write, out)
+    else this.long.leaveGap(out, new IncrementalNodeList(tree, ephemeralsOwnedBy(tree, owner), write))
     return ErrorCode.OK
   }
 
@@ -321,10 +322,10 @@ export class ReadHandler {
     const count = countMultiReadOps(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
     if (count > dialect.opCountMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
-    const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
+    const limit = multiReadMaxResponseBytes > 0 ? new MultiReadPayloadLimit(multiReadMaxResponseBytes) : null
     const begin = out.position
-    const endMax = begin + CHUNK_BYTES
-    let left = opsPerSlice(this.database.tree)
+    const endMax = begin + REPLY_CHUNK_BYTES
+    let left = multiReadOpsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
       if (left-- === 0 || out.position > endMax || long.isDue) {
         input.position = at
@@ -343,7 +344,7 @@ export class ReadHandler {
     return ErrorCode.OK
   }
 
-  protected checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null, bytesMax: number): number {
+  protected checkMultiReadSize(bodyBytes: number, limit: MultiReadPayloadLimit | null, bytesMax: number): number {
     if (limit?.isExceededBy(bodyBytes)) return ErrorCode.BAD_ARGUMENTS
     return bodyBytes > bytesMax ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
   }
@@ -351,7 +352,7 @@ export class ReadHandler {
   private readRestLater(
     input: ByteReader,
     identities: readonly Identity[],
-    limit: PayloadLimit | null,
+    limit: MultiReadPayloadLimit | null,
     memory: RequestMemory,
     dialect: MultiReadDialect,
   ): IncrementalMultiRead {
@@ -364,9 +365,9 @@ export class ReadHandler {
   private readOp(
     part: MultiReadOpCursor,
     identities: readonly Identity[],
-    limit: PayloadLimit | null,
+    limit: MultiReadPayloadLimit | null,
     out: ByteWriter,
-  ): DeferredList | null {
+  ): DeferredReplyPart | null {
     const { op, view, pathStart: start, pathLength: length } = part
     const { tree } = this.database
     const node = tree.find(view, start, length)

@@ -1,12 +1,12 @@
-// Times each read if request tracing is enabled. Otherwise the server uses the plain `ReadReplies`, at no extra cost.
+// Times each read if request tracing is enabled. Otherwise the server uses the plain `ReadReplyWriter`, at no extra cost.
 
 import { DecodeError, Op, standsFor } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { SlowRequest, SlowRequests, StageEnd } from '../telemetry/tracing/slow-requests.ts'
+import type { RequestStageEnd, SlowRequest, SlowRequests } from '../telemetry/tracing/slow-requests.ts'
 import type { ReadHandler } from './read-handler.ts'
-import { ReadReplies } from './read-replies.ts'
+import { ReadReplyWriter } from './read-reply-writer.ts'
 import type { WatchResumption } from './watch-resumption.ts'
 
 /** Reads whose record begins with a path. */
@@ -23,25 +23,25 @@ const OPS_WITH_PATH: ReadonlySet<number> = new Set([
   Op.removeWatches,
 ])
 
-export function readRepliesOf(
+export function createReadReplyWriter(
   reads: ReadHandler,
   resumption: WatchResumption,
   metrics: ServerMetrics,
   lastZxid: () => number,
-): ReadReplies {
+): ReadReplyWriter {
   const { slowRequests } = metrics
   return slowRequests === null
-    ? new ReadReplies(reads, resumption, metrics, lastZxid)
-    : new TracedReadReplies(slowRequests, reads, resumption, metrics, lastZxid)
+    ? new ReadReplyWriter(reads, resumption, metrics, lastZxid)
+    : new TracedReadReplyWriter(slowRequests, reads, resumption, metrics, lastZxid)
 }
 
-class TracedReadReplies extends ReadReplies {
+class TracedReadReplyWriter extends ReadReplyWriter {
   private readonly slow: SlowRequests
   /** When the server began to answer the current read. `isSliced` is true if the read continues in later turns. */
   private beganMs = 0
   private isSliced = false
 
-  constructor(slow: SlowRequests, ...args: ConstructorParameters<typeof ReadReplies>) {
+  constructor(slow: SlowRequests, ...args: ConstructorParameters<typeof ReadReplyWriter>) {
     super(...args)
     this.slow = slow
   }
@@ -69,7 +69,7 @@ class TracedReadReplies extends ReadReplies {
   private begun(connection: ClientConnection, request: RequestCursor): SlowRequest {
     const { op, xid, arrivedMs } = request
     // A deferred read stays in the queue until it is answered, so a non-empty queue means that this read waited for writes.
-    const stages: StageEnd[] = [[connection.queue.size > 0 ? 'earlier writes' : 'queue', this.beganMs]]
+    const stages: RequestStageEnd[] = [[connection.queue.size > 0 ? 'earlier writes' : 'queue', this.beganMs]]
     return { op, xid, arrivedMs, stages, client: connection.socket, path: pathOf(request), transaction: null }
   }
 

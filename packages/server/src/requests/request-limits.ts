@@ -6,7 +6,7 @@
 
 import { Ring } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import { PauseReason } from '../connections/listener/read-pause.ts'
+import { PauseReason } from '../connections/listener/socket-pause-state.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'

@@ -6,26 +6,26 @@ import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { type FourLetterWordService, handleFourLetterWord } from '../connections/listener/four-letter-word-service.ts'
-import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/read-pause.ts'
 import type { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
+import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/socket-pause-state.ts'
 import type { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { ServedReads } from '../runtime/network.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import type { LongTransactionGate } from './long-transaction-gate.ts'
-import { areReadsTooCostly, LARGE_READS_MAX } from './read-costs.ts'
+import { areReadsTooCostly, LARGE_READS_BEFORE_WRITE_MAX } from './read-costs.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestRouter } from './request-router.ts'
 import type { RequestTimestamps } from './request-timestamps.ts'
 import type { SessionLeases } from './session-leases.ts'
-import type { StaleRequests } from './stale-requests.ts'
+import type { StaleRequestDetector } from './stale-requests.ts'
 
 /** Once the buffered replies exceed this size, they are written to the socket before more requests are handled. */
 const OUTPUT_FLUSH_BYTES = 256 * 1024
-/** The replies that a connection may have unsent because nodes grew after `costOfRead`, apart from `LARGE_READS_MAX` whole frames. */
+/** The replies that a connection may have unsent because nodes grew after `estimateReadCost`, apart from `LARGE_READS_BEFORE_WRITE_MAX` whole frames. */
 const FORCED_REPLY_BYTES_MAX = 48 * 1024 * 1024
 /** A write waits while this many multi ops precede it, so that one client cannot fill the shared write queue. */
 const OPS_BEFORE_WRITE_MAX = 2048
@@ -50,7 +50,7 @@ export class RequestReader {
   private readonly deps: RequestReaderDeps
   private readonly router: RequestRouter
   private readonly limits: RequestLimits
-  private readonly stale: StaleRequests
+  private readonly stale: StaleRequestDetector
   private readonly times: RequestTimestamps
   private readonly flusher: ReplyFlusher
   /** Reused cursors: one for the current request, and one for a read that has waited behind a write. */
@@ -61,7 +61,7 @@ export class RequestReader {
     deps: RequestReaderDeps,
     router: RequestRouter,
     limits: RequestLimits,
-    stale: StaleRequests,
+    stale: StaleRequestDetector,
     times: RequestTimestamps,
     flusher: ReplyFlusher,
   ) {
@@ -356,7 +356,7 @@ export class RequestReader {
           this.yieldThread(connection)
           return
         }
-      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_MAX * this.deps.frameLengthMax) {
+      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_BEFORE_WRITE_MAX * this.deps.frameLengthMax) {
         connection.refuse('the replies to the reads between its writes have become too large. Send fewer reads at once')
         return
       }

@@ -9,14 +9,14 @@ import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { AuditTrail } from '../writes/audit/audit-trail.ts'
-import type { SyncPath, WritePath } from '../writes/write-path.ts'
+import type { SyncRequestHandler, WritePath } from '../writes/write-path.ts'
 import { ClientAuthentication } from './client-authentication.ts'
 import { createsEphemeral } from './ephemeral-requests.ts'
-import type { Handshake } from './handshake.ts'
+import type { SessionHandshakeHandler } from './handshake.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import { OP_THROTTLED, type ReadHandler } from './read-handler.ts'
-import type { ReadReplies } from './read-replies.ts'
-import { readRepliesOf } from './read-traces.ts'
+import type { ReadReplyWriter } from './read-reply-writer.ts'
+import { createReadReplyWriter } from './read-traces.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestTimestamps } from './request-timestamps.ts'
 import type { SessionJournal } from './session-journal.ts'
@@ -35,11 +35,11 @@ export interface RequestRouterDeps {
   readonly resumption: WatchResumption
   readonly writes: WritePath
   readonly sessions: SessionService
-  readonly handshake: Handshake
+  readonly handshake: SessionHandshakeHandler
   /** Null if local sessions are disabled. */
   readonly local: LocalSessions | null
   /** Null on a standalone server, which answers a sync like a read. */
-  readonly syncs: SyncPath | null
+  readonly syncs: SyncRequestHandler | null
   readonly lastZxid: () => number
   /** Requests that have waited longer than this are refused. 0 or less means no limit. */
   readonly throttledOpWaitTimeMs: number
@@ -50,7 +50,7 @@ export class RequestRouter {
   private readonly limits: RequestLimits
   private readonly times: RequestTimestamps
   private readonly authentication: ClientAuthentication
-  private readonly readReplies: ReadReplies
+  private readonly readReplies: ReadReplyWriter
   private readonly lateAfterMs: number
   /** `Op.sync` if syncs are forwarded, otherwise a number that matches no operation. */
   private readonly forwardedSync: number
@@ -61,7 +61,7 @@ export class RequestRouter {
     this.limits = limits
     this.times = times
     this.authentication = new ClientAuthentication(deps)
-    this.readReplies = readRepliesOf(deps.reads, deps.resumption, deps.metrics, deps.lastZxid)
+    this.readReplies = createReadReplyWriter(deps.reads, deps.resumption, deps.metrics, deps.lastZxid)
     this.lateAfterMs = deps.throttledOpWaitTimeMs > 0 ? deps.throttledOpWaitTimeMs : Number.POSITIVE_INFINITY
     this.forwardedSync = deps.syncs === null ? NO_SYNC : Op.sync
   }

@@ -1,7 +1,7 @@
 import { type Session, type SessionTracker, type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
-import { Priority, Scheduler, type Task } from '../runtime/scheduler.ts'
+import { Scheduler, type Task, TaskPriority } from '../runtime/scheduler.ts'
 import type { SessionJournal } from './session-journal.ts'
 
 /**
@@ -79,7 +79,7 @@ export class SessionExpiry {
       const firedMs = clock.monotonicMs()
       // The task starts after the event loop has read the sockets, so pings that have already arrived still count.
       this.afterReports(() => {
-        if (!this.task?.isActive) this.task = Scheduler.of({ clock, timers }).run(this.expire(firedMs), Priority.HIGH)
+        if (!this.task?.isActive) this.task = Scheduler.of({ clock, timers }).run(this.expire(firedMs), TaskPriority.HIGH)
       })
     })
   }

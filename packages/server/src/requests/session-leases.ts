@@ -41,7 +41,7 @@ export interface LeaseGrantor {
 }
 
 /** The grantor of a member without a leader. */
-export const NO_LEADER: LeaseGrantor = { isRemote: true, confirm: () => {}, carry: () => {} }
+export const LEADERLESS_LEASE_GRANTOR: LeaseGrantor = { isRemote: true, confirm: () => {}, carry: () => {} }
 
 /** A request for a confirmation. */
 interface Renewal {
@@ -108,7 +108,7 @@ export class SessionLeases {
 
   /** The member has lost its leader. The renewals in flight stay unconfirmed. */
   detach(): void {
-    this.grantor = NO_LEADER
+    this.grantor = LEADERLESS_LEASE_GRANTOR
     this.deps.silent.detach()
     this.heartbeatTimer?.cancel()
   }
@@ -176,7 +176,7 @@ export class SessionLeases {
       this.closeUnconfirmed()
       const { tracker, silent } = this.deps
       // Skip the renewal without a leader or clients. Idle sessions outlast their connections, so their renewals would pile up.
-      if (this.grantor === NO_LEADER && tracker.size + this.active.length === 0) return
+      if (this.grantor === LEADERLESS_LEASE_GRANTOR && tracker.size + this.active.length === 0) return
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is partitioned.
       if (tracker.size + silent.size > 0) this.renew([], false)
     })

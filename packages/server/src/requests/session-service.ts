@@ -8,20 +8,20 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import { type ConnectAttempt, ConnectQueue, type ConnectQueueDeps } from './connect-queue.ts'
+import { ConnectQueue, type ConnectQueueDeps, type PendingConnectRequest } from './connect-queue.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
 import { SessionOpLimiter } from './session-op-limiter.ts'
 import { WaitingSessionKeepalive, type WaitingSessionKeepaliveDeps } from './waiting-session-keepalive.ts'
 
 /** The leader's interface for a learner's queries about sessions. */
-export interface SessionAuthority {
+export interface LeaderSessionApi {
   /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `Handshake.revalidated`. */
   revalidate(sessionId: bigint, timeoutMs: number): void
   /** The session's client has disconnected. Its recent activity must still be reported to the leader. */
   leftBehind(sessionId: bigint, timeoutMs: number): void
   /** Keeps the sessions of queued attempts alive, without moving them here. */
-  reportWaiting(attempts: readonly ConnectAttempt[]): void
+  reportWaiting(attempts: readonly PendingConnectRequest[]): void
 }
 
 export interface SessionServiceDeps extends WaitingSessionKeepaliveDeps, ConnectQueueDeps {
@@ -42,7 +42,7 @@ export class SessionService {
   private readonly expiries: SessionOpLimiter
   private readonly deps: SessionServiceDeps
   /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
-  authority: SessionAuthority | null = null
+  authority: LeaderSessionApi | null = null
   isLeaderless: boolean
   readonly expiry: SessionExpiry
 
@@ -113,7 +113,7 @@ export class SessionService {
   }
 
   /** The member has a leader again. `authority` is null if the member itself leads. */
-  attach(authority: SessionAuthority | null): void {
+  attach(authority: LeaderSessionApi | null): void {
     this.forgetUnconnected()
     this.authority = authority
     this.isLeaderless = false
@@ -143,7 +143,7 @@ export class SessionService {
   // --- creating and closing --------------------------------------------------------------------
 
   /** Counts queued attempts as activity of their sessions. */
-  keepAlive(attempts: readonly ConnectAttempt[]): void {
+  keepAlive(attempts: readonly PendingConnectRequest[]): void {
     const { tracker, clock } = this.deps
     const resuming = attempts.filter(({ sessionId }) => sessionId !== 0n)
     if (this.authority === null) for (const { sessionId } of resuming) tracker.touchWaiting(sessionId, clock.monotonicMs())

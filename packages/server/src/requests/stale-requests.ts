@@ -1,7 +1,7 @@
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
-export interface StaleRequestsDeps {
+export interface StaleRequestDetectorDeps {
   readonly metrics: ServerMetrics
   /** A request that waited for longer than its session's timeout is stale. */
   readonly isLatencyStale: boolean
@@ -10,10 +10,10 @@ export interface StaleRequestsDeps {
 }
 
 /** Detects requests that have waited longer than their session's timeout, and counts dropped requests. */
-export class StaleRequests {
-  private readonly deps: StaleRequestsDeps
+export class StaleRequestDetector {
+  private readonly deps: StaleRequestDetectorDeps
 
-  constructor(deps: StaleRequestsDeps) {
+  constructor(deps: StaleRequestDetectorDeps) {
     this.deps = deps
   }
 

@@ -6,7 +6,7 @@
 import type { Session, SessionTimeoutLimits, SessionTracker } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
-import type { ConnectAttempt, ConnectQueue } from './connect-queue.ts'
+import type { ConnectQueue, PendingConnectRequest } from './connect-queue.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import type { SessionLeases } from './session-leases.ts'
 
@@ -29,7 +29,7 @@ export interface WaitingSessionKeepaliveDeps {
 export class WaitingSessionKeepalive {
   private readonly deps: WaitingSessionKeepaliveDeps
   private readonly connects: ConnectQueue
-  private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void
+  private readonly onQueued: (attempts: readonly PendingConnectRequest[]) => void
   /** By session id: the placeholder session of the newest connection that waits for revalidation by the leader. */
   private readonly placeholders = new Map<bigint, ClientSession>()
   private timer: TimerHandle | null = null
@@ -38,7 +38,7 @@ export class WaitingSessionKeepalive {
   constructor(
     deps: WaitingSessionKeepaliveDeps,
     connects: ConnectQueue,
-    onQueued: (attempts: readonly ConnectAttempt[]) => void,
+    onQueued: (attempts: readonly PendingConnectRequest[]) => void,
   ) {
     this.connects = connects
     this.onQueued = onQueued

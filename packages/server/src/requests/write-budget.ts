@@ -12,7 +12,7 @@
 // it follows a longer round trip or a slower sync, but not a backlog.
 
 import { Ring } from '@tskeeper/core'
-import { LargestWrite, type WritePipelineStats } from '../telemetry/metrics/write-pipeline-stats.ts'
+import { LargestWriteTracker, type WritePipelineStats } from '../telemetry/metrics/write-pipeline-stats.ts'
 
 /** What a write costs apart from its frame: the headers of its proposal and of its commit. */
 const WRITE_OVERHEAD_BYTES = 128
@@ -285,7 +285,7 @@ class CommitWindow extends Window {
 }
 
 export class WriteBudget {
-  readonly unanswered: LargestWrite = new LargestWrite()
+  readonly unanswered: LargestWriteTracker = new LargestWriteTracker()
   private readonly commits: CommitWindow
   /** Null on a server without other members. */
   private readonly links: LinkWindow | null

@@ -22,7 +22,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { loadReplica } from '../persistence/load-replica.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import { Endpoints } from '../serving/endpoints.ts'
+import { ServerEndpoints } from '../serving/endpoints.ts'
 import type { RestoreTarget } from '../serving/live-backup-control.ts'
 import type { RunningServer, ServerDeps } from '../serving/running-server.ts'
 import { ServingStack } from '../serving/serving-stack.ts'
@@ -68,7 +68,7 @@ class StandaloneServer implements RunningServer {
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
   private readonly recovery: RecoveryResult<Database>
-  private readonly endpoints: Endpoints
+  private readonly endpoints: ServerEndpoints
   private serving: ServingComponents
   private stopping: Promise<void> | null = null
   /** True once the server was asked to stop. It then stops waiting for disk space to save its tree. */
@@ -95,7 +95,7 @@ class StandaloneServer implements RunningServer {
       forwardToLeader: () => null,
       replaceDatabase: (database, request, onInstalled) => this.replaceDatabase(database, request, onInstalled),
     }
-    this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
+    this.endpoints = new ServerEndpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
     this.serving = this.makeServingComponents()
   }
 

@@ -72,7 +72,7 @@ const HEAP_FREE_LOW_BYTES = 16 * MIB
  * Node 20 and 22, 192 MiB on Node 24 and 96 MiB on Node 26, however small `--max-old-space-size` is. Without these flags V8 derives
  * both sizes from the machine's memory, and the young generation is a small share.
  */
-export function oldGenerationBytes(heapLimitBytes: number, flags: string, machineBytes: number): number {
+export function oldGenerationLimitBytes(heapLimitBytes: number, flags: string, machineBytes: number): number {
   const valueOf = (name: string): number => {
     const values = [...flags.replaceAll('_', '-').matchAll(new RegExp(`--${name}[= ]"?([\\d.]+)`, 'g'))]
     return Number(values.at(-1)?.[1] ?? 0)
@@ -95,7 +95,7 @@ function heapLimitBytes(): number {
   return limits.heapBytes
 }
 
-export const processMemory: MemoryMeter = {
+export const processMemoryMeter: MemoryMeter = {
   // V8 does not know the process's memory limit, so it may collect too late.
   collect: () => collectGarbage('major'),
   heapRoomBytes() {
@@ -146,7 +146,7 @@ function readLimits(): Limits {
     machine: { limitBytes, limitedBy: limitBytes < totalmem() ? 'the limit of the container' : 'the memory of the machine' },
     dataBytes: limitOf('data size'),
     virtualBytes: limitOf('address space'),
-    heapBytes: oldGenerationBytes(heap.heap_size_limit, flags, limitBytes),
+    heapBytes: oldGenerationLimitBytes(heap.heap_size_limit, flags, limitBytes),
   }
 }
 

@@ -10,7 +10,7 @@
 import { NODE_VISITS_PER_TIME_SLICE, type YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 
-export const Priority = {
+export const TaskPriority = {
   /** Work that many clients wait for, such as transactions and their events. */
   HIGH: 0,
   /** Work for a single client. */
@@ -20,7 +20,7 @@ export const Priority = {
   /** Requests that did not fit into the turn in which they arrived. They have a budget of their own, which tasks cannot use up. */
   REQUESTS: 3,
 } as const
-export type Priority = (typeof Priority)[keyof typeof Priority]
+export type TaskPriority = (typeof TaskPriority)[keyof typeof TaskPriority]
 
 /** How much work a thread does at a time. The simulator uses tiny values, so that its small trees take the code paths of large ones. */
 export interface SchedulerLimits {
@@ -76,7 +76,7 @@ const ADMISSION_BUDGET = 0.25
 export type TaskSteps = Generator<typeof YIELD_TO_EVENT_LOOP | number | undefined, void, boolean>
 
 /** Called around each slice. A slice is the steps that a task takes in one turn. */
-export interface SliceHooks {
+export interface TaskSliceHooks {
   before(nowMs: number): void
   after(): void
 }
@@ -105,7 +105,7 @@ export class Scheduler {
   readonly limits: SchedulerLimits
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
-  readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
+  readonly adminQueue: ActionQueue = new ActionQueue(this, TaskPriority.LOW)
   /** The number of consecutive turns with a new client. If it is above 0, more clients may be waiting. Only the scheduler changes it. */
   admissionTurns = 0
   readonly timers: Timers
@@ -118,7 +118,7 @@ export class Scheduler {
    */
   private pauseMs = 0
   /** The tasks that can take a step, by priority. */
-  private readonly ready = Object.values(Priority).map(() => new Ring<ScheduledTask>())
+  private readonly ready = Object.values(TaskPriority).map(() => new Ring<ScheduledTask>())
   private isTurnRequested = false
   /** The budget of the current turn. */
   private deadlineMs = 0
@@ -139,14 +139,14 @@ export class Scheduler {
   }
 
   /** Starts a task. Its first step runs in a later turn. */
-  run(steps: TaskSteps, priority: Priority, frame: SliceHooks | null = null): Task {
+  run(steps: TaskSteps, priority: TaskPriority, frame: TaskSliceHooks | null = null): Task {
     const task = new ScheduledTask(steps, priority, frame, this.clock)
     this.enqueue(task)
     return task
   }
 
   /** Starts a task that has a single step. */
-  defer(action: () => void, priority: Priority): void {
+  defer(action: () => void, priority: TaskPriority): void {
     new ActionQueue(this, priority).add(action)
   }
 
@@ -183,7 +183,7 @@ export class Scheduler {
     // Tasks that become ready during this turn wait for the next one.
     const counts = this.ready.map(({ size }) => size)
     try {
-      this.runTasks(Priority.HIGH, counts)
+      this.runTasks(TaskPriority.HIGH, counts)
       if (!isForNewClients) this.runLowerPriorities(counts)
     } finally {
       // An exception in one task must not stop the others: several servers in a process share the scheduler.
@@ -194,10 +194,10 @@ export class Scheduler {
 
   private runLowerPriorities(counts: readonly number[]): void {
     const beganMs = this.clock.monotonicMs()
-    this.runTasks(Priority.NORMAL, counts)
-    this.runTasks(Priority.LOW, counts)
+    this.runTasks(TaskPriority.NORMAL, counts)
+    this.runTasks(TaskPriority.LOW, counts)
     this.setBudget(REQUEST_BUDGET_FACTOR)
-    this.runTasks(Priority.REQUESTS, counts)
+    this.runTasks(TaskPriority.REQUESTS, counts)
     // Cap the pause, so that a stall of the process does not count as time spent on tasks.
     this.pauseMs = Math.min(this.clock.monotonicMs() - beganMs, 2 * REQUEST_BUDGET_FACTOR * this.limits.turnMs)
   }
@@ -207,7 +207,7 @@ export class Scheduler {
     this.stepsLeft = this.limits.stepsPerTurn * length
   }
 
-  private runTasks(priority: Priority, counts: readonly number[]): void {
+  private runTasks(priority: TaskPriority, counts: readonly number[]): void {
     const tasks = this.ready[priority] as Ring<ScheduledTask>
     for (let left = counts[priority] as number; left > 0; left--) {
       const task = tasks.shift() as ScheduledTask
@@ -229,22 +229,22 @@ export class Scheduler {
     else task.timer = this.timers.after(delayMs, () => this.enqueue(task))
   }
 
-  private hasBudget(priority: Priority): boolean {
-    return priority !== Priority.LOW && this.stepsLeft > 0 && this.clock.monotonicMs() < this.deadlineMs
+  private hasBudget(priority: TaskPriority): boolean {
+    return priority !== TaskPriority.LOW && this.stepsLeft > 0 && this.clock.monotonicMs() < this.deadlineMs
   }
 }
 
 class ScheduledTask implements Task {
-  readonly priority: Priority
+  readonly priority: TaskPriority
   isActive = true
   /** The timer of the task's latest sleep. */
   timer: TimerHandle | null = null
   private readonly steps: TaskSteps
-  private readonly frame: SliceHooks | null
+  private readonly frame: TaskSliceHooks | null
   private readonly clock: Clock
   private isInStep = false
 
-  constructor(steps: TaskSteps, priority: Priority, frame: SliceHooks | null, clock: Clock) {
+  constructor(steps: TaskSteps, priority: TaskPriority, frame: TaskSliceHooks | null, clock: Clock) {
     this.steps = steps
     this.priority = priority
     this.frame = frame
@@ -287,11 +287,11 @@ class ScheduledTask implements Task {
 /** Runs callbacks in the order in which they were added. They form a single task with one callback per step. */
 export class ActionQueue {
   private readonly scheduler: Scheduler
-  private readonly priority: Priority
+  private readonly priority: TaskPriority
   private readonly actions = new Ring<() => void>()
   private task: Task | null = null
 
-  constructor(scheduler: Scheduler, priority: Priority) {
+  constructor(scheduler: Scheduler, priority: TaskPriority) {
     this.scheduler = scheduler
     this.priority = priority
   }

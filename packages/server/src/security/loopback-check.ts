@@ -7,7 +7,7 @@ export const LOOPBACK_REMEDY =
   "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
 
 /** The result of the loopback check at startup, when the ports were bound. A later change of /etc/hosts does not rebind them. */
-export const loopbackAtStart: { reason: string | null } = { reason: null }
+export const startupLoopbackWarning: { reason: string | null } = { reason: null }
 
 /** Returns a warning if this member's name resolves only to loopback while another member is remote, or else null. Never rejects. */
 export async function whyOnLoopbackOnly(

@@ -4,12 +4,12 @@
 import { bracketedHost, type ClientAddress, formatClientEndpoint, isAnyAddress } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
+import { type ConsoleServerDeps, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
 import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { LoadMeter } from '../admin/load-meter.ts'
-import { RecentLog } from '../admin/recent-log.ts'
+import { RecentLog } from '../admin/recent-log-buffer.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import type { ClientTls } from '../connections/client-tls.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -17,7 +17,7 @@ import { ClientListener } from '../connections/listener/client-listener.ts'
 import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
 import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
 import { NotServingService } from '../connections/listener/not-serving-service.ts'
-import { StreamedWordReply } from '../connections/listener/streamed-word-reply.ts'
+import { StreamedFourLetterWordReply } from '../connections/listener/streamed-four-letter-word-reply.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { addThreadReadMetrics } from '../connections/threads/thread-read-metrics.ts'
 import { DiskStallMonitor } from '../persistence/disk-stall-monitor.ts'
@@ -27,13 +27,13 @@ import { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
-import { AccessControl } from '../security/auth/access.ts'
+import { AccessControl } from '../security/auth/access-control.ts'
 import { readAuthOptions, remoteBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
-import type { Sasl } from '../security/sasl/sasl.ts'
+import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
 import { PauseDetector } from '../telemetry/metrics/pause-detector.ts'
-import { PercentileWindow } from '../telemetry/metrics/percentile-window.ts'
+import { PercentileRotator } from '../telemetry/metrics/percentile-rotator.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServingState } from '../telemetry/server-view.ts'
 import { LiveBackupControl, type RestoreTarget } from './live-backup-control.ts'
@@ -43,35 +43,35 @@ import type { ServingStack } from './serving-stack.ts'
 /** The wildcard address in an ensemble's configuration. */
 const ANY_ADDRESS = '0.0.0.0'
 
-export interface EndpointsDeps {
+export interface ServerEndpointsDeps {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly replica: Replica
-  readonly sasl: Sasl | null
+  readonly sasl: SaslAuthenticators | null
   readonly threads: IoThreads | null
   readonly restoreTarget: RestoreTarget
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
 }
 
-export class Endpoints implements FourLetterWordService {
+export class ServerEndpoints implements FourLetterWordService {
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null
   readonly authentication: Authentication
   readonly listener: ClientListener
   readonly view: LiveServerView
   readonly data: LiveBackupControl
-  private readonly deps: EndpointsDeps
+  private readonly deps: ServerEndpointsDeps
   private readonly accessControl: AccessControl
   private readonly idle: NotServingService
   readonly warnings: RateLimitedWarnings
-  private readonly percentiles: PercentileWindow
+  private readonly percentiles: PercentileRotator
   private readonly pauses: PauseDetector | null
   private readonly diskStallMonitor: DiskStallMonitor
   readonly ports: AdminPorts
-  private readonly console: ConsoleAccess | null
+  private readonly console: ConsoleServerDeps | null
   /** Null without client TLS, and until the server listens. */
   private tls: ClientTls | null = null
   /** The current TLS client address, in the format of the ensemble's configuration. */
@@ -79,13 +79,13 @@ export class Endpoints implements FourLetterWordService {
   private loadMeter: Promise<LoadMeter> | null = null
   private hasWarnedOfOpenRoot = false
 
-  constructor(deps: EndpointsDeps) {
+  constructor(deps: ServerEndpointsDeps) {
     this.deps = deps
     this.threads = deps.threads
     const { config, runtime, logger, metrics, replica } = deps
     if (this.threads !== null) this.threads.onTotals = (records, start) => addThreadReadMetrics(records, start, metrics)
     this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, deps.sasl?.clients ?? null)
-    this.percentiles = new PercentileWindow(metrics, runtime.timers)
+    this.percentiles = new PercentileRotator(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
     this.diskStallMonitor = new DiskStallMonitor(runtime, logger)
     this.view = new LiveServerView({
@@ -167,7 +167,7 @@ export class Endpoints implements FourLetterWordService {
     })
   }
 
-  private openConsole(log: RecentLog): ConsoleAccess {
+  private openConsole(log: RecentLog): ConsoleServerDeps {
     const { config, runtime, metrics, replica } = this.deps
     return {
       password: config.consolePassword ?? makeSecret(runtime.random),
@@ -400,7 +400,7 @@ export class Endpoints implements FourLetterWordService {
   }
 
   send(connection: ClientConnection, text: SlicedText): void {
-    new StreamedWordReply(connection, text, Scheduler.of(this.deps.runtime)).start()
+    new StreamedFourLetterWordReply(connection, text, Scheduler.of(this.deps.runtime)).start()
   }
 }
 

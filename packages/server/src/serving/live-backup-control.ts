@@ -8,9 +8,9 @@ import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import {
   type BackupControl,
-  type DataDescription,
   type RestoreOptions,
   RestoreRefusedError,
+  type RestoreTargetInfo,
   type SnapshotFile,
 } from '../admin/backup-control.ts'
 import type { Replica } from '../persistence/replica.ts'
@@ -22,7 +22,7 @@ const CHUNK_BYTES = 256 * 1024
 const MEMORY_PER_BYTE = 4
 
 /** The result of a restore: the backup's own zxid, and the new zxid of the restored state (`Database.restoredAt`). */
-export interface InstalledBackup {
+export interface RestoreZxids {
   readonly backupZxid: number
   readonly restoredAt: number
 }
@@ -47,7 +47,7 @@ export interface RestoreTarget {
 interface Delivery extends RestoreOptions {
   /** The member to which an operator sent the backup. */
   readonly member: number
-  readonly onInstalled: (installed: InstalledBackup) => void
+  readonly onInstalled: (installed: RestoreZxids) => void
 }
 
 export interface LiveBackupControlDeps {
@@ -68,7 +68,7 @@ export class LiveBackupControl implements BackupControl {
     this.deps = deps
   }
 
-  describe(): DataDescription {
+  describe(): RestoreTargetInfo {
     const { database } = this.deps.replica
     return {
       sessionIds: [...database.sessions.keys()],
@@ -114,7 +114,7 @@ export class LiveBackupControl implements BackupControl {
   }
 
   /** Restores a backup that an operator sent to this server, or to one of its learners. */
-  async restoreHere(chunks: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<InstalledBackup> {
+  async restoreHere(chunks: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<RestoreZxids> {
     if (this.isRestoring) throw new RestoreRefusedError(409, 'another restore is under way: wait until it has finished')
     this.isRestoring = true
     try {
@@ -154,7 +154,7 @@ export class LiveBackupControl implements BackupControl {
   private async restoreAlone(
     chunks: AsyncIterable<Uint8Array>,
     { member, isAnew, ending, skippedEpochs, onInstalled }: Delivery,
-  ): Promise<InstalledBackup> {
+  ): Promise<RestoreZxids> {
     const { replica, runtime, logger, target } = this.deps
     const restorer = replica.newDatabaseToRestore()
     const { database } = restorer
@@ -212,7 +212,7 @@ function refuseLostTtlNodes({ tree, sessions }: Database): void {
  * If the same backup is sent to another member within this time, it counts as a duplicate. A script that sends a backup to every
  * member needs only seconds.
  */
-const TURN_MS_MAX = 5 * 60 * 1000
+const DUPLICATE_RESTORE_WINDOW_MS = 5 * 60 * 1000
 
 /** Identifies a backup by the digest of its tree and some values that the digest does not cover. */
 function nameOfBackup(database: Database, { nodeCount }: SnapshotSummary): string {
@@ -241,7 +241,8 @@ class RestoredBackup {
 
   /** True if this backup is a duplicate of the last restore. A second delivery to the same member is a deliberate new restore. */
   recordIfDuplicate(name: string, database: Database, nowMs: number, member: number): boolean {
-    const isSame = name === this.name && database.restoredAt === this.zxid && nowMs - this.restoredMs <= TURN_MS_MAX
+    const isSame =
+      name === this.name && database.restoredAt === this.zxid && nowMs - this.restoredMs <= DUPLICATE_RESTORE_WINDOW_MS
     if (!isSame || this.members.has(member)) return false
     this.members.add(member)
     return true

@@ -9,8 +9,8 @@ import { isHung } from '@tskeeper/storage/disk/free-bytes'
 
 import { makeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
+import { FourLetterWordWhitelist } from '../config/four-letter-word-whitelist.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import { Whitelist } from '../config/whitelist.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { Replica } from '../persistence/replica.ts'
@@ -21,7 +21,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import type { FutureZxidRefusal } from '../telemetry/future-zxid-refusals.ts'
 import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { OversizedList } from '../telemetry/oversized-lists.ts'
+import type { OversizedChildList } from '../telemetry/oversized-child-lists.ts'
 import type {
   AdminPlace,
   ConnectionView,
@@ -29,13 +29,13 @@ import type {
   EnsembleView,
   ExpiringConnection,
   ExpiryBucket,
-  OpenSystemNodes,
   OutstandingRequestView,
   ServerMode,
   ServerView,
   ServingState,
   SessionExpiryView,
   SnapshotView,
+  UnprotectedSystemNodes,
   WatchTotals,
 } from '../telemetry/server-view.ts'
 import type { ServingStack } from './serving-stack.ts'
@@ -89,7 +89,7 @@ const ROOT_ALIAS_COUNT = 1
 const ROOT_ALIAS_BYTES = 1
 
 export class LiveServerView implements ServerView, MetricReadings {
-  readonly whitelist: Whitelist
+  readonly whitelist: FourLetterWordWhitelist
   servingState: ServingState = 'not serving'
   role: RoleView = STANDALONE
   traceMask: bigint = TRACE_MASK_DEFAULT
@@ -106,7 +106,7 @@ export class LiveServerView implements ServerView, MetricReadings {
 
   constructor(deps: LiveServerViewDeps) {
     this.deps = deps
-    this.whitelist = new Whitelist(deps.config.fourLetterWordWhitelist.join(','), deps.config.isReadOnlyModeEnabled)
+    this.whitelist = new FourLetterWordWhitelist(deps.config.fourLetterWordWhitelist.join(','), deps.config.isReadOnlyModeEnabled)
   }
 
   serve(stack: ServingStack, state: ServingState): void {
@@ -287,7 +287,7 @@ export class LiveServerView implements ServerView, MetricReadings {
     return this.stack?.handshake.refusedZxids.current(this.monotonicMs()) ?? null
   }
 
-  oversizedLists(): OversizedList[] {
+  oversizedLists(): OversizedChildList[] {
     return this.deps.metrics.requests.oversizedLists.current(this.deps.replica.database)
   }
 
@@ -303,7 +303,7 @@ export class LiveServerView implements ServerView, MetricReadings {
     }
   }
 
-  openSystemNodes(): OpenSystemNodes {
+  openSystemNodes(): UnprotectedSystemNodes {
     return findOpenSystemNodes(this.deps.replica.database)
   }
 

@@ -4,7 +4,7 @@ import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { StartOptions } from '../runtime/runtime.ts'
-import type { Sasl } from '../security/sasl/sasl.ts'
+import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import type { PeerTls } from '../security/tls/peer-tls.ts'
 import type { ServerMode } from '../telemetry/server-view.ts'
 import type { SlowRequests } from '../telemetry/tracing/slow-requests.ts'
@@ -44,7 +44,7 @@ export interface RunningServer {
 /** The options of `startServer`, and the objects that must exist before the server is created. */
 export interface ServerDeps extends StartOptions {
   /** Null without a JAAS configuration file. */
-  readonly sasl: Sasl | null
+  readonly sasl: SaslAuthenticators | null
   /** Null if the configuration does not enable the audit log. */
   readonly auditLog: AuditLog | null
   /** Null if the journal is disabled. */

@@ -23,24 +23,24 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClickHouseReadHandler } from '../requests/clickhouse-keeper/clickhouse-read-handler.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
-import { Handshake, type HandshakeDeps } from '../requests/handshake.ts'
+import { SessionHandshakeHandler, type SessionHandshakeHandlerDeps } from '../requests/handshake.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { LongTransactionGate } from '../requests/long-transaction-gate.ts'
 import { ReadHandler } from '../requests/read-handler.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
-import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
+import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../requests/session-leases.ts'
 import { SessionService } from '../requests/session-service.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import { Priority, Scheduler, type SliceHooks, type Task } from '../runtime/scheduler.ts'
+import { Scheduler, type Task, TaskPriority, type TaskSliceHooks } from '../runtime/scheduler.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { type OversizedList, oversizedListWarning } from '../telemetry/oversized-lists.ts'
+import { type OversizedChildList, oversizedChildListWarning } from '../telemetry/oversized-child-lists.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
 import { CommitStage } from '../writes/commit-stage.ts'
-import { SESSION_LOAD } from '../writes/write-load.ts'
-import type { SyncPath, WritePath } from '../writes/write-path.ts'
+import { SESSION_APPLY_COST } from '../writes/write-apply-cost.ts'
+import type { SyncRequestHandler, WritePath } from '../writes/write-path.ts'
 
 export interface ServingStackDeps<Writes extends WritePath> {
   readonly config: ServerConfig
@@ -92,7 +92,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   /** For a member of an ensemble: whether its leader has Keeper's extensions. */
   readonly hasKeeperLeader?: () => boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
-  readonly syncPathOf: ((writes: Writes) => SyncPath) | null
+  readonly syncPathOf: ((writes: Writes) => SyncRequestHandler) | null
   /** Creates the write path, which applies committed transactions with the given stage. */
   readonly makeWritePath: (commits: CommitStage) => Writes
 }
@@ -103,7 +103,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
-  readonly handshake: Handshake
+  readonly handshake: SessionHandshakeHandler
   readonly leases: SessionLeases
   readonly service: ClientService
   readonly local: LocalSessions | null
@@ -116,7 +116,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const audit = deps.auditLog?.follow(database, authentication.schemes) ?? null
     const sessionJournal = deps.journal === null ? null : new SessionJournal(deps.journal, authentication.schemes, clock)
     this.local = deps.local
-    const changing: SliceHooks = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
+    const changing: TaskSliceHooks = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
@@ -156,7 +156,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const leases = new SessionLeases({
       tracker: this.tracker,
       silent: this.silent,
-      grantor: needsLeader ? NO_LEADER : null,
+      grantor: needsLeader ? LEADERLESS_LEASE_GRANTOR : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
       onCurrent: deps.journal === null || deps.isReadOnly ? undefined : recordCurrent,
@@ -164,7 +164,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       timers,
     })
     this.leases = leases
-    const sessionDeps: HandshakeDeps = {
+    const sessionDeps: SessionHandshakeHandlerDeps = {
       leases,
       tracker: this.tracker,
       silent: needsLeader ? this.silent : null,
@@ -179,7 +179,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       journal: sessionJournal,
       throttle: connectionThrottleOf(config, runtime),
       needsLeader,
-      sessionsPerCommit: this.commits.loadMax / SESSION_LOAD,
+      sessionsPerCommit: this.commits.loadMax / SESSION_APPLY_COST,
       memberCount: deps.memberCount,
       connectCount: () => this.commits.connectCount,
       warnings: deps.warnings,
@@ -191,7 +191,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       isFromLostRange: (zxid) => isZxidLostByRestore(database, zxid),
     }
     this.sessions = new SessionService(sessionDeps)
-    this.handshake = new Handshake(sessionDeps, this.sessions)
+    this.handshake = new SessionHandshakeHandler(sessionDeps, this.sessions)
     const { threads } = deps
     if (threads !== null) this.sessions.afterReports = (done) => threads.afterReports(done)
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
@@ -205,8 +205,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       readTraffic,
       incrementalReplies,
       config,
-      (list: OversizedList): void => {
-        if (oversizedLists.record(list, clock.monotonicMs())) logger.warn(oversizedListWarning(list))
+      (list: OversizedChildList): void => {
+        if (oversizedLists.record(list, clock.monotonicMs())) logger.warn(oversizedChildListWarning(list))
       },
     ] as const
     const isKeeperOffered = deps.hasKeeperLeader ?? (() => !deps.isReadOnly)
@@ -293,10 +293,10 @@ function connectionThrottleOf(config: ServerConfig, { clock, random }: Runtime):
 class Cleanup {
   private readonly database: Database
   private readonly scheduler: Scheduler
-  private readonly frame: SliceHooks
+  private readonly frame: TaskSliceHooks
   private task: Task | null = null
 
-  constructor(database: Database, scheduler: Scheduler, frame: SliceHooks) {
+  constructor(database: Database, scheduler: Scheduler, frame: TaskSliceHooks) {
     this.database = database
     this.scheduler = scheduler
     this.frame = frame
@@ -305,7 +305,7 @@ class Cleanup {
   /** Starts the cleanup if there is work and it is not running. */
   wake(): void {
     if (!this.task?.isActive && this.database.isCleanupDue)
-      this.task = this.scheduler.run(this.steps(), Priority.HIGH, this.frame)
+      this.task = this.scheduler.run(this.steps(), TaskPriority.HIGH, this.frame)
   }
 
   private *steps(): Steps {

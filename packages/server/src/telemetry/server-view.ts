@@ -5,7 +5,7 @@
 
 import type { Membership } from '@tskeeper/core'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import type { Whitelist } from '../config/whitelist.ts'
+import type { FourLetterWordWhitelist } from '../config/four-letter-word-whitelist.ts'
 import type { EnvironmentView } from '../runtime/node/system-info.ts'
 import type { MetricReadings } from './metrics/metric-readings.ts'
 import type { ServerMetrics } from './metrics/server-metrics.ts'
@@ -22,7 +22,7 @@ export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 're
  */
 export type LazyList<Item> = Iterable<Item | null>
 
-export interface OpenSystemNodes {
+export interface UnprotectedSystemNodes {
   /** Everyone has all permissions on the root, and may therefore back up and restore. */
   readonly isRootAdministered: boolean
   /**
@@ -42,7 +42,7 @@ export interface AdminPlace {
 
 /** The server's state for admin commands. Cheap values are properties; expensive ones are methods, called only when needed. */
 export interface ServerView {
-  readonly whitelist: Whitelist
+  readonly whitelist: FourLetterWordWhitelist
   readonly servingState: ServingState
   readonly mode: ServerMode
   /** For example `leading - broadcast`; null for a standalone server. */
@@ -71,7 +71,7 @@ export interface ServerView {
   /** The signed 64-bit mask that `stmk` sets and `gtmk` returns. */
   traceMask: bigint
   /** Reports the built-in nodes whose ACLs are open to everyone. */
-  openSystemNodes(): OpenSystemNodes
+  openSystemNodes(): UnprotectedSystemNodes
   /** Clears the counters of each connection, for `crst`. */
   resetConnectionStats(): void
   /** Closes this percentage (0 to 100) of the client connections and returns their number. */

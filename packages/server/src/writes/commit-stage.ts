@@ -18,7 +18,7 @@ import { assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, RESUMPTION_CXID, txnCxid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
-import { Priority, type Scheduler, type SliceHooks, type Task } from '../runtime/scheduler.ts'
+import { type Scheduler, type Task, TaskPriority, type TaskSliceHooks } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { AuditTrail } from './audit/audit-trail.ts'
 import { type ReplyContext, WriteReplies } from './write-replies.ts'
@@ -52,7 +52,7 @@ export interface CommitStageDeps {
   readonly audit: AuditTrail | null
   readonly scheduler: Scheduler
   /** Begins and ends a change of the tree. */
-  readonly frame: SliceHooks
+  readonly frame: TaskSliceHooks
   /** Called when a transaction has left background work for `Database.cleanUp`. */
   readonly onCleanupDue: () => void
   /** Called when a createSession is applied, so that its client can be answered. */
@@ -66,7 +66,7 @@ export interface CommitStageDeps {
 }
 
 export class CommitStage {
-  /** The most work that may be applied in one turn of the event loop: see `writeLoadOf`. */
+  /** The most work that may be applied in one turn of the event loop: see `writeApplyCostOf`. */
   readonly loadMax: number
   /** True from the start of a long transaction until its reply is written. */
   isBusy = false
@@ -104,7 +104,7 @@ export class CommitStage {
     this.expectResults(connection !== null && op === Op.multi, transaction.requestedOps)
     if (inSteps !== null && isLongTransaction(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
-      this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), Priority.HIGH, frame)
+      this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), TaskPriority.HIGH, frame)
       return false
     }
     this.applyAtOnce(transaction)

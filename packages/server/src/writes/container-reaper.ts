@@ -12,11 +12,11 @@ import { type Database, type DataTree, NodeField, NodeSet } from '@tskeeper/core
 import type { Logger } from '@tskeeper/protocol/basics'
 import { ownerTtlMs, utf8Bytes } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../config/server-config.ts'
-import { type EventLoop, Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
+import { type EventLoop, Scheduler, type Task, TaskPriority, type TaskSteps } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** The part of the write pipeline that the reaper uses. */
-export interface ContainerDeletions {
+export interface ContainerDeleteSubmitter {
   /** Deletes the node only if its last change still has the zxid `mzxid`. */
   submitDeleteContainer(path: Uint8Array, mzxid: number, timeMs: number, arrivedMs: number): void
   whenApplied(done: () => void): void
@@ -24,7 +24,7 @@ export interface ContainerDeletions {
 
 export interface ContainerReaperDeps {
   readonly database: Database
-  readonly writes: ContainerDeletions
+  readonly writes: ContainerDeleteSubmitter
   readonly runtime: EventLoop
   readonly logger: Logger
   readonly metrics: Pick<ServerMetrics, 'containerBacklog'>
@@ -71,7 +71,7 @@ export class ContainerReaper {
   }
 
   start(): void {
-    this.task = Scheduler.of(this.deps.runtime).run(this.reap(), Priority.NORMAL)
+    this.task = Scheduler.of(this.deps.runtime).run(this.reap(), TaskPriority.NORMAL)
   }
 
   stop(): void {

@@ -20,8 +20,8 @@ import { AppliedWaiters } from './applied-waiters.ts'
 import type { CommitStage } from './commit-stage.ts'
 import { PendingWriteBuffer } from './pending-write-buffer.ts'
 import { syncReplyOf } from './sync-reply.ts'
-import type { NewSessionInfo, SyncPath, WritePath } from './write-path.ts'
-import { type SentRequest, traceSync } from './write-traces.ts'
+import type { NewSessionInfo, SyncRequestHandler, WritePath } from './write-path.ts'
+import { type RequestSentToLeader, traceSync } from './write-traces.ts'
 
 /** The bytes before a request's record in a packet: long session id, int xid, int opcode. */
 const REQUEST_PREFIX_SIZE = 16
@@ -41,7 +41,7 @@ export interface RequestSender
 }
 
 /** A client's unanswered request. */
-export interface ForwardedRequest extends SentRequest, UnansweredRequest {
+export interface ForwardedRequest extends RequestSentToLeader, UnansweredRequest {
   readonly connection: ClientConnection
   /** The client's identities when the request arrived. */
   readonly identities: readonly Identity[]
@@ -56,9 +56,9 @@ export interface ForwardedRequest extends SentRequest, UnansweredRequest {
   requestedOps: readonly RequestedOp[] | null
 }
 
-type RequestFacts = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
+type ForwardedRequestInfo = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
 
-export class ForwardedRequests implements WritePath, SyncPath {
+export class ForwardedRequests implements WritePath, SyncRequestHandler {
   readonly unanswered: UnansweredRequests<ForwardedRequest> = new UnansweredRequests({
     sendSync: (sessionId) => this.sender?.sendSync(sessionId),
     sendAgain: (request) => this.sendAgain(request),
@@ -161,7 +161,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   /** The request's record, if it has one, is the last one in `records` and begins at `recordAt`. */
   private forwarded(
     connection: ClientConnection,
-    info: RequestFacts,
+    info: ForwardedRequestInfo,
     recordAt: number,
     echo: Uint8Array | null,
     identities: readonly Identity[] = connection.identities,

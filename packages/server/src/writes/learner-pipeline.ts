@@ -15,8 +15,8 @@ import type { ForwardedRequest, ForwardedRequests } from './forwarded-requests.t
 import { type LearnerLatencyMetrics } from './learner-latency-metrics.ts'
 import { LogSyncScheduler } from './log-sync-scheduler.ts'
 import { ReceivedBatch } from './received-batch.ts'
-import { writeLoadOf } from './write-load.ts'
-import { traceForwarded } from './write-traces.ts'
+import { writeApplyCostOf } from './write-apply-cost.ts'
+import { traceForwardedWrite } from './write-traces.ts'
 
 /** The exit status of a server that cannot apply a committed transaction. */
 const EXIT_CANNOT_APPLY = 1
@@ -76,7 +76,7 @@ export class LearnerPipeline {
   private readonly unacknowledged: number[] = []
   private readonly unacknowledgedCreatedMs: number[] = []
   private unacknowledgedFrom = 0
-  /** The work applied since the last pause: see `writeLoadOf`. */
+  /** The work applied since the last pause: see `writeApplyCostOf`. */
   private load = 0
   private readonly transaction = new CommittedTransaction()
   /** The forwarded request that `transaction` answers, if there is one. */
@@ -260,7 +260,7 @@ export class LearnerPipeline {
     const index = this.toApply.index - 1
     const { view } = batch.entries
     const start = batch.starts[index] as number
-    const load = writeLoadOf(txnType(view, start), changeCountOf(database.tree, view, start))
+    const load = writeApplyCostOf(txnType(view, start), changeCountOf(database.tree, view, start))
     // Begin the commit stage first, because `takeAnswered` may reply to syncs and to the reads queued behind them.
     commits.begin(nowMs)
     const request = requests.takeAnswered(view, start)
@@ -327,7 +327,7 @@ export class LearnerPipeline {
     metrics.requests.latency.record(latencyMs)
     metrics.requests.updateLatencyMs.record(latencyMs)
     metrics.requests.propagationLatencyMs.record(latencyMs)
-    if (metrics.slowRequests !== null) traceForwarded(metrics.slowRequests, request, batch, index, nowMs)
+    if (metrics.slowRequests !== null) traceForwardedWrite(metrics.slowRequests, request, batch, index, nowMs)
   }
 
   /** Skips the next transaction, because the tree already contains it. */

@@ -18,8 +18,8 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import { aclApplyCostOf, writeApplyCostOf } from './write-apply-cost.ts'
 import { WriteBatch } from './write-batch.ts'
-import { aclLoadOf, writeLoadOf } from './write-load.ts'
 import type { NewSessionInfo } from './write-path.ts'
 import { type IncrementalPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
@@ -31,7 +31,7 @@ export interface PrepareStageDeps {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly metrics: ServerMetrics
-  /** The most work that may be prepared but not yet applied: see `writeLoadOf`. */
+  /** The most work that may be prepared but not yet applied: see `writeApplyCostOf`. */
   readonly loadMax: number
   /** Called after a write is added to the current batch. */
   readonly onAdded: () => void
@@ -199,8 +199,8 @@ export class PrepareStage {
     const txnStart = start + ENTRY_PREFIX_SIZE
     gathering.add(connection, op, xid, txnStart, entries.position - 1, preparer.lastZxid, arrivedMs, preparer.hints)
     const changeCount = changeCountOf(this.tree, entries.view, txnStart)
-    const aclLoad = aclLoadOf(preparer.takeExpandedAclEntries())
-    const load = isLongWrite ? queue.loadMax : writeLoadOf(op, changeCount) + aclLoad
+    const aclLoad = aclApplyCostOf(preparer.takeExpandedAclEntries())
+    const load = isLongWrite ? queue.loadMax : writeApplyCostOf(op, changeCount) + aclLoad
     gathering.isExclusive = isLongWrite
     gathering.load += load
     queue.load += load

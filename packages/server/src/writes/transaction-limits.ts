@@ -12,7 +12,7 @@ const PACKET_OVERHEAD = 8
 const WARNING_INTERVAL_MS = 10_000
 
 /** The size in bytes of the largest log entry or packet data that a server with this configuration reads. */
-export function readableBytesMax({
+export function logEntryReadLimitBytes({
   juteMaxBuffer,
   juteMaxBufferExtraSize,
 }: Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize'>): number {

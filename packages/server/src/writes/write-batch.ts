@@ -38,7 +38,7 @@ export class WriteBatch {
   syncedMs = -1
   /** The total size of the large requests in the batch. */
   largeRequestBytes = 0
-  /** The work needed to apply the batch: see `writeLoadOf`. */
+  /** The work needed to apply the batch: see `writeApplyCostOf`. */
   load = 0
   /** The batch holds one write that was prepared in steps. No other write is in process, so it may also be applied in steps. */
   isExclusive = false

@@ -43,6 +43,6 @@ export interface WritePath {
  * Handles sync requests in an ensemble. The reply follows all transactions that were proposed before the leader received the
  * sync.
  */
-export interface SyncPath {
+export interface SyncRequestHandler {
   submitSync(connection: ClientConnection, request: RequestCursor): void
 }

@@ -6,10 +6,10 @@
 // - A leader's log is too far behind those of its followers.
 
 import { assert, Ring, type Steps, type TransactionPreparer } from '@tskeeper/core'
-import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
+import { type Scheduler, type Task, TaskPriority } from '../runtime/scheduler.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 
-/** The total load of the short writes to prepare in one step: see `writeLoadOf`. */
+/** The total load of the short writes to prepare in one step: see `writeApplyCostOf`. */
 const LOAD_PER_STEP = 128
 
 export interface WaitingWrite {
@@ -36,7 +36,7 @@ export interface IncrementalPreparation {
 }
 
 export class WriteQueue {
-  /** The total work of the writes that are prepared but not applied: see `writeLoadOf`. */
+  /** The total work of the writes that are prepared but not applied: see `writeApplyCostOf`. */
   load = 0
   readonly loadMax: number
   largeBytes = 0
@@ -102,7 +102,7 @@ export class WriteQueue {
   }
 
   private wake(): void {
-    if (!this.task?.isActive && this.next() !== null) this.task = this.scheduler.run(this.prepareAll(), Priority.HIGH)
+    if (!this.task?.isActive && this.next() !== null) this.task = this.scheduler.run(this.prepareAll(), TaskPriority.HIGH)
   }
 
   /** Returns the first write if it may be prepared now, or else null. */

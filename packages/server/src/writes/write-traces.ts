@@ -6,13 +6,13 @@
 
 import { txnErrorCodeOf, txnPathOf } from '@tskeeper/storage/log/transaction-fields'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { SlowRequest, SlowRequests, StageEnd } from '../telemetry/tracing/slow-requests.ts'
+import type { RequestStageEnd, SlowRequest, SlowRequests } from '../telemetry/tracing/slow-requests.ts'
 import type { ReceivedBatch } from './received-batch.ts'
 import type { WriteBatch } from './write-batch.ts'
 import type { ReplyContext } from './write-replies.ts'
 
 /** A request that a learner has sent to its leader. */
-export interface SentRequest extends ReplyContext {
+export interface RequestSentToLeader extends ReplyContext {
   readonly connection: ClientConnection
   /** The monotonic time at which the request was forwarded; 0 unless requests are traced. */
   readonly sentMs: number
@@ -38,7 +38,7 @@ export function traceBatch(
 ): void {
   for (let i = 0; i < batch.count; i++) {
     if (!slow.wants(doneMs - (batch.arrivedMs[i] as number))) continue
-    const stages: StageEnd[] = [['queue', batch.startedMs]]
+    const stages: RequestStageEnd[] = [['queue', batch.startedMs]]
     if (batch.syncedMs >= 0) stages.push(['log', batch.syncedMs])
     stages.push([awaited, committedMs], ['apply', doneMs])
     const client = batch.connections[i]?.socket ?? null
@@ -48,9 +48,9 @@ export function traceBatch(
 }
 
 /** Traces a forwarded write if it was slow. Its transaction is at `index` in the batch. */
-export function traceForwarded(
+export function traceForwardedWrite(
   slow: SlowRequests,
-  request: SentRequest,
+  request: RequestSentToLeader,
   batch: ReceivedBatch,
   index: number,
   committedMs: number,
@@ -58,7 +58,7 @@ export function traceForwarded(
   const { op, xid, arrivedMs, sentMs, connection } = request
   const doneMs = slow.clock.monotonicMs()
   if (!slow.wants(doneMs - arrivedMs)) return
-  const stages: StageEnd[] = [
+  const stages: RequestStageEnd[] = [
     ['queue', sentMs],
     ['leader', batch.receivedMs],
     ['quorum', committedMs],
@@ -68,9 +68,13 @@ export function traceForwarded(
 }
 
 /** Traces a forwarded sync if it was slow. */
-export function traceSync(slow: SlowRequests, { op, xid, arrivedMs, sentMs, connection }: SentRequest, nowMs: number): void {
+export function traceSync(
+  slow: SlowRequests,
+  { op, xid, arrivedMs, sentMs, connection }: RequestSentToLeader,
+  nowMs: number,
+): void {
   if (!slow.wants(nowMs - arrivedMs)) return
-  const stages: StageEnd[] = [
+  const stages: RequestStageEnd[] = [
     ['queue', sentMs],
     ['leader', nowMs],
   ]

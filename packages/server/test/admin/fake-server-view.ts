@@ -1,6 +1,6 @@
 import { parseMembershipText } from '@tskeeper/core'
 import { type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
-import { Whitelist } from '../../src/config/whitelist.ts'
+import { FourLetterWordWhitelist } from '../../src/config/four-letter-word-whitelist.ts'
 import type { EnvironmentView } from '../../src/runtime/node/system-info.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import type {
@@ -28,7 +28,7 @@ export class FakeServerView implements ServerView {
   instanceId = 'one-start'
   adminEndpoint: ServerView['adminEndpoint'] = { port: 8080, schemes: ['http'], path: '/commands' }
   openSystemNodes = () => ({ isRootAdministered: true, changeable: ['/', '/zookeeper', '/zookeeper/quota'] })
-  whitelist: Whitelist = new Whitelist('*', false)
+  whitelist: FourLetterWordWhitelist = new FourLetterWordWhitelist('*', false)
   servingState: ServingState = 'serving'
   mode: ServerMode = 'standalone'
   peerState: string | null = null

@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { FourLetterWord } from '../../src/admin/four-letter-word-definition.ts'
 import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord, WORDS } from '../../src/admin/four-letter-words.ts'
+import { FourLetterWordWhitelist } from '../../src/config/four-letter-word-whitelist.ts'
 import { SERVER_VERSION, VERSION_TEXT } from '../../src/config/version.ts'
-import { Whitelist } from '../../src/config/whitelist.ts'
 import { recordTraffic } from '../telemetry/metrics/record-traffic.ts'
 import { FakeServerView, fakeConnection, fakeEnsemble, fullReplyText, requestingConnection } from './fake-server-view.ts'
 
@@ -34,7 +34,7 @@ test('a word is recognised as a signed and as an unsigned number', () => {
 
 test('a word that is not in the whitelist gets a refusal that names it and ends with a newline', () => {
   const view = new FakeServerView()
-  view.whitelist = new Whitelist(null, false)
+  view.whitelist = new FourLetterWordWhitelist(null, false)
   expect(ask(view, 'wchp')).toBe('wchp is not executed because it is not in the whitelist.\n')
   expect(ask(view, 'reqs')).toBe('reqs is not executed because it is not in the whitelist.\n')
   expect(ask(view, 'srvr')).toContain('Zookeeper version: ')
@@ -42,14 +42,14 @@ test('a word that is not in the whitelist gets a refusal that names it and ends 
 
 test('a word that is not in the whitelist gets the refusal even while the server is not serving', () => {
   const view = new FakeServerView()
-  view.whitelist = new Whitelist(null, false)
+  view.whitelist = new FourLetterWordWhitelist(null, false)
   view.servingState = 'not serving'
   expect(ask(view, 'stat')).toBe('stat is not executed because it is not in the whitelist.\n')
 })
 
 test('the interrupt bytes of telnet get an empty reply, regardless of the whitelist', () => {
   const view = new FakeServerView()
-  view.whitelist = new Whitelist(null, false)
+  view.whitelist = new FourLetterWordWhitelist(null, false)
   expect(executeFourLetterWord(found(0xfff4fffd), view, NOTHING, EVERY_PATH)).toBe('')
 })
 
@@ -105,7 +105,7 @@ test('crst and srst change nothing if they are refused or the server is not serv
   ask(view, 'srst')
   ask(view, 'crst')
   view.servingState = 'serving'
-  view.whitelist = new Whitelist(null, false)
+  view.whitelist = new FourLetterWordWhitelist(null, false)
   ask(view, 'srst')
   ask(view, 'crst')
   expect(view.metrics.connections.packetsReceived).toBe(5)
@@ -148,7 +148,7 @@ test('stmk with fewer than eight bytes changes nothing and gets an empty reply',
 test('the server waits for extra bytes only for an allowed stmk', () => {
   const view = new FakeServerView()
   for (const word of WORDS) if (word.name !== 'stmk') expect(argumentByteCount(word, view), word.name).toBe(0)
-  view.whitelist = new Whitelist(null, false)
+  view.whitelist = new FourLetterWordWhitelist(null, false)
   expect(argumentByteCount(found(codeOf('stmk')), view)).toBe(0)
 })
 

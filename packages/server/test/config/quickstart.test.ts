@@ -2,10 +2,10 @@ import { writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { readQuickstart } from '../../src/config/quickstart.ts'
+import { quickstartConfigFromArgs } from '../../src/config/quickstart.ts'
 
 function read(words: readonly string[], disk = new MemoryDisk(), logger = new RecordingLogger()): string | undefined {
-  return readQuickstart(words, { disk, logger, workingDirectory: '/home', properties: new Map() })?.dataDir
+  return quickstartConfigFromArgs(words, { disk, logger, workingDirectory: '/home', properties: new Map() })?.dataDir
 }
 
 test.each([

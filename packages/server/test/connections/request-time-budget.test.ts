@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { ReadPause } from '../../src/connections/listener/read-pause.ts'
+import { SocketPauseState } from '../../src/connections/listener/socket-pause-state.ts'
 import { RequestTimeBudget } from '../../src/connections/request-time-budget.ts'
-import { Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
+import { Scheduler, TaskPriority, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 /** Each request comes from another connection, and takes 1 ms. */
 function setUp(wait: 'enqueue' | 'resumeLater' = 'enqueue') {
@@ -20,7 +20,7 @@ function setUp(wait: 'enqueue' | 'resumeLater' = 'enqueue') {
       }
       share.begin({}, clock.monotonicMs(), chunkBytes)
       if (!share.isTurnFull) continueInput()
-      else if (wait === 'enqueue') share.enqueue({ continueInput }, new ReadPause())
+      else if (wait === 'enqueue') share.enqueue({ continueInput }, new SocketPauseState())
       else share.resumeLater(continueInput)
     }
   }
@@ -52,7 +52,7 @@ test.each(['enqueue', 'resumeLater'] as const)('a task of high priority does not
       yield
     }
   }
-  scheduler.run(endless(), Priority.HIGH)
+  scheduler.run(endless(), TaskPriority.HIGH)
   receive(100)
   expect([servedInTurn(), servedInTurn()]).toEqual([12, 12])
 })

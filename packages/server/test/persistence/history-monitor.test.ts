@@ -16,7 +16,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { DIRECTORY } from '../../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
 import type { Replica } from '../../src/persistence/replica.ts'
-import type { HistoryReadings } from '../../src/telemetry/metrics/metric-readings.ts'
+import type { RestorableTimeRange } from '../../src/telemetry/metrics/metric-readings.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { EPOCH, openReplica } from '../replica-fixtures.ts'
 
@@ -90,7 +90,7 @@ class Life {
     this.replica?.snapshots.stop()
   }
 
-  report(): HistoryReadings {
+  report(): RestorableTimeRange {
     this.clock.steadyMs += 60_000
     this.replica?.history.read()
     this.disk.completeSyncs()

@@ -14,7 +14,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { afterEach, expect, test, vi } from 'vitest'
 import { IncrementalMultiRead } from '../../src/requests/incremental-multi-read.ts'
-import { Priority, Scheduler } from '../../src/runtime/scheduler.ts'
+import { Scheduler, TaskPriority } from '../../src/runtime/scheduler.ts'
 import { bareRequest, createRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
 
 const QUOTA = '/zookeeper/quota/a'
@@ -82,7 +82,7 @@ function writeAcl(out: ByteWriter, perms: number): void {
 function hurryTransactions(): void {
   const run = Reflect.get(Scheduler.prototype, 'run')
   vi.spyOn(Scheduler.prototype, 'run').mockImplementation(function (this: Scheduler, steps, priority, frame) {
-    return run.call(this, priority === Priority.HIGH ? inOneStep(steps as Steps) : steps, priority, frame)
+    return run.call(this, priority === TaskPriority.HIGH ? inOneStep(steps as Steps) : steps, priority, frame)
   })
 }
 

@@ -1,7 +1,7 @@
 import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { NO_LEADER, SessionLeases } from '../../src/requests/session-leases.ts'
+import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../../src/requests/session-leases.ts'
 
 test('a member without a leader and without clients accumulates no renewals', () => {
   const timers = new ManualTimers()
@@ -10,7 +10,7 @@ test('a member without a leader and without clients accumulates no renewals', ()
   const leases = new SessionLeases({
     tracker: new SessionTracker(2000),
     silent,
-    grantor: NO_LEADER,
+    grantor: LEADERLESS_LEASE_GRANTOR,
     loggedTimeouts: new Map([[1n, 4000]]),
     intervalMs: 500,
     clock: new ManualClock(),

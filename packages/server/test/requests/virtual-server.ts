@@ -11,7 +11,7 @@ import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { configFromProperties } from '../../src/config/load-config.ts'
 import { IoThread, type IoThreadData } from '../../src/connections/threads/io-thread.ts'
-import type { MainMessage } from '../../src/connections/threads/thread-messages.ts'
+import type { ToIoThreadMessage } from '../../src/connections/threads/thread-messages.ts'
 import { WriteBudget } from '../../src/requests/write-budget.ts'
 import type {
   ConnectionAttempt,
@@ -245,7 +245,7 @@ export class VirtualServer {
     const { time } = this
     const engine = { nowMs: () => time.monotonicMs(), collectSoon: () => {} }
     const launch: ThreadLauncher['launch'] = (_program, data, receive) => {
-      const inbox: MainMessage[] = []
+      const inbox: ToIoThreadMessage[] = []
       const front = new IoThread({
         ...(data as IoThreadData),
         engine,
@@ -268,7 +268,7 @@ export class VirtualServer {
       }
       return {
         post(message): void {
-          inbox.push(message as MainMessage)
+          inbox.push(message as ToIoThreadMessage)
           if (inbox.at(-1)?.kind === 'listen' || inbox.at(-1)?.kind === 'close') queueMicrotask(takeAll)
           else time.soon(takeOne)
         },

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { ConnectionStatistics } from '../../src/connections/listener/connection-statistics.ts'
 import { WriteBudget } from '../../src/requests/write-budget.ts'
 import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
-import { LargestWrite, WritePipelineStats } from '../../src/telemetry/metrics/write-pipeline-stats.ts'
+import { LargestWriteTracker, WritePipelineStats } from '../../src/telemetry/metrics/write-pipeline-stats.ts'
 import { fakeMemoryMeter, MIB } from '../fake-memory.ts'
 import { createRequest, existsRequest, readRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
 
@@ -286,7 +286,7 @@ test.each(['busy', 'other'] as const)(
 
 test('a client is disconnected if a write that its server could not foresee makes its unsent replies huge', async () => {
   // As with a write of another member, whose proposal has not arrived yet.
-  const entered = vi.spyOn(LargestWrite.prototype, 'entered').mockReturnValue()
+  const entered = vi.spyOn(LargestWriteTracker.prototype, 'entered').mockReturnValue()
   onTestFinished(() => entered.mockRestore())
   const { busy, other, commit } = await stalled()
   other.send(...writes(1, 1_000_000))

@@ -1,9 +1,9 @@
 import { YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { ActionQueue, DEFAULT_SCHEDULER_LIMITS, Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
+import { ActionQueue, DEFAULT_SCHEDULER_LIMITS, Scheduler, TaskPriority, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
-const { HIGH, NORMAL, LOW } = Priority
+const { HIGH, NORMAL, LOW } = TaskPriority
 
 /** A scheduler with a budget of 3 ms and 5 steps per turn. */
 function setUp() {

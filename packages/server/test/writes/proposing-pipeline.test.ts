@@ -18,7 +18,7 @@ import { FixedRandom, ManualClock, ManualTimers } from '../../../protocol/test/b
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
-import { LearnerRequests } from '../../src/roles/quorum/leader/learner-requests.ts'
+import { LearnerRequestHandler } from '../../src/roles/quorum/leader/learner-requests.ts'
 import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
@@ -50,7 +50,7 @@ class Workbench {
   readonly disk = new MemoryDisk()
   readonly commits: CommitStage
   readonly pipeline: ProposingPipeline
-  readonly requests: LearnerRequests
+  readonly requests: LearnerRequestHandler
   changeBeganMs = 0
   /** Called while a batch is being proposed. */
   onProposed: () => void = () => {}
@@ -113,7 +113,7 @@ class Workbench {
       onCommitted: () => this.events.push('committed'),
       onFailure: (error) => this.events.push(`failed: ${error.message}`),
     })
-    this.requests = new LearnerRequests({
+    this.requests = new LearnerRequestHandler({
       pipeline: this.pipeline,
       tracker: this.tracker,
       clock,

@@ -14,7 +14,7 @@ import {
 import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
-import { Heartbeats, LookingVoterTracker } from '@tskeeper/server/internals'
+import { HeartbeatTimer, LookingVoterTracker } from '@tskeeper/server/internals'
 import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './safety-checker.ts'
@@ -29,7 +29,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   readonly localHistory: LocalHistoryView
   readonly leader: Leader<SimulatedLink>
   readonly leaderTransfer: LeaderTransfer<SimulatedLink, null>
-  readonly heartbeats: Heartbeats
+  readonly heartbeats: HeartbeatTimer
   acceptsWrites = false
   private readonly host: RoleHost
   private readonly fastHeartbeats: FastHeartbeats<SimulatedLink>
@@ -65,7 +65,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       },
       this,
     )
-    this.heartbeats = new Heartbeats({ runtime, journal: null }, this.leader.heartbeatMs, () => {
+    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.leader.heartbeatMs, () => {
       if (this.leader.awaitsApproval && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })

@@ -17,7 +17,7 @@ import {
   writeLearnerInfo,
 } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
-import { Heartbeats, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
+import { HeartbeatTimer, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
 import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
 import type { RoleHost } from './shared-context.ts'
@@ -25,7 +25,7 @@ import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-
 
 export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   readonly configs: ProposedConfigs
-  readonly heartbeats: Heartbeats
+  readonly heartbeats: HeartbeatTimer
   /** The tree is a snapshot that is not on disk yet. */
   isUnstored = false
   private readonly host: RoleHost
@@ -85,7 +85,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
       },
       this,
     )
-    this.heartbeats = new Heartbeats({ runtime, journal: null }, this.learner.heartbeatMs, () => this.learner.heartbeat())
+    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.learner.heartbeatMs, () => this.learner.heartbeat())
   }
 
   get isWaiting(): boolean {

@@ -17,7 +17,13 @@ import {
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, QuorumPortGuard } from '@tskeeper/server/internals'
+import {
+  ElectionService,
+  EnsembleMembership,
+  electionSettingsOf,
+  JoinStatusReporter,
+  QuorumPortBindMonitor,
+} from '@tskeeper/server/internals'
 import { type Disk, historyContains, type Transaction } from './history.ts'
 import { SimulatedLeaderRole } from './leader-role.ts'
 import { SimulatedLearnerRole } from './learner-role.ts'
@@ -55,12 +61,12 @@ export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
   readonly membership: EnsembleMembership
   readonly election: ElectionService
   readonly replacements: MemberReplacements = new MemberReplacements((id) => this.shared.replacementIn(this.replica.tree, id))
-  readonly joinState: JoinState
+  readonly joinState: JoinStatusReporter
   readonly lifecycle: MemberLifecycle
   readonly restore: MemberRuntimeState['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
   readonly pauseMs = 0
   readonly lastSyncMs = 0
-  readonly port: QuorumPortGuard
+  readonly port: QuorumPortBindMonitor
   refusedTruncation: LeaderJoinAttempt | null = null
   visibleTree: Transaction | null = null
   role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
@@ -82,7 +88,7 @@ export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
     const found = { hasDatabase: true, awaitsLeader: disk.isEmptied, hasReplayed: false }
     this.lifecycle = new MemberLifecycle({ serverId: id, config: this.config, random: runtime.random, found }, this, this)
     this.membership = this.makeMembership()
-    this.port = new QuorumPortGuard({
+    this.port = new QuorumPortBindMonitor({
       runtime,
       logger,
       serverId: id,
@@ -90,7 +96,7 @@ export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
       configuration: () => this.membership.committed,
       onFree: () => this.lifecycle.standForElection(),
     })
-    this.joinState = new JoinState({
+    this.joinState = new JoinStatusReporter({
       timers: runtime.timers,
       logger,
       dataDir: this.config.dataDir,

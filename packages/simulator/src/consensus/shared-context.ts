@@ -3,7 +3,7 @@
 import type { LeaderJoinAttempt, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import type { ElectionService, EnsembleMembership, QuorumPortGuard } from '@tskeeper/server/internals'
+import type { ElectionService, EnsembleMembership, QuorumPortBindMonitor } from '@tskeeper/server/internals'
 import type { Disk, Transaction, Transactions } from './history.ts'
 import type { Replica } from './replica.ts'
 import type { SafetyChecker } from './safety-checker.ts'
@@ -56,7 +56,7 @@ export interface RoleHost {
   readonly election: ElectionService
   readonly replacements: MemberReplacements
   readonly lifecycle: MemberLifecycle
-  readonly port: QuorumPortGuard
+  readonly port: QuorumPortBindMonitor
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can still be connected only if that tree is unchanged. */
   readonly visibleTree: Transaction | null

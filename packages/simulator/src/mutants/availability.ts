@@ -2,7 +2,7 @@
 
 import { type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle, ReplacedDiskFence } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
-import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
+import { PauseReason, SocketPauseState } from '@tskeeper/server/internal/connections/listener/socket-pause-state'
 import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
 import { SessionHolder } from '../workload/session-holder.ts'
 import { DATA_DIRECTORY } from '../world/server-node.ts'
@@ -64,10 +64,10 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'replies-hide-pings',
     'a server reads no ping while replies back up',
-    ReadPause,
+    SocketPauseState,
     'apply',
     (original) =>
-      function (this: ReadPause, socket: NetworkConnection, inputBytes: number) {
+      function (this: SocketPauseState, socket: NetworkConnection, inputBytes: number) {
         original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes)
       },
   ),

@@ -1,16 +1,16 @@
 // Bugs in writing and using `diskRecord`, which states the transactions that a disk must hold.
 
-import { DiskIntegrity, DiskRecordWriter, LearnerRole, SyncSender, TxnLogScan } from '@tskeeper/server/internals'
+import { DiskIntegrityMonitor, DiskRecordWriter, LearnerRole, LearnerSyncSender, TxnLogScan } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'floor-is-ignored',
     'a start does not compare the files with the floor of the record',
-    DiskIntegrity,
+    DiskIntegrityMonitor,
     'load',
     (original) =>
-      function (this: DiskIntegrity, ...args: unknown[]): unknown {
+      function (this: DiskIntegrityMonitor, ...args: unknown[]): unknown {
         const { current } = this.record
         this.record['record'] = current && { ...current, floor: 0 }
         return original.apply(this, args)
@@ -19,7 +19,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'log-ends-are-ignored',
     'a leader sends logs of which one has lost its end',
-    SyncSender,
+    LearnerSyncSender,
     'isVouchedFor',
     (original) =>
       function* (this: object, ...args: unknown[]) {
@@ -51,10 +51,10 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'late-repair-keeps-log',
     'a repair that cannot begin a new log at once never does',
-    DiskIntegrity,
+    DiskIntegrityMonitor,
     'leaveLog',
     (original) =>
-      function (this: DiskIntegrity, log: unknown, repair: { zxid: number }): boolean {
+      function (this: DiskIntegrityMonitor, log: unknown, repair: { zxid: number }): boolean {
         if (original.call(this, log, repair) === false) repair.zxid = this.record.loggedZxid
         return true
       },

@@ -1,7 +1,7 @@
 // Bugs that show when a backup is restored after the loss of an ensemble.
 
 import { Database, EpochSkip, Leader, lastEpochSkippedByRestore, type MemberRuntimeState } from '@tskeeper/core'
-import { Handshake } from '@tskeeper/server/internals'
+import { SessionHandshakeHandler } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const DISASTER_MUTANTS: readonly Mutant[] = [
@@ -25,10 +25,10 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   mutant(
     'lost-range-resumes',
     'a session continues although its client has seen writes that the restore has lost',
-    Handshake,
+    SessionHandshakeHandler,
     'connect',
     (original) =>
-      function (this: { readonly deps: object }, ...args: Parameters<Handshake['connect']>): void {
+      function (this: { readonly deps: object }, ...args: Parameters<SessionHandshakeHandler['connect']>): void {
         Object.assign(this.deps, { isFromLostRange: () => false })
         original.apply(this, args)
       },

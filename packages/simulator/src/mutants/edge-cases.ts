@@ -4,11 +4,11 @@ import { Database, makeQuorumVerifier, NodeField } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import {
   ContainerReaper,
-  Handshake,
   ObserverMasterService,
   OpenLog,
   ProposingPipeline,
   ReadHandler,
+  SessionHandshakeHandler,
   SessionService,
   TxnLog,
 } from '@tskeeper/server/internals'
@@ -150,7 +150,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
 function makeUpReads(): () => void {
   const connections = new WeakSet<object>()
   const undoConnect = patchMethod(
-    Handshake,
+    SessionHandshakeHandler,
     'connect',
     (original) =>
       function (this: { readonly deps: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {

@@ -2,12 +2,12 @@
 
 import { FastHeartbeats, FastLeaderElection } from '@tskeeper/core'
 import {
+  DnsCachingNetwork,
   ElectionLinks,
   ElectionListener,
   LeaderLivenessCheck,
   LeaderRole,
-  QuorumPortGuard,
-  ResolvingNetwork,
+  QuorumPortBindMonitor,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -69,7 +69,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'forgets-addresses',
     'every connection between members needs the name server',
-    ResolvingNetwork,
+    DnsCachingNetwork,
     'resolve',
     (original) =>
       function (this: { readonly names: Map<string, unknown> }, ...call: never[]): unknown {
@@ -85,7 +85,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   ),
   // The member and the other voters each have a protection against this bug, so disable both protections.
   without('elected-without-port', 'a member that cannot listen is elected again and again', [
-    [QuorumPortGuard, 'failed'],
+    [QuorumPortBindMonitor, 'failed'],
     ...PASSING_OVER,
   ]),
 ]

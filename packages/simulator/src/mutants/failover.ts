@@ -5,9 +5,9 @@ import {
   ClientConnection,
   ClientFrontend,
   ForwardedRequests,
-  Handshake,
   LeaderRole,
   Replica,
+  SessionHandshakeHandler,
   SessionLeases,
 } from '@tskeeper/server/internals'
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
@@ -127,7 +127,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'abandoned-connection-writes',
     'a member keeps a connection that its session has left',
-    Handshake,
+    SessionHandshakeHandler,
     'resumptionApplied',
     () => () => null,
   ),

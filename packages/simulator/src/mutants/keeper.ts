@@ -2,7 +2,7 @@
 
 import { ClickHouseKeeperPreparer, TransactionPreparer } from '@tskeeper/core'
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { ContentWalk, ReadHandler } from '@tskeeper/server/internals'
+import { PointInTimeDataWalk, ReadHandler } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const KEEPER_MUTANTS: readonly Mutant[] = [
@@ -36,7 +36,13 @@ export const KEEPER_MUTANTS: readonly Mutant[] = [
     'requestedOps',
     () => () => null,
   ),
-  mutant('list-shows-later-child', 'a sliced list shows later changes of a child', ContentWalk, 'nodeChanging', () => () => {}),
+  mutant(
+    'list-shows-later-child',
+    'a sliced list shows later changes of a child',
+    PointInTimeDataWalk,
+    'nodeChanging',
+    () => () => {},
+  ),
   mutant(
     'parts-ignore-children',
     'a sliced multiRead does not answer a list early when a child changes',

@@ -2,7 +2,7 @@
 
 import { DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { DiskIntegrity } from '@tskeeper/server/internals'
+import { DiskIntegrityMonitor } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -29,11 +29,11 @@ const STALE_PZXID = mutant(
 
 function refuseMismatches(): () => void {
   return patchMethod(
-    DiskIntegrity,
+    DiskIntegrityMonitor,
     'load',
     (original) =>
-      async function (this: DiskIntegrity, ...args: unknown[]): Promise<unknown> {
-        const recovery = await (original.apply(this, args) as ReturnType<DiskIntegrity['load']>)
+      async function (this: DiskIntegrityMonitor, ...args: unknown[]): Promise<unknown> {
+        const recovery = await (original.apply(this, args) as ReturnType<DiskIntegrityMonitor['load']>)
         if (this['inspected'].member === null && recovery.database.isDigestDifferent) throw new Error('the digests do not match')
         return recovery
       },

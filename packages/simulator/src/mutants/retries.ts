@@ -3,7 +3,7 @@
 import type { TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
 import { WriteOutcomes } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
-import { Handshake } from '@tskeeper/server/internals'
+import { SessionHandshakeHandler } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { Machine } from '../world/machine.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
@@ -53,7 +53,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
   mutant(
     'old-connection-stays',
     "a learner keeps a session's old connection open while it asks the leader about the session",
-    Handshake,
+    SessionHandshakeHandler,
     'requestRevalidation',
     (original) =>
       function (this: object, ...call: never[]): void {
@@ -77,7 +77,7 @@ function whileReplaced(owner: object, name: string, method: (...call: never[]) =
 /** Makes servers resume a session without waiting for its old writes, because that wait would hide a missing fence. */
 function resumeAtOnce(): () => void {
   return patchMethod(
-    Handshake,
+    SessionHandshakeHandler,
     'attachSession',
     (original) =>
       function (this: { readonly deps: { readonly writes: object } }, ...call: never[]): void {

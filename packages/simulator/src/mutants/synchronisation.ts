@@ -1,7 +1,7 @@
 // Bugs in the synchronisation of a learner with its leader.
 
 import { type LearnerHistory, LearnerSync } from '@tskeeper/core'
-import { LeaderRole, LearnerRole, MemoryGuard, Replica, SnapshotService, SyncSender } from '@tskeeper/server/internals'
+import { LeaderRole, LearnerRole, LearnerSyncSender, MemoryGuard, Replica, SnapshotService } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LearnerRoleFields {
@@ -53,7 +53,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         return true
       },
   ),
-  mutant('diff-one-short', 'the last transaction of a DIFF is left out', SyncSender, 'committed', (original) => {
+  mutant('diff-one-short', 'the last transaction of a DIFF is left out', LearnerSyncSender, 'committed', (original) => {
     type Call = readonly [zxid: number, bytes: Uint8Array, start: number, end: number]
     return function (this: object & { readonly window: { readonly maxCommitted: number | null } }, ...call: Call): void {
       if (call[0] !== this.window.maxCommitted) original.apply(this, call)

@@ -2,7 +2,7 @@
 
 import { type ByteArea, byteAreaOf, CrossThreadTreeReader, type MemoryLayoutChange } from '@tskeeper/core'
 import type { Timers } from '@tskeeper/server'
-import { ClientConnection, IoConnection, IoThread, ReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
+import { ClientConnection, IoConnection, IoThread, IoThreadReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { hasSmallChunks } from '../run/small-limits.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -78,7 +78,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'thread-grant-too-wide',
     'a cached permission for one ACL is also used for the next',
-    ReadPermit,
+    IoThreadReadPermit,
     'grant',
     (original) =>
       function (this: object, aclId: number): void {

@@ -2,7 +2,7 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import type { Network, Thread, ThreadLauncher, Timers } from '@tskeeper/server'
-import { IoThread, type IoThreadData, type MainMessage, Scheduler } from '@tskeeper/server/internals'
+import { IoThread, type IoThreadData, Scheduler, type ToIoThreadMessage } from '@tskeeper/server/internals'
 import type { Machine } from './machine.ts'
 import type { VirtualNetwork } from './virtual-network.ts'
 
@@ -28,7 +28,7 @@ export class VirtualThreads implements ThreadLauncher {
   }
 
   launch(_program: URL, data: unknown, receive: (message: unknown) => void): Thread {
-    const toThread = new MessageQueue(this.timers, this.random, (message) => thread.receive(message as MainMessage))
+    const toThread = new MessageQueue(this.timers, this.random, (message) => thread.receive(message as ToIoThreadMessage))
     const clock = { nowMs: () => this.machine.wallMs(), monotonicMs: this.engine.nowMs }
     const toMain = new MessageQueue(this.machine, this.random, receive)
     const thread: IoThread = new IoThread({
@@ -38,7 +38,7 @@ export class VirtualThreads implements ThreadLauncher {
       scheduler: Scheduler.of({ clock, timers: this.timers }, this.machine.world.limits),
       engine: this.engine,
       toMain: { post: (message) => toMain.post(message) },
-      nextMessage: () => toThread.next() as MainMessage | null,
+      nextMessage: () => toThread.next() as ToIoThreadMessage | null,
     })
     return { post: (message) => toThread.post(message), stop: () => thread.stop() }
   }

@@ -29,10 +29,10 @@ export interface Outcome {
   readonly stderr: string
 }
 
-import { loadRouteCode } from '../../../server/src/admin/http/routes.ts'
+import { preloadRouteModules } from '../../../server/src/admin/http/routes.ts'
 
 // Virtual time would not wait for a server that reads its code from the real disk.
-await loadRouteCode(true)
+await preloadRouteModules(true)
 
 type Http = NonNullable<Runtime['http']>
 

@@ -2,7 +2,7 @@
 // that is not on the disk.
 
 import { Op, QuorumPacketType } from '@tskeeper/protocol/server'
-import { DiskIntegrity } from '@tskeeper/server/internals'
+import { DiskIntegrityMonitor } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../../src/probe/patch-method.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
@@ -85,7 +85,7 @@ test('a member that cannot read its files when a role begins exits with the reas
   await peers.until(() => peers.says('LOOKING'))
   await peers.world.runUntil(peers.world.nowMs + 100)
   // Only a member that knows of no snapshot looks for one.
-  onTestFinished(patchMethod(DiskIntegrity, 'snapshot', () => () => null))
+  onTestFinished(patchMethod(DiskIntegrityMonitor, 'snapshot', () => () => null))
   peers.node.disk.disk.failNext({ operation: 'list', code: 'EIO' })
   peers.answer = follow(1)
   await untilEnded(peers)

@@ -5,13 +5,13 @@ import type { HttpResponse } from '../../runtime/http.ts'
 import type { HistoryQueryGate } from '../history-query-gate.ts'
 import type { AdminContext } from '../http/admin-context.ts'
 import type { PasswordThrottle } from '../password-throttle.ts'
-import type { ConsoleAccess } from './console-access.ts'
+import type { ConsoleServerDeps } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
 import { Refused } from './refused-error.ts'
 import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
 
-export interface ConsoleDeps extends ConsoleAccess, Omit<AdminContext, 'console' | 'data' | 'memory'> {
+export interface ConsoleDeps extends ConsoleServerDeps, Omit<AdminContext, 'console' | 'data' | 'memory'> {
   readonly historyQueryGate: HistoryQueryGate
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
   readonly passwordThrottle: PasswordThrottle

@@ -8,12 +8,12 @@ import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Random } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { MetricSeries } from '../../telemetry/metrics/metric-series.ts'
-import type { RecentLog } from '../recent-log.ts'
+import type { RecentLog } from '../recent-log-buffer.ts'
 
 const SECRET_BYTES = 24
 
 /** The parts of the server that the console needs in addition to the `AdminContext`. */
-export interface ConsoleAccess {
+export interface ConsoleServerDeps {
   /** `console.password`, or a token generated at startup. */
   readonly password: string
   readonly authentication: Authentication

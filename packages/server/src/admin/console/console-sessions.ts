@@ -12,7 +12,7 @@ import { makeSecret } from './console-access.ts'
 /** Beyond this number, the least recently used session is ended. */
 const SESSIONS_MAX = 64
 /** A session expires after this long without a request. */
-export const IDLE_MS_MAX: number = 12 * 60 * 60 * 1000
+export const CONSOLE_SESSION_IDLE_MS_MAX: number = 12 * 60 * 60 * 1000
 
 export interface ConsoleSession {
   readonly id: string
@@ -78,7 +78,7 @@ export class ConsoleSessions {
 
   /** Ends the session and returns true if it has been idle for too long. */
   endIfIdle(session: ConsoleSession): boolean {
-    const isIdle = this.clock.monotonicMs() - session.lastSeenMs > IDLE_MS_MAX
+    const isIdle = this.clock.monotonicMs() - session.lastSeenMs > CONSOLE_SESSION_IDLE_MS_MAX
     if (isIdle) this.end(session)
     return isIdle
   }

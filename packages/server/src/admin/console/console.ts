@@ -12,12 +12,12 @@ import { EditHandlers } from './edit-handlers.ts'
 import { embeddedPage } from './embedded-page.ts'
 import { historyHandlers } from './history/history-handlers.ts'
 import { restoreHandlers } from './history/restore-handlers.ts'
-import { leaderHandlers } from './leader-handlers.ts'
+import { leaderHandlers } from './leader-transfer-handlers.ts'
 import { MemberQueryClient } from './members/member-query-client.ts'
 import { MemberRpc } from './members/member-rpc.ts'
 import { describeOperatorSession, type OperatorSessionDeps, operatorSessionHandlers } from './operator-session-handlers.ts'
 import { Refused } from './refused-error.ts'
-import { bodyString, readBody } from './request-body.ts'
+import { bodyStringField, readBody } from './request-body.ts'
 import { jsonResponse, response, textResponse } from './responses.ts'
 import { serverHandlers } from './server-handlers.ts'
 import { SignIn } from './sign-in.ts'
@@ -93,7 +93,7 @@ export class Console {
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
     const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
     if (name === 'POST sign-in') {
-      const begun = await this.entrance.signIn(request, bodyString(body, 'password'))
+      const begun = await this.entrance.signIn(request, bodyStringField(body, 'password'))
       return jsonResponse(200, describeOperatorSession(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
     }
     // Look the session up again, because it may have ended while the body was being read.

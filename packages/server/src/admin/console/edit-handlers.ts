@@ -14,7 +14,7 @@ import {
   readOnlyCallOf,
 } from './api-call.ts'
 import { Refused } from './refused-error.ts'
-import { bodyBytesOf, bodyNumber, bodyString, checkedPath, type RequestBody } from './request-body.ts'
+import { bodyBase64Field, bodyIntegerField, bodyStringField, checkedPath, type RequestBody } from './request-body.ts'
 import { requireLogin, treeReaderFor } from './tree-access.ts'
 import { type EditAuthor, type ExpectedNode, TreeEditor } from './tree-editor.ts'
 import type { TreeReader } from './tree-reader.ts'
@@ -38,10 +38,10 @@ export class EditHandlers {
   readonly calls: ApiHandlers = {
     'POST create': this.edit(async (editor, { body }): Promise<CreateNodeReply> => {
       const flags = body['isSequential'] === true ? CreateMode.persistentSequential : CreateMode.persistent
-      return { path: await this.editor.create(editor, pathIn(body), bodyBytesOf(body, 'data'), flags) }
+      return { path: await this.editor.create(editor, pathIn(body), bodyBase64Field(body, 'data'), flags) }
     }),
     'POST set-data': this.edit((editor, { body }) =>
-      this.editor.setData(editor, pathIn(body), bodyBytesOf(body, 'data'), seenIn(body)),
+      this.editor.setData(editor, pathIn(body), bodyBase64Field(body, 'data'), seenIn(body)),
     ),
     'POST set-acl': this.edit((editor, call) =>
       this.editor.setAcl(editor, pathIn(call.body), this.aclOf(call), seenIn(call.body)),
@@ -52,7 +52,7 @@ export class EditHandlers {
       return this.editor.forecastDeletion(reader, pathParameter(call.query))
     }),
     'POST delete': this.edit((editor, { body }, reader) =>
-      this.editor.delete(editor, reader, pathIn(body), { count: bodyNumber(body, 'count'), ...seenIn(body) }),
+      this.editor.delete(editor, reader, pathIn(body), { count: bodyIntegerField(body, 'count'), ...seenIn(body) }),
     ),
   }
 
@@ -84,9 +84,9 @@ export class EditHandlers {
     return entries.map((value: unknown) => {
       if (typeof value !== 'object' || value === null) throw new Refused('bad request', 'Each ACL entry must be an object.')
       const entry = value as RequestBody
-      const scheme = bodyString(entry, 'scheme')
-      const id = bodyString(entry, 'id')
-      const { perms } = parsePerms(bodyString(entry, 'permissions'))
+      const scheme = bodyStringField(entry, 'scheme')
+      const id = bodyStringField(entry, 'id')
+      const { perms } = parsePerms(bodyStringField(entry, 'permissions'))
       if (typeof entry['password'] !== 'string') return { scheme, id, perms }
       const data = utf8Bytes(`${id}:${entry['password']}`)
       const presented = this.deps.authentication.authenticate(scheme, data, { remoteAddress })
@@ -98,9 +98,12 @@ export class EditHandlers {
 }
 
 function pathIn(body: RequestBody): string {
-  return checkedPath(bodyString(body, 'path'))
+  return checkedPath(bodyStringField(body, 'path'))
 }
 
 function seenIn(body: RequestBody): ExpectedNode {
-  return { version: bodyNumber(body, 'version'), czxid: body['czxid'] === undefined ? null : bodyNumber(body, 'czxid') }
+  return {
+    version: bodyIntegerField(body, 'version'),
+    czxid: body['czxid'] === undefined ? null : bodyIntegerField(body, 'czxid'),
+  }
 }

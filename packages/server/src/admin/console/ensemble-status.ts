@@ -114,7 +114,8 @@ async function queryMember(view: ServerView, ensemble: EnsembleView, member: Mem
   const reply = await queryOther(endpoint, outside)
   // A TLS port times out or disconnects on a four-letter word. If this server's `server.N` line names its TLS port, the other members'
   // lines probably do too.
-  const mayBeTls = reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SILENCES['ECONNRESET']
+  const mayBeTls =
+    reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SOCKET_ERROR_TEXTS['ECONNRESET']
   if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
     const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. ${TLS_ADVICE}`
     return { member, address, state: 'unknown', problem, report: null }
@@ -152,7 +153,7 @@ async function queryOther(endpoint: PortAddress, outside: SurveyRuntime): Promis
 }
 
 /** Readable descriptions of the most common socket errors. */
-const SILENCES: Readonly<Record<string, string>> = {
+const SOCKET_ERROR_TEXTS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nobody listens at its client port',
   ECONNRESET: 'it closed the connection',
   EHOSTUNREACH: 'there is no route to its host',
@@ -163,7 +164,7 @@ const SILENCES: Readonly<Record<string, string>> = {
 function whySilent(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const code = 'code' in error && typeof error.code === 'string' ? error.code : ''
-  return SILENCES[code] ?? error.message
+  return SOCKET_ERROR_TEXTS[code] ?? error.message
 }
 
 function querySelf(view: ServerView): ProbeResult {

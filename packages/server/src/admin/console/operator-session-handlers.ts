@@ -7,7 +7,7 @@ import { type ApiCall, type ApiHandlers, type ConsoleDeps, jsonHandler } from '.
 import type { ConsoleSession } from './console-sessions.ts'
 import type { EditHandlers } from './edit-handlers.ts'
 import { Refused } from './refused-error.ts'
-import { bodyString } from './request-body.ts'
+import { bodyStringField } from './request-body.ts'
 import type { TokenSigner } from './token-signer.ts'
 
 const IDENTITIES_MAX = 16
@@ -51,8 +51,8 @@ export function describeOperatorSession(deps: OperatorSessionDeps, consoleSessio
 }
 
 function addUser(deps: OperatorSessionDeps, call: ApiCall): VisitReply {
-  const user = bodyString(call.body, 'user')
-  const password = bodyString(call.body, 'password')
+  const user = bodyStringField(call.body, 'user')
+  const password = bodyStringField(call.body, 'password')
   const { remoteAddress, consoleSession } = call
   const credentials = `${user}:${password}`
   if (credentials.length > CREDENTIALS_LENGTH_MAX)

@@ -28,21 +28,21 @@ export async function readBody(request: HttpRequest, lengthMax: number): Promise
   throw new Refused('bad request', 'The body is not a JSON object.')
 }
 
-export function bodyString(body: RequestBody, name: string): string {
+export function bodyStringField(body: RequestBody, name: string): string {
   const value = body[name]
   if (typeof value !== 'string') throw new Refused('bad request', `${name} is missing.`)
   return value
 }
 
-export function bodyNumber(body: RequestBody, name: string): number {
+export function bodyIntegerField(body: RequestBody, name: string): number {
   const value = body[name]
   if (typeof value !== 'number' || !Number.isInteger(value)) throw new Refused('bad request', `${name} is missing.`)
   return value
 }
 
 /** Reads a base64 field. */
-export function bodyBytesOf(body: RequestBody, name: string): Uint8Array {
-  return Buffer.from(bodyString(body, name), 'base64')
+export function bodyBase64Field(body: RequestBody, name: string): Uint8Array {
+  return Buffer.from(bodyStringField(body, name), 'base64')
 }
 
 export function checkedPath(path: string): string {

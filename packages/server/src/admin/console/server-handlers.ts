@@ -3,7 +3,7 @@
 import type { MemberReplies } from './api.ts'
 import { type ApiHandlers, type ConsoleDeps, jsonHandler, readOnlyCallOf } from './api-call.ts'
 import { describeConfiguration } from './configuration-view.ts'
-import { LiveFeed } from './live-feed.ts'
+import { LiveFeed } from './live-metrics-feed.ts'
 import { LOCAL_QUERY_HANDLERS } from './members/local-query-handlers.ts'
 import type { MemberQueryClient } from './members/member-query-client.ts'
 import { Refused } from './refused-error.ts'

@@ -93,7 +93,7 @@ export async function describeSession(
   }
 }
 
-export function findAddresses(deps: SessionListDeps, ids: readonly string[]): SessionAddresses {
+export function findSessionAddresses(deps: SessionListDeps, ids: readonly string[]): SessionAddresses {
   const wanted = new Set(ids.map(parseId))
   const rows = gatherRows(deps).filter(({ id }) => wanted.has(id))
   return Object.fromEntries(rows.map((row) => [hexText(row.id), addressOf(row).replace(/^\//, '') || null]))
@@ -104,7 +104,7 @@ function parseId(text: string): bigint | null {
 }
 
 /** Returns a function that maps a watcher to its session id. */
-export function sessionOfWatcher(connections: Iterable<ClientConnection>): (watcher: Watcher) => bigint | null {
+export function makeWatcherSessionLookup(connections: Iterable<ClientConnection>): (watcher: Watcher) => bigint | null {
   const sessions = new Map<Watcher, bigint | null>()
   for (const connection of connections) sessions.set(connection, connection.session?.id ?? null)
   return (watcher) => sessions.get(watcher) ?? null

@@ -4,7 +4,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { HttpRequest } from '../../runtime/http.ts'
 import { PasswordThrottle } from '../password-throttle.ts'
 import type { ConsoleDeps } from './api-call.ts'
-import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-sessions.ts'
+import { CONSOLE_SESSION_IDLE_MS_MAX, type ConsoleSession, ConsoleSessions } from './console-sessions.ts'
 import { Refused } from './refused-error.ts'
 import type { TokenSigner } from './token-signer.ts'
 
@@ -40,7 +40,7 @@ export class SignIn {
     const [id = ''] = cookie.split('~')
     const known = this.consoleSessions.find(id)
     if (known !== null || this.signer === null || cookie === '') return known
-    const signedToken = await this.signer.read('session', cookie.slice(id.length + 1), IDLE_MS_MAX)
+    const signedToken = await this.signer.read('session', cookie.slice(id.length + 1), CONSOLE_SESSION_IDLE_MS_MAX)
     if (this.wrongCookies.refusalOf(request.remoteAddress) !== null) return null
     if (signedToken === null) this.wrongCookies.record(request.remoteAddress)
     // Only sessions from before the restart can be resumed. A newer session that is not in memory has ended.

@@ -4,14 +4,14 @@
 import type { Database } from '@tskeeper/core'
 import { AddWatchMode, ErrorCode, EventType, Op, parentPath, writeAddWatchRequest } from '@tskeeper/protocol/server'
 import type { Clock, Timers } from '../../runtime/runtime.ts'
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import type { ChangeKind, ChangesEvent, TreeChange } from './api.ts'
 import { type AcceptClient, InnerConnectionLost, InProcessClient, type InProcessClientOwner } from './in-process-client.ts'
 
 export interface SubtreeFeedDeps {
   readonly acceptClient: AcceptClient
   readonly database: () => Database
-  readonly access: Access
+  readonly access: CallerPermissions
   readonly clock: Clock
   readonly timers: Timers
 }

@@ -1,9 +1,9 @@
 // Access to the tree with an operator's permissions.
 
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import type { ConsoleDeps, ReadOnlyCall } from './api-call.ts'
 import { Refused } from './refused-error.ts'
-import { sessionOfWatcher } from './session-list.ts'
+import { makeWatcherSessionLookup } from './session-list.ts'
 import { TreeReader } from './tree-reader.ts'
 
 export function treeReaderFor(deps: ConsoleDeps, { identities, remoteAddress }: ReadOnlyCall): TreeReader {
@@ -13,18 +13,18 @@ export function treeReaderFor(deps: ConsoleDeps, { identities, remoteAddress }: 
   return new TreeReader({
     database: database(),
     access: accessControl.of(identities, remoteAddress),
-    sessionOf: sessionOfWatcher(connections()),
+    sessionOf: makeWatcherSessionLookup(connections()),
   })
 }
 
-export function requireLogin({ missingLogin }: Access): void {
+export function requireLogin({ missingLogin }: CallerPermissions): void {
   if (missingLogin === null) return
   const who = missingLogin === 'x509' ? 'the super user' : 'such a user or the super user'
   throw new Refused('not allowed', `Clients of this server must log in with ${missingLogin}. Add ${who} under "Reading as".`)
 }
 
 /** Finds a node. Throws `Refused` if it does not exist or the operator may not read it. */
-export function findReadable(tree: TreeReader, path: string): number {
+export function requireReadableNode(tree: TreeReader, path: string): number {
   requireLogin(tree.access)
   const node = tree.find(path)
   if (node === 0) throw noSuchNode(path)

@@ -15,7 +15,7 @@ import { describeRecipe } from './recipe-view.ts'
 import { Refused } from './refused-error.ts'
 import { eventStreamResponse, response } from './responses.ts'
 import { streamSubtreeChanges } from './subtree-feed.ts'
-import { findReadable, noSuchNode, requireLogin, treeReaderFor } from './tree-access.ts'
+import { noSuchNode, requireLogin, requireReadableNode, treeReaderFor } from './tree-access.ts'
 import { exportTree } from './tree-export.ts'
 import { searchTree } from './tree-search.ts'
 
@@ -42,13 +42,13 @@ async function readChildren(deps: ConsoleDeps, call: ApiCall): Promise<ChildrenR
   const { query } = call
   const tree = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(query)
-  const node = findReadable(tree, path)
+  const node = requireReadableNode(tree, path)
   const limit = Math.min(integerOrDefault(query.get('limit'), CHILDREN_MAX), CHILDREN_MAX)
   const request = { after: query.get('after') ?? '', filter: query.get('filter') ?? '', limit }
   const page = await tree.children(node, request, () => deps.scheduler.pause())
   if (page === null) throw noSuchNode(path)
   // Check read access again, because the ACL may have changed while the listing yielded.
-  findReadable(tree, path)
+  requireReadableNode(tree, path)
   const children = page.names.flatMap((name) => tree.child(path, name) ?? [])
   const wanted = query.get('wanted') ?? ''
   return {
@@ -64,13 +64,13 @@ function readNode(deps: ConsoleDeps, call: ApiCall): NodeReply {
   const { query } = call
   const tree = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(query)
-  return tree.node(path, findReadable(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
+  return tree.node(path, requireReadableNode(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
 function readRecipe(deps: ConsoleDeps, call: ApiCall): Promise<RecipeReply> {
   const reader = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(call.query)
-  findReadable(reader, path)
+  requireReadableNode(reader, path)
   const walking = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended: call.ended }
   return describeRecipe(path, deps.runtime.clock.nowMs(), walking)
 }
@@ -96,7 +96,7 @@ function openSubtreeFeed(deps: ConsoleDeps, call: ApiCall): HttpResponse {
   const { identities } = call.consoleSession
   const path = pathParameter(query)
   const tree = treeReaderFor(deps, readOnlyCallOf(call))
-  findReadable(tree, path)
+  requireReadableNode(tree, path)
   const body = streamSubtreeChanges(path, { identities, remoteAddress }, ended, {
     acceptClient,
     database,
@@ -110,7 +110,7 @@ function download(deps: ConsoleDeps, call: ApiCall): HttpResponse {
   const { query, ended } = call
   const reader = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(query)
-  findReadable(reader, path)
+  requireReadableNode(reader, path)
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/[^\w.-]/g, '_') || 'tree'
   const body = exportTree(path, { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended })
   return response(200, 'application/jsonl', body, { 'Content-Disposition': `attachment; filename="${name}.jsonl"` })

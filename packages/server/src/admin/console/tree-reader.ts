@@ -12,7 +12,7 @@ import {
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { type Acl, childPath, formatPerms, ownerTtlMs, Perm, parentPath, ReservedPath } from '@tskeeper/protocol/server'
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import type {
   AclEntryView,
   ChildView,
@@ -29,13 +29,13 @@ import { Refused } from './refused-error.ts'
 
 export interface TreeReaderDeps {
   readonly database: Database
-  readonly access: Access
+  readonly access: CallerPermissions
   /** Returns a watcher's session id; null if its connection has no session yet. */
   readonly sessionOf: (watcher: Watcher) => bigint | null
 }
 
 export class TreeReader {
-  readonly access: Access
+  readonly access: CallerPermissions
   private readonly deps: TreeReaderDeps
 
   constructor(deps: TreeReaderDeps) {

@@ -3,7 +3,7 @@
 import { bareHexText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
 import type { EnvironmentView } from '../../runtime/node/system-info.ts'
-import { entryText, monitorEntries } from '../../telemetry/metrics/mntr-entries.ts'
+import { formatMntrValue, mntrEntries } from '../../telemetry/metrics/mntr-entries.ts'
 import { defineFourLetterWord, type FourLetterWord, NOT_SERVING_TEXT } from '../four-letter-word-definition.ts'
 
 const NOT_AVAILABLE = '<NA>'
@@ -123,8 +123,8 @@ export const isro: FourLetterWord = defineFourLetterWord(
  */
 export const mntr: FourLetterWord = defineFourLetterWord('mntr', 'all metrics', (view) => {
   const { mode, peerState, observerMasterId, metrics, readings } = view
-  const entries = monitorEntries({ version: VERSION_TEXT, mode, peerState, observerMasterId, metrics, readings })
-  return entries.map((entry) => `zk_${entry.name}\t${entryText(entry)}\n`).join('')
+  const entries = mntrEntries({ version: VERSION_TEXT, mode, peerState, observerMasterId, metrics, readings })
+  return entries.map((entry) => `zk_${entry.name}\t${formatMntrValue(entry)}\n`).join('')
 })
 
 /**

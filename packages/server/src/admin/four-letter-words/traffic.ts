@@ -3,7 +3,7 @@
 import { remoteAddressText } from '@tskeeper/core'
 import { bareHexText, hexText, shownText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
-import { doubleText } from '../../telemetry/metrics/number-format.ts'
+import { formatMetricDouble } from '../../telemetry/metrics/number-format.ts'
 import type { ConnectionSessionView, ConnectionView, OutstandingRequestView, ServerView } from '../../telemetry/server-view.ts'
 import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
 import { opcodeAbbreviation } from '../opcode-abbreviations.ts'
@@ -63,7 +63,7 @@ function versionLines(view: ServerView): string[] {
 function stateLines(view: ServerView): string[] {
   const { latency } = view.metrics.requests
   const lines = [
-    `Latency min/avg/max: ${Math.floor(latency.minimumMs)}/${doubleText(latency.averageMs)}/${Math.ceil(latency.maxMs)}`,
+    `Latency min/avg/max: ${Math.floor(latency.minimumMs)}/${formatMetricDouble(latency.averageMs)}/${Math.ceil(latency.maxMs)}`,
     `Received: ${view.metrics.connections.packetsReceived}`,
     `Sent: ${view.metrics.connections.packetsSent}`,
     `Connections: ${view.readings.aliveConnectionCount}`,

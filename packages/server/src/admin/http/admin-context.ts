@@ -3,10 +3,10 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
-import type { AccessControl } from '../../security/auth/access.ts'
+import type { AccessControl } from '../../security/auth/access-control.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
 import type { BackupControl } from '../backup-control.ts'
-import type { ConsoleAccess } from '../console/console-access.ts'
+import type { ConsoleServerDeps } from '../console/console-access.ts'
 import type { MoveLeader } from '../leader-control.ts'
 import type { LoadMeter } from '../load-meter.ts'
 
@@ -17,7 +17,7 @@ export interface AdminContext {
   readonly logger: Logger
   readonly view: ServerView
   /** Null if the console is disabled. */
-  readonly console: ConsoleAccess | null
+  readonly console: ConsoleServerDeps | null
   readonly data: BackupControl
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null

@@ -11,7 +11,7 @@ import { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { HttpPortKind } from '../../security/tls/http-tls.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Router, type RouteTable } from './router.ts'
-import { adminRoutes, loadRouteCode, metricsRoutes } from './routes.ts'
+import { adminRoutes, metricsRoutes, preloadRouteModules } from './routes.ts'
 
 const EXIT_UNEXPECTED = 1
 const EXIT_ADMIN_SERVER = 4
@@ -117,16 +117,16 @@ export class AdminPorts {
     routes: RouteTable,
   ): Promise<HttpListener | null> {
     const { runtime, logger, view } = this.context
-    const [{ httpTls }, { CertificateMonitor }, { CertificateReloader }] = await Promise.all([
+    const [{ httpTls }, { CertificateExpiryMonitor }, { CertificateReloader }] = await Promise.all([
       import('../../security/tls/http-tls.ts'),
-      import('../../security/tls/certificate-monitor.ts'),
+      import('../../security/tls/certificate-expiry-monitor.ts'),
       import('../../security/tls/certificate-reloader.ts'),
     ])
     const warnings = new RateLimitedWarnings(logger, runtime.timers)
     const https = httpTls(use, settings, runtime.disk, warnings)
     const network = await this.listen(address, port, https, routes)
     if (network === null) return null
-    const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })
+    const watch = new CertificateExpiryMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })
     watch.watch(https.options)
     const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
     renewal.start()
@@ -139,7 +139,7 @@ export class AdminPorts {
   private async listen(address: string, port: number, tls: HttpTls | null, routes: RouteTable): Promise<HttpListener | null> {
     const { config, runtime, logger, memory } = this.context
     if (runtime.http === undefined) return null
-    await loadRouteCode(this.context.console !== null)
+    await preloadRouteModules(this.context.console !== null)
     const router = new Router(routes)
     const onError = ({ method, path }: { method: string; path: string }, error: unknown): void =>
       logger.error(`${method} ${path} failed`, { error })

@@ -1,7 +1,7 @@
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import { SlicedText } from '../../runtime/sliced-text.ts'
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import type { AdminContext } from './admin-context.ts'
 import { type JsonValue, jsonChunks, jsonText, type LazyJsonValue } from './json-format.ts'
 import type { RateLimit } from './rate-limit.ts'
@@ -34,7 +34,7 @@ export interface Command {
    * Runs before authorisation. Returns a response that refuses every caller, for example when the ACLs may be outdated, or null.
    */
   refuseAll?(context: CommandContext): HttpResponse | null
-  answer(context: CommandContext, request: HttpRequest, access: Access): LazyCommandFields | Promise<HttpResponse>
+  answer(context: CommandContext, request: HttpRequest, access: CallerPermissions): LazyCommandFields | Promise<HttpResponse>
 }
 
 /** Defines a `GET` command that answers synchronously. */
@@ -42,7 +42,7 @@ export function defineCommand(
   name: string,
   aliases: readonly string[],
   summary: string,
-  answer: (context: CommandContext, request: HttpRequest, access: Access) => LazyCommandFields,
+  answer: (context: CommandContext, request: HttpRequest, access: CallerPermissions) => LazyCommandFields,
   options: { readonly isAlwaysReady?: boolean } = {},
 ): Command {
   return { name, aliases, summary, isAlwaysReady: options.isAlwaysReady ?? false, takesPost: false, answer }

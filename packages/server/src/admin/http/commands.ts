@@ -4,9 +4,6 @@ import type { HttpHandler, HttpResponse } from '../../runtime/http.ts'
 import { NOT_SERVING_TEXT } from '../four-letter-word-definition.ts'
 import type { AdminContext } from './admin-context.ts'
 import { type Command, commandFailure, streamedCommandResponse } from './command.ts'
-import { dump, hash, lastSnapshot, watches, watchesByPath, watchSummary } from './commands/data-commands.ts'
-import { diagnosis } from './commands/diagnosis.ts'
-import { isReadOnly, leader, observerConnectionStatReset, observers, votingView, zabState } from './commands/ensemble-commands.ts'
 import {
   configuration,
   dirs,
@@ -17,9 +14,19 @@ import {
   ruok,
   setTraceMask,
   systemProperties,
-} from './commands/machine-commands.ts'
+} from './commands/config-and-status-commands.ts'
+import { dump, hash, lastSnapshot, watches, watchesByPath, watchSummary } from './commands/data-commands.ts'
+import { diagnosis } from './commands/diagnosis.ts'
+import {
+  isReadOnlyCommand,
+  leader,
+  observerConnectionStatReset,
+  observers,
+  votingView,
+  zabState,
+} from './commands/ensemble-commands.ts'
 import { moveLeader } from './commands/move-leader.ts'
-import { openNodes } from './commands/open-nodes.ts'
+import { openAclNodesCommand } from './commands/open-acl-nodes.ts'
 import { shedConnections } from './commands/shed-connections.ts'
 import { restore, snapshot } from './commands/snapshot-commands.ts'
 import { top } from './commands/top.ts'
@@ -29,7 +36,7 @@ import { RateLimit } from './rate-limit.ts'
 import { errorPage } from './router.ts'
 
 /** All commands in alphabetical order, each with the rule that says who may send it. */
-export const COMMAND_RULES: ReadonlyMap<Command, AccessRule> = new Map([
+export const COMMAND_ACCESS_RULES: ReadonlyMap<Command, AccessRule> = new Map([
   [configuration, 'open'],
   [connectionStatReset, 'open'],
   [connections, 'open'],
@@ -40,14 +47,14 @@ export const COMMAND_RULES: ReadonlyMap<Command, AccessRule> = new Map([
   [getTraceMask, 'open'],
   [hash, 'open'],
   [initialConfiguration, 'open'],
-  [isReadOnly, 'public'],
+  [isReadOnlyCommand, 'public'],
   [lastSnapshot, 'open'],
   [leader, 'open'],
   [monitor, 'public'],
   [moveLeader, 'administrator'],
   [observerConnectionStatReset, 'open'],
   [observers, 'open'],
-  [openNodes, 'filtered'],
+  [openAclNodesCommand, 'filtered'],
   [ready, 'public'],
   [restore, 'administrator'],
   [ruok, 'public'],
@@ -66,10 +73,10 @@ export const COMMAND_RULES: ReadonlyMap<Command, AccessRule> = new Map([
   [zabState, 'open'],
 ])
 
-export const COMMANDS: readonly Command[] = [...COMMAND_RULES.keys()]
+export const COMMANDS: readonly Command[] = [...COMMAND_ACCESS_RULES.keys()]
 
 const commandsByName: ReadonlyMap<string, { readonly command: Command; readonly rule: AccessRule }> = new Map(
-  [...COMMAND_RULES].flatMap(([command, rule]) =>
+  [...COMMAND_ACCESS_RULES].flatMap(([command, rule]) =>
     [command.name, ...command.aliases].map((name) => [name, { command, rule }] as const),
   ),
 )

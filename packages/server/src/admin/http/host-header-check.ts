@@ -4,7 +4,7 @@
 import { isIpv4, type Membership } from '@tskeeper/core'
 import type { HttpRequest } from '../../runtime/http.ts'
 
-export interface HostRules {
+export interface AllowedHosts {
   /** The machine's host name. */
   readonly hostName: string
   /** Additional names from the configuration, such as that of a reverse proxy. `*` allows every name. */
@@ -13,7 +13,7 @@ export interface HostRules {
 }
 
 /** Whether the header `Host` names this server. */
-export function isAllowedHost(header: string, { hostName, names, membership }: HostRules): boolean {
+export function isAllowedHost(header: string, { hostName, names, membership }: AllowedHosts): boolean {
   const host = hostOf(header).toLowerCase()
   if (host.startsWith('[') || isIpv4(host) || host === 'localhost' || host.endsWith('.localhost')) return true
   if (names.some((name) => name === '*' || name.toLowerCase() === host)) return true

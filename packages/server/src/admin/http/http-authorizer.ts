@@ -3,7 +3,7 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { HttpRequest } from '../../runtime/http.ts'
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import { PasswordThrottle } from '../password-throttle.ts'
 import type { AdminContext } from './admin-context.ts'
 import { isAllowedHost, isFromBrowser, isSameOrigin } from './host-header-check.ts'
@@ -44,7 +44,7 @@ export class HttpAuthorizer {
     this.wrongOptionalPasswords = new PasswordThrottle(context.runtime.clock)
   }
 
-  admit(request: HttpRequest, rule: AccessRule): Access | AccessDenial {
+  admit(request: HttpRequest, rule: AccessRule): CallerPermissions | AccessDenial {
     const refusal = this.refusalOfSender(request, rule)
     if (refusal !== null) return refusal
     switch (rule) {
@@ -85,14 +85,14 @@ export class HttpAuthorizer {
   }
 
   /** Ignores a failed login. Scripts and proxies may send unrelated credentials to these commands, and must keep working. */
-  private logInIfPossible(request: HttpRequest): Access {
+  private logInIfPossible(request: HttpRequest): CallerPermissions {
     const address = clientAddress(request, this.context)
     const header = loginsIn(request)
     const proven = /^(digest|sasl) /.test(header) ? this.identitiesIn(header, address, this.wrongOptionalPasswords) : []
     return this.accessOf('error' in proven ? [] : proven, address)
   }
 
-  private logIn(request: HttpRequest, rule: 'reader' | 'administrator'): Access | AccessDenial {
+  private logIn(request: HttpRequest, rule: 'reader' | 'administrator'): CallerPermissions | AccessDenial {
     const { accessControl } = this.context
     const address = clientAddress(request, this.context)
     const header = loginsIn(request)
@@ -110,7 +110,7 @@ export class HttpAuthorizer {
       : { status: 401, error: loginAdvice(access.missingLogin) }
   }
 
-  private accessOf(proven: readonly Identity[], address: string): Access {
+  private accessOf(proven: readonly Identity[], address: string): CallerPermissions {
     const { accessControl } = this.context
     return accessControl.of([...proven, ...(accessControl.logIn('ip', null, address) ?? [])], address)
   }

@@ -9,16 +9,16 @@
 //     }
 
 import { shownText } from '@tskeeper/protocol/basics'
-import { doubleText } from '../../telemetry/metrics/number-format.ts'
+import { formatMetricDouble } from '../../telemetry/metrics/number-format.ts'
 
-/** A `number` is an integer; use `Double` for fractions. 64-bit integers are bigints and are printed exactly. */
-export type JsonValue = null | boolean | string | number | bigint | Double | readonly JsonValue[] | JsonObject
+/** A `number` is an integer; use `JsonDouble` for fractions. 64-bit integers are bigints and are printed exactly. */
+export type JsonValue = null | boolean | string | number | bigint | JsonDouble | readonly JsonValue[] | JsonObject
 
 /** Use a `Map` if keys may look like integers, because a plain object would reorder them. */
 export type JsonObject = { readonly [name: string]: JsonValue } | ReadonlyMap<string, JsonValue>
 
 /** A number that is always printed with a decimal point: `0.0`. */
-export class Double {
+export class JsonDouble {
   readonly value: number
 
   constructor(value: number) {
@@ -98,7 +98,7 @@ function textOf(value: JsonValue, lineStart: string): string {
 /** `lineStart` is the newline and indentation before the object's closing brace. Arrays add no indentation. */
 function write(parts: string[], value: JsonValue, lineStart: string): void {
   if (value === null || typeof value !== 'object') parts.push(typeof value === 'string' ? quoted(value) : String(value))
-  else if (value instanceof Double) parts.push(doubleText(value.value))
+  else if (value instanceof JsonDouble) parts.push(formatMetricDouble(value.value))
   else if (isArray(value)) writeArray(parts, value, lineStart)
   else writeObject(parts, value, lineStart)
 }

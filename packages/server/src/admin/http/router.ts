@@ -1,12 +1,12 @@
 // Routes admin requests by path prefix. Each handler is created on its first request.
 
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
-import type { Access } from '../../security/auth/access.ts'
+import type { CallerPermissions } from '../../security/auth/access-control.ts'
 import { commandFailure } from './command.ts'
 import type { AccessRule, HttpAuthorizer } from './http-authorizer.ts'
 
 /** Gets only requests that the route's rule admits. May throw like an `HttpHandler`. */
-export type RouteHandler = (request: HttpRequest, access: Access) => HttpResponse | Promise<HttpResponse>
+export type RouteHandler = (request: HttpRequest, access: CallerPermissions) => HttpResponse | Promise<HttpResponse>
 
 /** A route receives every request for its prefix and for the paths below it. */
 export interface Route {

@@ -50,7 +50,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
  * Imports all route modules in advance. Importing them while serving would delay heartbeats, and an import that fails for lack of
  * file descriptors cannot be retried.
  */
-export async function loadRouteCode(hasConsole: boolean): Promise<void> {
+export async function preloadRouteModules(hasConsole: boolean): Promise<void> {
   await import('./commands.ts')
   await import('./history-route.ts')
   await import('./metrics-page.ts')

@@ -2,7 +2,7 @@
 // connection passes the events of its socket to a `ConnectionService`, which handles the requests.
 //
 // The service handles requests in place, in the chunk from the socket. A request that has to wait is copied: `input` keeps bytes that the
-// service has not handled, `queue` keeps reads behind an unfinished write. `ReadPause` bounds `input`, so a slow client costs
+// service has not handled, `queue` keeps reads behind an unfinished write. `SocketPauseState` bounds `input`, so a slow client costs
 // `READ_AHEAD_BYTES`, one chunk, one frame and one buffer of replies.
 
 import type { Identity, Session, Watcher } from '@tskeeper/core'
@@ -15,9 +15,9 @@ import { ClientOutput, OutputSlot } from './client-output.ts'
 import type { ConnectionList } from './connection-list.ts'
 import { ConnectionStatistics } from './connection-statistics.ts'
 import { InputBuffer } from './input-buffer.ts'
-import { type OutputPauseReason, PauseReason, ReadPause } from './read-pause.ts'
 import type { ReplyFlusher } from './reply-flusher.ts'
 import { RequestQueue } from './request-queue.ts'
+import { type OutputPauseReason, PauseReason, SocketPauseState } from './socket-pause-state.ts'
 
 /** The states of a client connection, in lifecycle order. */
 export const ConnectionState = {
@@ -105,7 +105,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The service is handling the frames in `input`, and removes them only afterwards. */
   isHandlingInput = false
   /** The reasons for which the socket is paused. */
-  readonly pause: ReadPause = new ReadPause()
+  readonly pause: SocketPauseState = new SocketPauseState()
   /** Writes that wait for the disk and reads that wait for them. */
   readonly queue: RequestQueue = new RequestQueue()
   /** The number of pings in `queue` and `input` that `answerPingsEarly` has answered. */

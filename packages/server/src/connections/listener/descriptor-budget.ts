@@ -2,7 +2,7 @@
 //
 //     0 | open at the start | clients | probes | ceiling | HTTP ports | members | logs, snapshots, history | limit
 
-import { HTTP_CONNECTIONS_MAX } from '../../runtime/node/http-connections.ts'
+import { HTTP_CONNECTIONS_MAX } from '../../runtime/node/http-connection-limiter.ts'
 import type { OpenFiles } from '../../runtime/runtime.ts'
 
 /** Reserved for transaction logs, snapshots, directories, the journal, the audit log, and threads that start later. */
@@ -26,7 +26,7 @@ export interface DescriptorBudget {
   readonly httpMax: number
 }
 
-export interface DescriptorUsers {
+export interface DescriptorBudgetInput {
   readonly memberCount: number
   readonly httpPortCount: number
   readonly threadCount: number
@@ -35,7 +35,7 @@ export interface DescriptorUsers {
 /** Divides the limit of open files among clients, probes and HTTP ports. `files` is null if the system reports no limit. */
 export function descriptorBudget(
   files: OpenFiles | null,
-  { memberCount, httpPortCount, threadCount }: DescriptorUsers,
+  { memberCount, httpPortCount, threadCount }: DescriptorBudgetInput,
 ): DescriptorBudget {
   const { count, limit } = files ?? { count: 0, limit: Number.POSITIVE_INFINITY }
   const share = (parts: number, max: number): number => Math.min(max, Math.max(SHARE_MIN, Math.floor(limit / parts)))

@@ -5,7 +5,7 @@ import type { FanOut } from '../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { type EventLoop, Scheduler } from '../../runtime/scheduler.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { OutputPool } from './output-pool.ts'
+import { OutputBufferPool } from './output-buffer-pool.ts'
 import { WatchEventFanOut } from './watch-event-fan-out.ts'
 
 /** The longest that `flushSoon` holds replies back. */
@@ -21,7 +21,7 @@ interface Flushable {
 }
 
 export class ReplyFlusher {
-  readonly buffers: OutputPool = new OutputPool()
+  readonly buffers: OutputBufferPool = new OutputBufferPool()
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
   readonly sharedEvent: WatchEventFanOut | null
   /** The length of the unsent events of all blocked clients. `ClientOutput` updates it. */

@@ -28,7 +28,7 @@ export class RequestQueue {
   frameCount = 0
   /** The number of reads that precede a write. They must be answered before that write is applied. */
   readsBeforeWrite = 0
-  /** The total cost of the reads: see `costOfRead`. */
+  /** The total cost of the reads: see `estimateReadCost`. */
   readCost = 0
   writeCount = 0
   /** The total cost of the queued writes, as charged to the `WriteBudget`. */

@@ -7,7 +7,7 @@
 import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import type { FanOut, NetworkConnection } from '../../runtime/network.ts'
-import { Priority, type Scheduler, type Task } from '../../runtime/scheduler.ts'
+import { type Scheduler, type Task, TaskPriority } from '../../runtime/scheduler.ts'
 import type { ConnectionStatistics } from './connection-statistics.ts'
 
 /** The members of `ClientConnection` through which it receives shared events. */
@@ -66,7 +66,7 @@ export class WatchEventFanOut {
   /** Starts sending to the queued connections. The first group gets its events now, the others one group per turn. */
   send(): void {
     if (this.waitQueue.size === 0 || this.task?.isActive) return
-    this.task = this.scheduler.run(this.sendRest(), Priority.HIGH)
+    this.task = this.scheduler.run(this.sendRest(), TaskPriority.HIGH)
     this.sendSome()
   }
 

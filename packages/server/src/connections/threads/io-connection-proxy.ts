@@ -8,8 +8,13 @@ import {
 } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import { ConnectionReadStats } from './connection-read-stats.ts'
-import type { RecordWriter } from './record-batches.ts'
-import { type ConnectionOpenedPayload, INPUT_PORTION_BYTES, ToMainRecordKind, ToThreadRecordKind } from './thread-messages.ts'
+import type { RecordBatchWriter } from './record-batches.ts'
+import {
+  type ConnectionOpenedPayload,
+  INPUT_ACK_INTERVAL_BYTES,
+  ToMainRecordKind,
+  ToThreadRecordKind,
+} from './thread-messages.ts'
 
 /** After this much output, the main thread waits until the I/O thread confirms that the socket has accepted it. */
 const UNCONFIRMED_BYTES_MAX = 128 * 1024
@@ -27,7 +32,7 @@ export class IoConnectionProxy implements NetworkConnection {
   /** The memory that the I/O thread last reported with `HOLDS`. */
   private threadBytes = 0
   private readonly id: number
-  private readonly toThread: RecordWriter
+  private readonly toThread: RecordBatchWriter
   private readonly timers: Timers
   private readonly changed: () => void
   private readonly toThreadTime: (mainMs: number) => number
@@ -46,7 +51,7 @@ export class IoConnectionProxy implements NetworkConnection {
   constructor(
     id: number,
     { remoteAddress, remotePort, encryption }: ConnectionOpenedPayload,
-    toThread: RecordWriter,
+    toThread: RecordBatchWriter,
     timers: Timers,
     changed: () => void,
     toThreadTime: (mainMs: number) => number,
@@ -95,7 +100,7 @@ export class IoConnectionProxy implements NetworkConnection {
   }
 
   private countRead(length: number): void {
-    for (this.readBytes += length; this.readBytes >= INPUT_PORTION_BYTES; this.readBytes -= INPUT_PORTION_BYTES)
+    for (this.readBytes += length; this.readBytes >= INPUT_ACK_INTERVAL_BYTES; this.readBytes -= INPUT_ACK_INTERVAL_BYTES)
       this.order(ToThreadRecordKind.INPUT_READ)
   }
 

@@ -8,22 +8,22 @@ import { TRACKED_BUFFER_BYTES_MIN } from '../../runtime/process-memory.ts'
 import { detectForeignProtocol } from '../../runtime/protocol-detection.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import { InputBuffer, NOT_SERVING_FRAME_LENGTH_MAX } from '../listener/input-buffer.ts'
-import type { OutputPool } from '../listener/output-pool.ts'
-import { PauseReason, ReadPause } from '../listener/read-pause.ts'
+import type { OutputBufferPool } from '../listener/output-buffer-pool.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
+import { PauseReason, SocketPauseState } from '../listener/socket-pause-state.ts'
 import type { RequestTimeBudget } from '../request-time-budget.ts'
 import { ConnectionReadStats } from './connection-read-stats.ts'
 import { IoOutput } from './io-output.ts'
-import { ReadPermit } from './read-permit.ts'
-import type { RecordWriter } from './record-batches.ts'
+import { IoThreadReadPermit } from './read-permit.ts'
+import type { RecordBatchWriter } from './record-batches.ts'
 import type { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
-import { isSharedRead, type SharedTreeReader } from './shared-tree-reader.ts'
-import { INPUT_PORTION_BYTES, ToMainRecordKind } from './thread-messages.ts'
+import { isIoThreadReadOp, type SharedTreeReader } from './shared-tree-reader.ts'
+import { INPUT_ACK_INTERVAL_BYTES, ToMainRecordKind } from './thread-messages.ts'
 
 /** The xid of watch events. */
 const EVENT_XID = -1
 /** The socket is paused while more input than this waits for the main thread. */
-const UNREAD_BYTES_MAX = 2 * INPUT_PORTION_BYTES
+const UNREAD_BYTES_MAX = 2 * INPUT_ACK_INTERVAL_BYTES
 /** Buffered replies are written to the socket once they exceed this size. */
 const GATHERED_BYTES_MAX = 256 * 1024
 /**
@@ -53,11 +53,11 @@ export interface IoConnectionDeps {
   /** The clock of the request time budget. */
   readonly clock: Clock
   readonly timeBudget: RequestTimeBudget
-  readonly buffers: OutputPool
+  readonly buffers: OutputBufferPool
   /** The sum of what the connections have reported with `HOLDS`. */
   readonly held: { bytes: number }
   readonly garbage: SharedMemoryGcTrigger
-  readonly toMain: RecordWriter
+  readonly toMain: RecordBatchWriter
   /** Longest frame that the server accepts. */
   readonly frameLengthMax: number
   /** With `keeper.extensions`, the main thread decides whether a longer multiRead is allowed. */
@@ -78,9 +78,9 @@ export class IoConnection implements ConnectionHandler {
   private readonly deps: IoConnectionDeps
   private readonly input = new InputBuffer()
   private readonly output: IoOutput
-  readonly permit: ReadPermit = new ReadPermit()
+  readonly permit: IoThreadReadPermit = new IoThreadReadPermit()
   private state: State = State.OPEN
-  private readonly readPause = new ReadPause()
+  private readonly readPause = new SocketPauseState()
   /** True while input is being handled. The output is flushed afterwards. */
   private isHandling = false
   /**
@@ -234,7 +234,7 @@ export class IoConnection implements ConnectionHandler {
 
   /** Answers the current request from the shared tree. Returns false if the main thread must answer it. */
   private answer(): boolean {
-    if (!this.permit.isGiven || !isSharedRead(request.op)) return false
+    if (!this.permit.isGiven || !isIoThreadReadOp(request.op)) return false
     const { reads, held, timeBudget } = this.deps
     if (held.bytes > HELD_BYTES_MAX) return false
     const out = this.output.buffer()
@@ -324,7 +324,7 @@ export class IoConnection implements ConnectionHandler {
   }
 
   inputRead(): void {
-    this.unreadBytes -= INPUT_PORTION_BYTES
+    this.unreadBytes -= INPUT_ACK_INTERVAL_BYTES
     this.updatePause()
   }
 

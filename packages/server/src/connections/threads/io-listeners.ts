@@ -5,9 +5,9 @@ import type { Listener, Network, NetworkConnection } from '../../runtime/network
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
 import {
   encodeHandshakeResult,
+  type FromIoThreadMessage,
   type ListenCommand,
   type MessageSender,
-  type ThreadMessage,
   ToMainRecordKind,
 } from './thread-messages.ts'
 
@@ -15,7 +15,7 @@ export interface IoListenersDeps {
   readonly network: Network
   /** The TLS implementation. If it is missing, only plain listeners can be opened. */
   readonly tls?: TlsRuntime
-  readonly toMain: MessageSender<ThreadMessage>
+  readonly toMain: MessageSender<FromIoThreadMessage>
   /** Adds a record for the main thread. */
   readonly notifyMain: (id: number, kind: number, bytes: Uint8Array) => void
   readonly accept: (listener: number, socket: NetworkConnection) => void

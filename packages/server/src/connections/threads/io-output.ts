@@ -1,16 +1,16 @@
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '../../runtime/network.ts'
-import type { OutputPool } from '../listener/output-pool.ts'
+import type { OutputBufferPool } from '../listener/output-buffer-pool.ts'
 
 /** The output of a connection in its I/O thread. While the socket holds one buffer, further output accumulates in the next. */
 export class IoOutput {
   private readonly socket: NetworkConnection
-  private readonly pool: OutputPool
+  private readonly pool: OutputBufferPool
   private gathered: ByteWriter | null = null
   private sent: ByteWriter | null = null
   private lastLength = 0
 
-  constructor(socket: NetworkConnection, pool: OutputPool) {
+  constructor(socket: NetworkConnection, pool: OutputBufferPool) {
     this.socket = socket
     this.pool = pool
   }

@@ -7,7 +7,7 @@ import { copyWithBuffer, nodeThreadEngine } from '../../runtime/node/node-thread
 import { parentChannel } from '../../runtime/node/node-threads.ts'
 import { nodeScheduler, nodeTimers } from '../../runtime/node/node-timers.ts'
 import { IoThread, type IoThreadData } from './io-thread.ts'
-import type { MainMessage } from './thread-messages.ts'
+import type { ToIoThreadMessage } from './thread-messages.ts'
 
 const parent = parentChannel()
 assert(parent !== null, 'this module must run in a worker thread')
@@ -20,6 +20,6 @@ const thread = new IoThread({
   scheduler: nodeScheduler,
   engine: nodeThreadEngine,
   toMain: parent,
-  nextMessage: () => parent.next() as MainMessage | null,
+  nextMessage: () => parent.next() as ToIoThreadMessage | null,
 })
-parent.onMessage((message) => thread.receive(message as MainMessage))
+parent.onMessage((message) => thread.receive(message as ToIoThreadMessage))

@@ -7,14 +7,14 @@ import type { Timers } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { ThreadEngine } from '../../runtime/threads.ts'
 import { PathSampler } from '../../telemetry/top/path-sampler.ts'
-import { OutputPool } from '../listener/output-pool.ts'
+import { OutputBufferPool } from '../listener/output-buffer-pool.ts'
 import { RequestTimeBudget } from '../request-time-budget.ts'
 import { IoConnection, type IoConnectionDeps } from './io-connection.ts'
 import { IoListeners, type IoListenersDeps } from './io-listeners.ts'
-import { RecordWriter, readRecords, returnBatch } from './record-batches.ts'
+import { RecordBatchWriter, readRecordBatch, returnBatchBuffer } from './record-batches.ts'
 import { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
 import { SharedTreeReader } from './shared-tree-reader.ts'
-import { encodeConnectionOpened, type MainMessage, ToMainRecordKind, ToThreadRecordKind } from './thread-messages.ts'
+import { encodeConnectionOpened, type ToIoThreadMessage, ToMainRecordKind, ToThreadRecordKind } from './thread-messages.ts'
 import { TreeSeqlockReader } from './tree-seqlock.ts'
 
 /**
@@ -39,7 +39,7 @@ export interface IoThreadDeps extends IoThreadData, Pick<IoListenersDeps, 'netwo
   readonly scheduler: Scheduler
   readonly engine: ThreadEngine
   /** Synchronously takes the next queued message of the main thread; null if there is none. */
-  readonly nextMessage: () => MainMessage | null
+  readonly nextMessage: () => ToIoThreadMessage | null
 }
 
 export class IoThread {
@@ -47,7 +47,7 @@ export class IoThread {
   private readonly connectionDeps: IoConnectionDeps
   private readonly connections: Map<number, IoConnection> = new Map()
   private readonly listeners: IoListeners
-  private readonly records = new RecordWriter()
+  private readonly records = new RecordBatchWriter()
   private readonly reads: SharedTreeReader
   private readonly garbage: SharedMemoryGcTrigger
   private readonly unreported: IoConnection[] = []
@@ -69,7 +69,7 @@ export class IoThread {
       nowMs: deps.engine.nowMs,
       clock: deps.scheduler.clock,
       timeBudget: new RequestTimeBudget(deps.scheduler),
-      buffers: new OutputPool(),
+      buffers: new OutputBufferPool(),
       held: { bytes: 0 },
       garbage: this.garbage,
       toMain: this.records,
@@ -82,7 +82,7 @@ export class IoThread {
   }
 
   /** Handles a message of the main thread. */
-  receive(message: MainMessage): void {
+  receive(message: ToIoThreadMessage): void {
     if (message.kind === 'batch') this.takeBatch(message.structure, message.records)
     else if (message.kind === 'spare') this.records.reuse(message)
     else if (message.kind === 'tree') this.reads.replaceTree(message.seed)
@@ -123,12 +123,12 @@ export class IoThread {
       this.reads.reader.adopt(change)
       this.garbage.record(change)
     }
-    readRecords(records, (id, kind, start, end, batch) => {
+    readRecordBatch(records, (id, kind, start, end, batch) => {
       if (kind === ToThreadRecordKind.ALLOW_HANDSHAKE || kind === ToThreadRecordKind.REFUSE_HANDSHAKE)
         this.listeners.handshakeDecided(id, kind === ToThreadRecordKind.ALLOW_HANDSHAKE)
       else this.carryOut(id, kind, batch, start, end)
     })
-    returnBatch(records, this.deps.toMain)
+    returnBatchBuffer(records, this.deps.toMain)
   }
 
   private carryOut(id: number, kind: number, batch: ByteArea, start: number, end: number): void {

@@ -18,18 +18,18 @@ import type { Clock, Runtime, TimerHandle, Timers } from '../../runtime/runtime.
 import { Scheduler } from '../../runtime/scheduler.ts'
 import type { Thread, ThreadLauncher } from '../../runtime/threads.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
-import type { SampleSink } from '../../telemetry/top/path-sampler.ts'
+import type { PathSampleSink } from '../../telemetry/top/path-sampler.ts'
 import { IoConnectionProxy } from './io-connection-proxy.ts'
 import type { IoThreadData } from './io-thread.ts'
-import { RecordWriter, readRecords, returnBatch } from './record-batches.ts'
+import { RecordBatchWriter, readRecordBatch, returnBatchBuffer } from './record-batches.ts'
 import { SharedListeners } from './shared-listeners.ts'
 import { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
 import {
   decodeConnectionOpened,
   decodeHandshakeResult,
+  type FromIoThreadMessage,
   type ListenCommand,
-  type MainMessage,
-  type ThreadMessage,
+  type ToIoThreadMessage,
   ToMainRecordKind,
   ToThreadRecordKind,
 } from './thread-messages.ts'
@@ -59,7 +59,7 @@ export interface IoThreadsDeps {
 interface ThreadState {
   readonly thread: Thread
   readonly connections: Map<number, IoConnectionProxy>
-  readonly records: RecordWriter
+  readonly records: RecordBatchWriter
   structure: MemoryLayoutChange[]
   /** The timer that terminates the thread; set when the server stops. */
   stopTimer: TimerHandle | null
@@ -85,7 +85,7 @@ export class IoThreads implements Network {
   /** Null while the threads have no tree to read. */
   private database: Database | null = null
   private gate: HandshakeGate | null = null
-  private sampleSink: SampleSink | null = null
+  private sampleSink: PathSampleSink | null = null
   /** Receives a thread's encoded `ThreadReadMetrics`, which begin at `start`. */
   onTotals: (records: Uint8Array, start: number) => void = () => {}
 
@@ -101,9 +101,9 @@ export class IoThreads implements Network {
     const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
     this.threads = Array.from({ length: deps.count }, () => {
       const thread: ThreadState = {
-        thread: deps.launcher.launch(deps.program, data, (message) => this.receive(thread, message as ThreadMessage)),
+        thread: deps.launcher.launch(deps.program, data, (message) => this.receive(thread, message as FromIoThreadMessage)),
         connections: new Map(),
-        records: new RecordWriter(),
+        records: new RecordBatchWriter(),
         structure: [],
         stopTimer: null,
         onReported: [],
@@ -158,7 +158,7 @@ export class IoThreads implements Network {
    * Sends samples of the threads' reads to `sink`; null ends that. Resolves when the threads have reported all earlier reads. The
    * next call must wait for that.
    */
-  async samplePaths(sink: SampleSink | null): Promise<void> {
+  async samplePaths(sink: PathSampleSink | null): Promise<void> {
     this.sampleSink = sink ?? this.sampleSink
     await new Promise<void>((resolve) => this.requestReports({ kind: 'sampling', isOn: sink !== null }, resolve))
     this.sampleSink = sink
@@ -169,7 +169,7 @@ export class IoThreads implements Network {
     this.requestReports({ kind: 'report' }, done)
   }
 
-  private requestReports(message: MainMessage, done: () => void): void {
+  private requestReports(message: ToIoThreadMessage, done: () => void): void {
     let missingCount = this.threads.length
     const reported = (): void => {
       if (--missingCount === 0) done()
@@ -217,7 +217,7 @@ export class IoThreads implements Network {
     return this.deps.network.connect(options, handler, ready)
   }
 
-  private receive(from: ThreadState, message: ThreadMessage): void {
+  private receive(from: ThreadState, message: FromIoThreadMessage): void {
     if (message.kind === 'batch') this.takeBatch(from, message.records)
     else if (message.kind === 'spare') from.records.reuse(message)
     else if (message.kind === 'closed') this.listeners.closed()
@@ -225,7 +225,7 @@ export class IoThreads implements Network {
   }
 
   private takeBatch(from: ThreadState, records: Uint8Array): void {
-    readRecords(records, (id, kind, start, end, batch) => {
+    readRecordBatch(records, (id, kind, start, end, batch) => {
       if (kind === ToMainRecordKind.REQUEST_HANDSHAKE)
         void this.decideHandshake(from, id, decodeHandshakeResult(records, start).address)
       else if (kind === ToMainRecordKind.HANDSHAKE) this.handshakeEnded(records, start)
@@ -237,7 +237,7 @@ export class IoThreads implements Network {
       else from.connections.get(id)?.take(kind, batch, start, end)
       if (kind === ToMainRecordKind.CLOSED) from.connections.delete(id)
     })
-    returnBatch(records, from.thread)
+    returnBatchBuffer(records, from.thread)
     this.endIfIdle(from)
   }
 
@@ -274,7 +274,7 @@ export class IoThreads implements Network {
     this.listeners.accept(opened.listener, connection)
   }
 
-  private broadcast(message: MainMessage): void {
+  private broadcast(message: ToIoThreadMessage): void {
     for (const { thread } of this.threads) thread.post(message)
   }
 
@@ -311,7 +311,7 @@ export class IoThreads implements Network {
 
 function postBatch(to: ThreadState): void {
   const records = to.records.take()
-  const message: MainMessage = { kind: 'batch', structure: to.structure, records }
+  const message: ToIoThreadMessage = { kind: 'batch', structure: to.structure, records }
   to.structure = []
   to.thread.post(message, [records.buffer])
 }

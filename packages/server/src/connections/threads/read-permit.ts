@@ -6,7 +6,7 @@ import { OPEN_ACL_ID } from '@tskeeper/core'
 /** The most ACL grants cached per connection. Most clients encounter only a few ACLs. */
 const GRANTS_MAX = 64
 
-export class ReadPermit {
+export class IoThreadReadPermit {
   /** The I/O thread may answer reads: the client has a session, and the main thread holds back no events for it. */
   isGiven = false
   /** The end of the session's lease, on the threads' clock. Later requests go to the main thread, which renews the lease first. */

@@ -16,7 +16,7 @@ const COPIED_BYTES_MAX = 64 * 1024
 /** Twice the length at which a batch is sent. The record that crosses that length then rarely forces the buffer to grow. */
 const LONG_BATCH_CAPACITY = 512 * 1024
 
-export class RecordWriter {
+export class RecordBatchWriter {
   private readonly small = new ByteWriter(4096)
   private readonly spares = new LargeBufferPool()
   private out = this.small
@@ -56,7 +56,7 @@ export class RecordWriter {
 }
 
 /** Calls `take` for each record. Its payload is `batch.bytes[start, end)`, which is valid only during the call. */
-export function readRecords(
+export function readRecordBatch(
   records: Uint8Array,
   take: (connection: number, kind: number, start: number, end: number, batch: ByteArea) => void,
 ): void {
@@ -72,7 +72,7 @@ export function readRecords(
 }
 
 /** Returns the buffer of a transferred batch to its sender. Call it after reading the batch. */
-export function returnBatch(records: Uint8Array, sender: MessageSender<BufferReturnMessage>): void {
+export function returnBatchBuffer(records: Uint8Array, sender: MessageSender<BufferReturnMessage>): void {
   if (records.length <= COPIED_BYTES_MAX) return
   const buffer = records.buffer as ArrayBuffer
   sender.post({ kind: 'spare', buffer }, [buffer])

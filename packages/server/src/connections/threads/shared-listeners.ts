@@ -1,7 +1,7 @@
 // The main thread's view of the ports on which all I/O threads listen.
 
 import type { Listener, ListenOptions, Network, NetworkConnection } from '../../runtime/network.ts'
-import type { ListenCommand, MainMessage } from './thread-messages.ts'
+import type { ListenCommand, ToIoThreadMessage } from './thread-messages.ts'
 
 interface SharedListener {
   readonly accept: (connection: NetworkConnection) => void
@@ -16,14 +16,14 @@ interface SharedListener {
 export class SharedListeners {
   private readonly network: Network
   private readonly threadCount: number
-  private readonly broadcast: (message: MainMessage) => void
+  private readonly broadcast: (message: ToIoThreadMessage) => void
   private readonly listeners: Map<number, SharedListener> = new Map()
   private nextId = 1
   /** The number of listening sockets that the threads have yet to close. `afterClosing` runs when it reaches 0. */
   private closingCount = 0
   private readonly afterClosing: (() => void)[] = []
 
-  constructor(network: Network, threadCount: number, broadcast: (message: MainMessage) => void) {
+  constructor(network: Network, threadCount: number, broadcast: (message: ToIoThreadMessage) => void) {
     this.network = network
     this.threadCount = threadCount
     this.broadcast = broadcast

@@ -7,7 +7,7 @@ import type { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
 import { beginReply, endReply, REPLY_HEADER_SIZE } from '../listener/reply-frame.ts'
 import type { RequestCursor } from '../listener/request-cursor.ts'
-import type { ReadPermit } from './read-permit.ts'
+import type { IoThreadReadPermit } from './read-permit.ts'
 import { ThreadReadMetrics } from './thread-read-metrics.ts'
 import type { TreeSeqlockReader } from './tree-seqlock.ts'
 
@@ -73,7 +73,7 @@ export class SharedTreeReader {
   }
 
   /** Appends the reply; false, with nothing appended, if the main thread has to answer. */
-  answer(request: RequestCursor, out: ByteWriter, permit: ReadPermit): boolean {
+  answer(request: RequestCursor, out: ByteWriter, permit: IoThreadReadPermit): boolean {
     this.lacksGrant = false
     if (request.op !== Op.ping && !this.readPath(request)) return false
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -123,7 +123,7 @@ export class SharedTreeReader {
       this.totals.addTraffic(op, record.view, this.pathStart, this.pathLength, out, start + REPLY_HEADER_SIZE)
   }
 
-  private readAt(version: number, request: RequestCursor, out: ByteWriter, permit: ReadPermit): number {
+  private readAt(version: number, request: RequestCursor, out: ByteWriter, permit: IoThreadReadPermit): number {
     try {
       const code = this.read(request, out, permit)
       this.lastZxid = this.version.lastZxid
@@ -135,7 +135,7 @@ export class SharedTreeReader {
     }
   }
 
-  private read({ op, record }: RequestCursor, out: ByteWriter, permit: ReadPermit): number {
+  private read({ op, record }: RequestCursor, out: ByteWriter, permit: IoThreadReadPermit): number {
     if (op === Op.ping) return ErrorCode.OK
     const { tree, pathStart: start, pathLength: length } = this
     const node = tree.find(record.view, start, length)
@@ -154,7 +154,7 @@ export class SharedTreeReader {
 }
 
 /** Whether `SharedTreeReader` can answer this operation. */
-export function isSharedRead(op: number): boolean {
+export function isIoThreadReadOp(op: number): boolean {
   return op === Op.getData || op === Op.exists || op === Op.ping || op === Op.getChildren || op === Op.getChildren2
 }
 

@@ -29,11 +29,11 @@ export const ToThreadRecordKind = {
   LEASE: 12,
   /** Acknowledges a `HOLDS` that reported growth, after the memory guard has checked it. */
   ACCOUNTED: 13,
-  /** The main thread has read another `INPUT_PORTION_BYTES` of the connection's input. */
+  /** The main thread has read another `INPUT_ACK_INTERVAL_BYTES` of the connection's input. */
   INPUT_READ: 14,
 } as const
 
-export const INPUT_PORTION_BYTES: number = 512 * 1024
+export const INPUT_ACK_INTERVAL_BYTES: number = 512 * 1024
 
 /** The kinds of record that an I/O thread sends about a connection. */
 export const ToMainRecordKind = {
@@ -76,7 +76,7 @@ export interface BufferReturnMessage {
   readonly buffer: ArrayBuffer
 }
 
-export type MainMessage =
+export type ToIoThreadMessage =
   | BufferReturnMessage
   | { readonly kind: 'listen'; readonly order: ListenCommand }
   | { readonly kind: 'close'; readonly listener: number }
@@ -92,7 +92,7 @@ export type MainMessage =
   | { readonly kind: 'tree'; readonly seed: number }
   | { readonly kind: 'batch'; readonly structure: readonly MemoryLayoutChange[]; readonly records: Uint8Array }
 
-export type ThreadMessage =
+export type FromIoThreadMessage =
   | BufferReturnMessage
   | { readonly kind: 'closed' }
   | { readonly kind: 'listening'; readonly listener: number; readonly port: number; readonly error: Error | null }

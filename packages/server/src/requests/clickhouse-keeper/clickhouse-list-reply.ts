@@ -3,10 +3,10 @@
 
 import { type DataTree, NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
-import { CHUNK_BYTES } from '../../connections/incremental-list.ts'
+import { REPLY_CHUNK_BYTES } from '../../connections/incremental-node-list.ts'
 import type { IncrementalReplyPart } from '../../connections/incremental-replies.ts'
 import { type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../../runtime/process-memory.ts'
-import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
+import { type MultiReadOpCursor, type MultiReadPayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 
 /** Copying a child takes as long as visiting this many nodes. */
 const NODES_PER_CHILD = 4
@@ -18,7 +18,7 @@ const OPEN_LISTS_MAX = 256
 const STAT_WRITER = new ByteWriter(STAT_BYTES)
 
 /** The limits that all lists of one request share. */
-export class ListBudget {
+export class ListReplyBudget {
   /** The error that replaces the whole reply, or OK. */
   code: number = ErrorCode.OK
   openCount = 0
@@ -43,15 +43,15 @@ export class ListBudget {
 
 export interface ClickHouseListReplyDeps {
   readonly tree: DataTree
-  readonly budget: ListBudget
-  readonly limit: PayloadLimit | null
+  readonly budget: ListReplyBudget
+  readonly limit: MultiReadPayloadLimit | null
   readonly mayRead: (node: number) => boolean
   /** The type for the header of an op of a multiRead; null for a request of its own, which has no such header. */
   readonly opType: number | null
 }
 
 /** A tree walk that also visits a node just before its data or Stat changes. */
-export class ContentWalk extends PointInTimeWalk {
+export class PointInTimeDataWalk extends PointInTimeWalk {
   nodeChanging(node: number): void {
     this.visitNow(node)
   }
@@ -72,7 +72,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
   private readonly data: Vector | null
   private readonly parentStat: Uint8Array
   private readonly children: ReturnType<typeof nodesBelow>
-  private walk: ContentWalk | null = null
+  private walk: PointInTimeDataWalk | null = null
   /** True while children are being copied ahead of a write that changes them. */
   private isEarly = true
 
@@ -103,12 +103,12 @@ export class ClickHouseListReply implements IncrementalReplyPart {
   open(): void {
     const { tree, budget } = this.deps
     budget.openCount++
-    this.walk = new ContentWalk(tree, this.children, (child) => this.add(child))
+    this.walk = new PointInTimeDataWalk(tree, this.children, (child) => this.add(child))
   }
 
   step(): void {
     const { tree, budget } = this.deps
-    const bytesMax = this.byteCount + CHUNK_BYTES
+    const bytesMax = this.byteCount + REPLY_CHUNK_BYTES
     this.isEarly = false
     for (let left = tree.sliceNodes / NODES_PER_CHILD; left > 0 && !this.isComplete && this.byteCount < bytesMax; left--)
       if (this.code !== ErrorCode.OK || budget.code !== ErrorCode.OK || this.walk?.advance() !== true) this.finish()
@@ -179,7 +179,7 @@ class Vector {
     this.out ??= new ByteWriter()
     const { out } = this
     this.count++
-    if (out.position >= CHUNK_BYTES) {
+    if (out.position >= REPLY_CHUNK_BYTES) {
       this.chunks.push(out.toBytes())
       out.reset()
     }

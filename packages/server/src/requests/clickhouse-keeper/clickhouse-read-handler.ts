@@ -14,11 +14,11 @@ import {
   Op,
   utf8Read,
 } from '@tskeeper/protocol/server'
-import type { DeferredList } from '../../connections/incremental-replies.ts'
+import type { DeferredReplyPart } from '../../connections/incremental-replies.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
-import { MultiReadOpCursor, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
+import { MultiReadOpCursor, MultiReadPayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 import { ReadHandler } from '../read-handler.ts'
-import { ClickHouseListReply, type ClickHouseListReplyDeps, ListBudget } from './clickhouse-list-reply.ts'
+import { ClickHouseListReply, type ClickHouseListReplyDeps, ListReplyBudget } from './clickhouse-list-reply.ts'
 
 /** The numbers that ClickHouse gives to the features. Flag n is the bit 0x80 >> (n % 8) of byte n / 8. */
 const FEATURES = {
@@ -49,7 +49,7 @@ const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 const EARLY_WORK_MAX = 1_500_000
 const WORK_PER_OP = 50
 const BYTES_PER_WORK = 64
-/** `PayloadLimit` expects the header of each op, and one that ends the reply. */
+/** `MultiReadPayloadLimit` expects the header of each op, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
 
 export class ClickHouseReadHandler extends ReadHandler {
@@ -88,9 +88,9 @@ export class ClickHouseReadHandler extends ReadHandler {
     const refusal = this.refusalOf(part, node, identities)
     if (refusal !== ErrorCode.OK) return refusal
     const bytesMax = op === KeeperOp.listWithData ? this.limits.multiReadMaxResponseBytes : 0
-    const limit = bytesMax > 0 ? new PayloadLimit(bytesMax) : null
+    const limit = bytesMax > 0 ? new MultiReadPayloadLimit(bytesMax) : null
     limit?.addOverhead(-TWO_HEADERS_BYTES)
-    const budget = new ListBudget(this.multiReadBytesMax, memory)
+    const budget = new ListReplyBudget(this.multiReadBytesMax, memory)
     const list = this.beginList(node, part, identities, { budget, limit, opType: null }, false)
     const check = (bodyBytes: number): number =>
       budget.code || list.code || this.checkMultiReadSize(bodyBytes, limit, this.multiReadBytesMax)
@@ -107,7 +107,7 @@ export class ClickHouseReadHandler extends ReadHandler {
   private keeperMultiRead(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
     const { long } = this
     const begin = out.position
-    const budget = new ListBudget(this.multiReadBytesMax, connection.memory)
+    const budget = new ListReplyBudget(this.multiReadBytesMax, connection.memory)
     const code = this.multiRead(connection, input, out, {
       ops: MULTI_READ_OPCODES,
       readsChildren: true,
@@ -142,7 +142,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     { budget, limit }: Pick<ClickHouseListReplyDeps, 'budget' | 'limit'>,
     out: ByteWriter,
     isEarly: boolean,
-  ): DeferredList | null {
+  ): DeferredReplyPart | null {
     const { op, view, pathStart, pathLength } = part
     const { tree } = this.database
     const node = tree.find(view, pathStart, pathLength)
@@ -199,7 +199,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     list: ClickHouseListReply,
     { view, pathStart, pathLength }: MultiReadOpCursor,
     out: ByteWriter,
-  ): DeferredList | null {
+  ): DeferredReplyPart | null {
     if (!list.isComplete) {
       const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
       return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }

@@ -13,12 +13,12 @@ import { type ClientConnection, ConnectionState } from '../../connections/listen
 import type { OutputSlot } from '../../connections/listener/client-output.ts'
 import { answerPingsEarly } from '../../requests/out-of-order-pings.ts'
 import type { LeaseGrantor } from '../../requests/session-leases.ts'
-import type { SessionAuthority } from '../../requests/session-service.ts'
+import type { LeaderSessionApi } from '../../requests/session-service.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
 import { applyLogTail } from '../../writes/learner-pipeline.ts'
-import { localSessionsOf, type MemberDeps, outstandingLimitOf, stackDepsOf } from './member-deps.ts'
+import { createLocalSessions, type MemberDeps, outstandingLimitOf, servingStackDepsOf } from './member-deps.ts'
 
 /** The longest time for which a stopping member waits for its clients to close their side. */
 const CLOSE_WAIT_MS = 100
@@ -32,7 +32,7 @@ export interface LeaderRoute {
   readonly sender: RequestSender
   readonly grantor: LeaseGrantor
   /** Null if this server leads. */
-  readonly authority: SessionAuthority | null
+  readonly authority: LeaderSessionApi | null
   /** See `ServingStackDeps`. */
   readonly receivedZxid?: () => number
 }
@@ -86,14 +86,14 @@ export class ClientFrontend {
     const { deps } = this
     const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = deps.config.quorum
     return new ServingStack({
-      ...stackDepsOf(deps),
+      ...servingStackDepsOf(deps),
       onMoved: (connection) => this.moved(connection),
       onReconfigured: (connection) => this.holdReply(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
       heartbeatZxidMax: () => (deps.config.forceSync ? Number.POSITIVE_INFINITY : deps.replica.log.readableZxid),
       isBehindObserverMaster: () => this.retained.servedTerm?.isBehindObserverMaster === true,
       hasKeeperLeader: () => this.retained.servedTerm?.hasKeeper === true,
-      local: areLocalSessionsEnabled ? localSessionsOf(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
+      local: areLocalSessionsEnabled ? createLocalSessions(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
       outstandingLimit: () => outstandingLimitOf(deps),
       syncPathOf: (writes) => writes,

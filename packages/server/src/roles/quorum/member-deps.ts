@@ -4,7 +4,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { Replica } from '../../persistence/replica.ts'
 import { type LocalEphemeralPolicy, LocalSessions } from '../../requests/local-sessions.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
-import type { Endpoints } from '../../serving/endpoints.ts'
+import type { ServerEndpoints } from '../../serving/endpoints.ts'
 import type { ServingStackDeps } from '../../serving/serving-stack.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { AuditLog } from '../../writes/audit/audit-log.ts'
@@ -18,7 +18,7 @@ export interface MemberDeps {
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly replica: Replica
-  readonly endpoints: Endpoints
+  readonly endpoints: ServerEndpoints
   readonly auditLog: AuditLog | null
   readonly journal: EventJournal | null
   readonly serverId: number
@@ -28,7 +28,7 @@ export interface MemberDeps {
 }
 
 /** Creates the store for sessions that only this server knows. */
-export function localSessionsOf(
+export function createLocalSessions(
   { config, runtime, logger, metrics }: MemberDeps,
   ephemerals: LocalEphemeralPolicy,
 ): LocalSessions {
@@ -46,7 +46,7 @@ export function localSessionsOf(
 }
 
 /** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
-export function stackDepsOf(
+export function servingStackDepsOf(
   deps: MemberDeps,
 ): Omit<ServingStackDeps<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncPathOf' | 'makeWritePath'> {
   const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = deps

@@ -19,24 +19,24 @@ import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { localMember } from '../../config/local-member.ts'
 import { MembershipStore } from '../../config/membership-store.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { isLossAccepted } from '../../persistence/load-replica.ts'
+import { isDataLossAccepted } from '../../persistence/load-replica.ts'
 import type { Replica } from '../../persistence/replica.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
-import { Endpoints } from '../../serving/endpoints.ts'
+import { ServerEndpoints } from '../../serving/endpoints.ts'
 import type { ServerDeps } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { Archive, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive.ts'
+import { ArchiveMemberPolicy, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive-member-policy.ts'
 import { ClientFrontend } from './client-frontend.ts'
 import { DiskProbe } from './disk-probe.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
-import { Oracle } from './election/oracle.ts'
+import { QuorumOracleFile } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
 import { EpochStore } from './epoch-store.ts'
-import { JoinState } from './join-state.ts'
-import { QuorumPortGuard } from './leader/quorum-port-guard.ts'
+import { JoinStatusReporter } from './join-status-reporter.ts'
+import { QuorumPortBindMonitor } from './leader/quorum-port-bind-monitor.ts'
 import { type LeaderTransferHost, LeaderTransferTracker } from './leader-transfer-tracker.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
-import { ResolvingNetwork } from './link/resolving-network.ts'
+import { DnsCachingNetwork } from './link/dns-caching-network.ts'
 import { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
@@ -62,7 +62,7 @@ export interface PeerInitialState {
 }
 
 /** The interface through which the components call the member. */
-export interface PeerHost extends MemberEffects, LeaderTransferHost {
+export interface QuorumPeerCallbacks extends MemberEffects, LeaderTransferHost {
   readonly role: Role | null
   /** Called when another member has sent a newer configuration. Returns true if this server adopts it. */
   adoptConfiguration(membership: Membership): boolean
@@ -75,7 +75,7 @@ export class PeerComponents implements MemberRuntimeState {
   readonly member: MemberLifecycle
   readonly replica: Replica
   readonly serverId: number
-  readonly endpoints: Endpoints
+  readonly endpoints: ServerEndpoints
   readonly clients: ClientFrontend
   readonly moves: LeaderTransferTracker
   readonly membership: EnsembleMembership
@@ -83,24 +83,24 @@ export class PeerComponents implements MemberRuntimeState {
   readonly epochs: EpochStore
   readonly localHistory: LocalHistory
   readonly policy: MemberPolicy
-  readonly joinState: JoinState
-  readonly leadingPort: QuorumPortGuard
+  readonly joinState: JoinStatusReporter
+  readonly leadingPort: QuorumPortBindMonitor
   readonly newDiskPermission: NewDiskPermission
   readonly election: ElectionService
   /** Replaces the data of the ensemble with a backup. */
   readonly replacement: EnsembleRestore
   private readonly start: PeerInitialState
-  private readonly host: PeerHost
+  private readonly host: QuorumPeerCallbacks
   private readonly diskProbe: DiskProbe
   private readonly limits: MemberPacketLimits
-  private readonly oracle: Oracle | null
-  private readonly addresses: ResolvingNetwork
+  private readonly oracle: QuorumOracleFile | null
+  private readonly addresses: DnsCachingNetwork
   /** For elections: connections to other servers are encrypted, if the configuration says so. */
   private readonly peerRuntime: Runtime
   /** For roles: their connections are authenticated as well, if the configuration says so. */
   private readonly linkRuntime: Runtime
 
-  constructor(start: PeerInitialState, host: PeerHost) {
+  constructor(start: PeerInitialState, host: QuorumPeerCallbacks) {
     this.start = start
     this.host = host
     const { config, options, metrics, replica, recovery } = start
@@ -110,7 +110,7 @@ export class PeerComponents implements MemberRuntimeState {
     const member = localMember(config)
     this.serverId = member.id
     const { lookUp } = runtime.network
-    this.addresses = new ResolvingNetwork({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
+    this.addresses = new DnsCachingNetwork({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberPacketLimits(config)
@@ -131,10 +131,12 @@ export class PeerComponents implements MemberRuntimeState {
       entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
       logger,
     })
-    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.localHistory) : DEFAULT_MEMBER_POLICY
-    const isApproved = start.isNewDiskApproved || isLossAccepted(replica, config)
+    this.policy = config.quorum.isArchive
+      ? new ArchiveMemberPolicy(this.makeMemberDeps(), this.localHistory)
+      : DEFAULT_MEMBER_POLICY
+    const isApproved = start.isNewDiskApproved || isDataLossAccepted(replica, config)
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
-    this.leadingPort = new QuorumPortGuard({
+    this.leadingPort = new QuorumPortBindMonitor({
       runtime: this.linkRuntime,
       logger,
       serverId: this.serverId,
@@ -145,7 +147,7 @@ export class PeerComponents implements MemberRuntimeState {
     const awaitsLeader = isAwaitingLeader(runtime.disk, directories)
     const found = { hasDatabase: recovery.lastZxid >= 0, awaitsLeader, hasReplayed: recovery.replayedCount > 0 }
     this.member = new MemberLifecycle({ serverId: member.id, config, random: runtime.random, found }, this, host)
-    this.joinState = new JoinState({
+    this.joinState = new JoinStatusReporter({
       timers: runtime.timers,
       logger,
       dataDir: directories.dataDir,
@@ -156,7 +158,7 @@ export class PeerComponents implements MemberRuntimeState {
     })
     this.replacement = this.makeReplacement()
     this.moves = new LeaderTransferTracker(host, runtime.timers)
-    this.endpoints = new Endpoints({
+    this.endpoints = new ServerEndpoints({
       config,
       ...options,
       metrics,
@@ -166,7 +168,7 @@ export class PeerComponents implements MemberRuntimeState {
     })
     this.clients = new ClientFrontend({ ...this.makeMemberDeps(), endpoints: this.endpoints })
     const { oraclePath } = config.quorum
-    this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)
+    this.oracle = oraclePath === null ? null : new QuorumOracleFile(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
   }
 
@@ -350,7 +352,7 @@ export class PeerComponents implements MemberRuntimeState {
 function membershipStoreOf(
   { config, options, metrics, replica }: PeerInitialState,
   serverId: number,
-  host: PeerHost,
+  host: QuorumPeerCallbacks,
 ): MembershipStore | null {
   const { configPath, dataDir, membership } = config
   if (!config.reconfigEnabled || configPath === null || membership === null) return null

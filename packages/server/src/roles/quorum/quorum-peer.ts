@@ -17,17 +17,17 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { acceptLoss, loadReplica } from '../../persistence/load-replica.ts'
 import type { Replica } from '../../persistence/replica.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
-import type { Endpoints } from '../../serving/endpoints.ts'
+import type { ServerEndpoints } from '../../serving/endpoints.ts'
 import type { RoleView } from '../../serving/live-server-view.ts'
 import type { RunningServer, ServerDeps } from '../../serving/running-server.ts'
 import { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../../telemetry/server-view.ts'
 import { LeaderRole } from './leader/leader-role.ts'
 import { LearnerRole } from './learner/learner-role.ts'
-import { PeerComponents, type PeerHost, type PeerInitialState } from './peer-components.ts'
-import { peerViewOf } from './peer-view.ts'
+import { peerViewOf } from './peer-admin-view.ts'
+import { PeerComponents, type PeerInitialState, type QuorumPeerCallbacks } from './peer-components.ts'
 import { ReadOnlyService } from './read-only-service.ts'
-import { type Role, reportViolation, runOrFailServer, SHUTDOWN_REASON, storeOrFailServer } from './role.ts'
+import { type Role, reportInvariantViolation, runOrFailServer, SHUTDOWN_REASON, storeOrFailServer } from './role.ts'
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
@@ -56,14 +56,14 @@ export async function startQuorumPeer(config: ServerConfig, options: ServerDeps)
   return peer
 }
 
-class QuorumPeer implements RunningServer, PeerHost {
+class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   readonly closed: Promise<Error | null>
   private readonly config: ServerConfig
   private readonly options: ServerDeps
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
   private readonly components: PeerComponents
-  private readonly endpoints: Endpoints
+  private readonly endpoints: ServerEndpoints
   readonly member: MemberLifecycle
   role: Role | null = null
   /** The monotonic time at which this server began to look for a leader. */
@@ -292,7 +292,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   reportViolation(invariant: string): void {
-    reportViolation({ metrics: this.metrics, logger: this.options.logger }, invariant)
+    reportInvariantViolation({ metrics: this.metrics, logger: this.options.logger }, invariant)
   }
 
   private sinceLookingMs(): number {

@@ -10,9 +10,9 @@ import { ServingStack } from '../../serving/serving-stack.ts'
 import type { OutstandingRequestView } from '../../telemetry/server-view.ts'
 import type { CommitStage } from '../../writes/commit-stage.ts'
 import { applyLogTail } from '../../writes/learner-pipeline.ts'
-import type { SyncPath, WritePath } from '../../writes/write-path.ts'
+import type { SyncRequestHandler, WritePath } from '../../writes/write-path.ts'
 import type { ReplyContext } from '../../writes/write-replies.ts'
-import { localSessionsOf, stackDepsOf } from './member-deps.ts'
+import { createLocalSessions, servingStackDepsOf } from './member-deps.ts'
 import type { RoleDeps } from './role.ts'
 
 export class ReadOnlyService {
@@ -25,10 +25,10 @@ export class ReadOnlyService {
     clients.closeAll('readOnly')
     clients.drop()
     this.stack = new ServingStack({
-      ...stackDepsOf(deps),
+      ...servingStackDepsOf(deps),
       // No audit log: clients cannot change anything, and the end of the transaction log may never be committed.
       auditLog: null,
-      local: localSessionsOf(deps, 'pass'),
+      local: createLocalSessions(deps, 'pass'),
       isReadOnly: true,
       outstandingLimit: () => config.globalOutstandingLimit,
       syncPathOf: (path) => path,
@@ -52,7 +52,7 @@ export class ReadOnlyService {
 }
 
 /** Refuses every write, because there is no quorum. Sessions are local in this mode, so they begin and end without a transaction. */
-class ReadOnlyPath implements WritePath, SyncPath {
+class ReadOnlyPath implements WritePath, SyncRequestHandler {
   readonly inProcess = 0
   readonly largeRequestBytes = 0
   private readonly commits: CommitStage

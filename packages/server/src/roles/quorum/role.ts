@@ -3,10 +3,10 @@ import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { EnsemblePhase, SyncedLearners } from '../../telemetry/server-view.ts'
-import type { MemberPolicy } from './archive.ts'
+import type { MemberPolicy } from './archive-member-policy.ts'
 import type { ClientFrontend } from './client-frontend.ts'
 import type { DiskProbe } from './disk-probe.ts'
-import type { Oracle } from './election/oracle.ts'
+import type { QuorumOracleFile } from './election/oracle.ts'
 import type { EpochStore } from './epoch-store.ts'
 import { LinkQueueMetrics } from './link/link-metrics.ts'
 import type { LocalHistory } from './local-history.ts'
@@ -21,7 +21,7 @@ export interface RoleDeps extends MemberDeps {
   readonly clients: ClientFrontend
   readonly policy: MemberPolicy
   /** Null unless an oracle may allow one server to lead without a majority. */
-  readonly oracle: Oracle | null
+  readonly oracle: QuorumOracleFile | null
   /** The packet size limits of the other members. */
   readonly limits: MemberPacketLimits
   readonly epochs: EpochStore
@@ -52,7 +52,7 @@ export interface RoleDeps extends MemberDeps {
 export const SHUTDOWN_REASON = 'the server stops'
 
 /** The part of a role that only a leader has. */
-export interface Leadership {
+export interface LeaderControls {
   /** Whether this server leads, and has just heard from a quorum. */
   readonly isAnswered: boolean
   /** Metrics; null unless the leader serves. */
@@ -73,7 +73,7 @@ export interface Leadership {
 /** The role of a member in its ensemble. It ends by itself, or the member ends it. */
 export interface Role {
   /** Null for a learner. */
-  readonly leadership: Leadership | null
+  readonly leadership: LeaderControls | null
   /** The servers that this role is in sync with. Null unless the role serves. */
   readonly contact: SyncedLearners | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
@@ -133,7 +133,7 @@ export function storeEpoch(
 }
 
 /** Reports a bug that was caught before it could harm stored data. The caller ends the role. */
-export function reportViolation({ metrics, logger }: Pick<RoleDeps, 'metrics' | 'logger'>, invariant: string): void {
+export function reportInvariantViolation({ metrics, logger }: Pick<RoleDeps, 'metrics' | 'logger'>, invariant: string): void {
   metrics.stateObserver?.assume(false, invariant)
   logger.error(
     `An invariant does not hold: ${invariant}. This server leaves its role to protect its data. Please report this bug`,

@@ -1,6 +1,6 @@
 // Parses the certificate fields (RFC 5280) that Node's `X509Certificate` does not expose.
 
-import { DerTag, readDerValue, readDerValues, readObjectIdentifier, readSequence } from './der.ts'
+import { DerTag, readDerSequence, readDerValue, readDerValues, readObjectIdentifier } from './der.ts'
 
 const BOOLEAN = 0x01
 const BIT_STRING = 0x03
@@ -29,14 +29,14 @@ export interface CertificateFields {
 
 /** Parses a DER-encoded certificate. Throws a `DerError` if it is malformed. */
 export function readCertificateFields(certificate: Uint8Array): CertificateFields {
-  const fields = readSequence(readSequence(readDerValue(certificate, DerTag.SEQUENCE))[0])
+  const fields = readDerSequence(readDerSequence(readDerValue(certificate, DerTag.SEQUENCE))[0])
   // Version 1 certificates omit the version field.
   const version = fields[0]?.tag === DerTag.EXPLICIT_0 ? fields.shift() : undefined
   const [serialNumber, algorithm, issuer] = fields
   const extensions = new Map<string, Uint8Array>()
   const criticalExtensions: string[] = []
   for (const extension of readSequenceIn(fields.find(({ tag }) => tag === EXPLICIT_3)?.contents)) {
-    const [identifier, ...rest] = readSequence(extension)
+    const [identifier, ...rest] = readDerSequence(extension)
     const name = readObjectIdentifier(identifier)
     extensions.set(name, rest.at(-1)?.contents ?? new Uint8Array())
     if (rest[0]?.tag === BOOLEAN && rest[0].contents[0] !== 0) criticalExtensions.push(name)
@@ -46,7 +46,7 @@ export function readCertificateFields(certificate: Uint8Array): CertificateField
     version: version === undefined ? 1 : (version.contents.at(-1) ?? 0) + 1,
     serialNumber: hexadecimal(serialNumber?.contents),
     issuerName: hexadecimal(issuer?.encoding),
-    signatureAlgorithm: readObjectIdentifier(readSequence(algorithm)[0]),
+    signatureAlgorithm: readObjectIdentifier(readDerSequence(algorithm)[0]),
     isAuthority: isAuthority?.tag === BOOLEAN && isAuthority.contents[0] !== 0,
     pathLengthMax: pathLength === undefined ? Infinity : Number(`0x${hexadecimal(pathLength.contents)}`),
     keyUsage: readBits(extensions.get(KEY_USAGE)),
@@ -57,7 +57,7 @@ export function readCertificateFields(certificate: Uint8Array): CertificateField
 
 /** The elements of the SEQUENCE in `bytes`; empty if `bytes` is undefined. */
 function readSequenceIn(bytes: Uint8Array | undefined): ReturnType<typeof readDerValues> {
-  return bytes === undefined ? [] : readSequence(readDerValue(bytes, DerTag.SEQUENCE))
+  return bytes === undefined ? [] : readDerSequence(readDerValue(bytes, DerTag.SEQUENCE))
 }
 
 function readBits(bytes: Uint8Array | undefined): boolean[] | null {

@@ -41,31 +41,31 @@ export function readDerValues(bytes: Uint8Array): DerValue[] {
 
 /** The first value in `bytes`, which must have this tag. */
 export function readDerValue(bytes: Uint8Array, tag: number): DerValue {
-  return expectTag(bytes.length === 0 ? undefined : readValueAt(bytes, 0), tag)
+  return expectDerTag(bytes.length === 0 ? undefined : readValueAt(bytes, 0), tag)
 }
 
 /** Returns `value`. Throws a `DerError` if it is missing or has another tag. */
-export function expectTag(value: DerValue | undefined, tag: number): DerValue {
+export function expectDerTag(value: DerValue | undefined, tag: number): DerValue {
   if (value?.tag === tag) return value
   const found = value === undefined ? 'nothing' : `the tag ${value.tag.toString(16)}`
   throw new DerError(`expected the tag ${tag.toString(16)}, but found ${found}`)
 }
 
 /** The contents of a SEQUENCE. */
-export function readSequence(value: DerValue | undefined): DerValue[] {
-  return readDerValues(expectTag(value, DerTag.SEQUENCE).contents)
+export function readDerSequence(value: DerValue | undefined): DerValue[] {
+  return readDerValues(expectDerTag(value, DerTag.SEQUENCE).contents)
 }
 
 /** Reads a non-negative INTEGER of at most four bytes. */
-export function readSmallInteger(value: DerValue | undefined): number {
-  const { contents } = expectTag(value, DerTag.INTEGER)
+export function readDerInteger(value: DerValue | undefined): number {
+  const { contents } = expectDerTag(value, DerTag.INTEGER)
   if (contents.length > 4) throw new DerError('a number is too large')
   return contents.reduce((number, byte) => number * 256 + byte, 0)
 }
 
 /** Returns the dotted form, such as "1.2.840.113549.1.7.1". */
 export function readObjectIdentifier(value: DerValue | undefined): string {
-  const { contents } = expectTag(value, DerTag.OBJECT_IDENTIFIER)
+  const { contents } = expectDerTag(value, DerTag.OBJECT_IDENTIFIER)
   const parts: number[] = []
   let part = 0
   for (const byte of contents) {

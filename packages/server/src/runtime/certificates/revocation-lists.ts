@@ -5,7 +5,7 @@
 // Their signatures are not checked. They come from the operator's trust store, and write access to that file controls trust anyway.
 
 import type { CertificateFields } from './certificate-fields.ts'
-import { DerTag, type DerValue, readDerValue, readSequence } from './der.ts'
+import { DerTag, type DerValue, readDerSequence, readDerValue } from './der.ts'
 
 const UTC_TIME = 0x17
 const GENERALIZED_TIME = 0x18
@@ -45,15 +45,15 @@ export class RevocationLists {
 
 function readList(pem: string): RevocationList {
   const bytes = Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64')
-  const [toBeSigned] = readSequence(readDerValue(bytes, DerTag.SEQUENCE))
-  const fields = readSequence(toBeSigned)
+  const [toBeSigned] = readDerSequence(readDerValue(bytes, DerTag.SEQUENCE))
+  const fields = readDerSequence(toBeSigned)
   if (fields[0]?.tag === DerTag.INTEGER) fields.shift()
   const [, issuer, , ...rest] = fields
   const next = rest[0]?.tag === UTC_TIME || rest[0]?.tag === GENERALIZED_TIME ? rest.shift() : undefined
-  const revoked = rest[0]?.tag === DerTag.SEQUENCE ? readSequence(rest[0]) : []
+  const revoked = rest[0]?.tag === DerTag.SEQUENCE ? readDerSequence(rest[0]) : []
   return {
     issuerName: Buffer.from(issuer?.encoding ?? []).toString('hex'),
-    serialNumbers: new Set(revoked.map((entry) => Buffer.from(readSequence(entry)[0]?.contents ?? []).toString('hex'))),
+    serialNumbers: new Set(revoked.map((entry) => Buffer.from(readDerSequence(entry)[0]?.contents ?? []).toString('hex'))),
     nextUpdateMs: next === undefined ? Infinity : readTime(next),
   }
 }

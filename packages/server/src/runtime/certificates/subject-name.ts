@@ -4,11 +4,11 @@ import {
   DerError,
   DerTag,
   type DerValue,
-  expectTag,
+  expectDerTag,
+  readDerSequence,
   readDerValue,
   readDerValues,
   readObjectIdentifier,
-  readSequence,
 } from './der.ts'
 
 /** Attributes that have a keyword. Others are printed as their OID, with the value in hexadecimal. */
@@ -38,17 +38,17 @@ const ENCODINGS: ReadonlyMap<number, string> = new Map([
 const SUBJECT_INDEX = 4
 
 /** Returns the subject of a DER-encoded certificate, such as `CN=alice,OU=Ops,O=Example\, Inc.,C=DE`. */
-export function subjectName(certificate: Uint8Array): string {
-  const fields = readSequence(readSequence(readDerValue(certificate, DerTag.SEQUENCE))[0])
+export function formatCertificateSubject(certificate: Uint8Array): string {
+  const fields = readDerSequence(readDerSequence(readDerValue(certificate, DerTag.SEQUENCE))[0])
   const subject = fields[fields[0]?.tag === DerTag.EXPLICIT_0 ? SUBJECT_INDEX + 1 : SUBJECT_INDEX]
-  const parts = readSequence(subject).map((part) =>
-    readDerValues(expectTag(part, DerTag.SET).contents).map(attributeText).join('+'),
+  const parts = readDerSequence(subject).map((part) =>
+    readDerValues(expectDerTag(part, DerTag.SET).contents).map(attributeText).join('+'),
   )
   return parts.reverse().join(',')
 }
 
 function attributeText(attribute: DerValue): string {
-  const [type, value] = readSequence(attribute)
+  const [type, value] = readDerSequence(attribute)
   if (value === undefined) throw new DerError('an attribute of a name has no value')
   const identifier = readObjectIdentifier(type)
   const keyword = KEYWORDS.get(identifier)

@@ -9,7 +9,7 @@
 import type { Server } from 'node:net'
 import { type ConnectionHandler, type NetworkConnection, noopConnectionHandler, peerAddress } from '../network.ts'
 import type { ActionQueue } from '../scheduler.ts'
-import { writeDirectly } from './direct-write.ts'
+import { writeDirectly } from './native-socket-write.ts'
 import { sharedInputBytes, sharedInputView } from './shared-input-socket.ts'
 import type { ShutdownRequest, StreamBinding, StreamHandle } from './stream-binding.ts'
 

@@ -11,7 +11,7 @@ import { startThread } from './node-threads.ts'
  * An I/O thread allocates almost no long-lived objects, so small limits suffice. By default V8 would reserve 512 MB of address
  * space for code.
  */
-const SMALL = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32, stackSizeMb: 2 }
+const IO_THREAD_RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32, stackSizeMb: 2 }
 
 /**
  * Null if I/O threads are unavailable: on old versions of Node, on other runtimes, in a single-file build, or without the
@@ -27,7 +27,11 @@ export function threadLauncher(program: URL): ThreadLauncher | null {
 
 function launch(program: URL, data: unknown, receive: (message: unknown) => void): Thread {
   setNativeCopy(copyWithBuffer)
-  return startThread(program, { workerData: data, resourceLimits: SMALL }, { message: receive, end: throwFailure })
+  return startThread(
+    program,
+    { workerData: data, resourceLimits: IO_THREAD_RESOURCE_LIMITS },
+    { message: receive, end: throwFailure },
+  )
 }
 
 function throwFailure(error: Error | null): void {

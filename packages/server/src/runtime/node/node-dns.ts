@@ -3,7 +3,7 @@ import { nextTick } from 'node:process'
 import type { ConnectOptions, LookUp } from '../network.ts'
 
 /** Uses the system's resolver. `node:dns` loads only when a host name must be resolved. */
-export const nodeLookUp: LookUp = (name, done) => {
+export const nodeDnsLookup: LookUp = (name, done) => {
   if (isIP(name) !== 0) {
     done(null, [name])
     return
@@ -45,7 +45,7 @@ async function leadsTo(name: string, address: string): Promise<boolean> {
 }
 
 /** The option of `net.connect` that makes it use `addresses` instead of a lookup. */
-export function lookupOption({ addresses }: ConnectOptions): { lookup?: LookupFunction } {
+export function preresolvedLookupOption({ addresses }: ConnectOptions): { lookup?: LookupFunction } {
   const found = (addresses ?? []).map((address) => ({ address, family: isIP(address) }))
   const [first] = found
   if (first === undefined) return {}

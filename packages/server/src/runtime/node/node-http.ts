@@ -14,9 +14,9 @@ import {
 } from '../http.ts'
 import { peerAddress } from '../network.ts'
 import { type MemoryHolder, type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../process-memory.ts'
-import { Priority, type Task, type TaskSteps } from '../scheduler.ts'
+import { type Task, TaskPriority, type TaskSteps } from '../scheduler.ts'
 import type { TlsOptions } from '../tls.ts'
-import { HttpConnections, type RunningRequest } from './http-connections.ts'
+import { type ActiveHttpRequest, HttpConnectionLimiter } from './http-connection-limiter.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
 import { nodeScheduler, nodeTimers } from './node-timers.ts'
 import type { TlsAcceptor } from './tls-acceptor.ts'
@@ -39,9 +39,9 @@ class NodeHttpListener implements HttpListener {
   private readonly options: HttpListenOptions
   private readonly handle: HttpHandler
   private readonly acceptors: MultiAddressServer
-  private readonly connections: HttpConnections
-  private readonly queue = new HttpQueue(1)
-  private readonly probeQueue = new HttpQueue(PROBES_PER_TURN)
+  private readonly connections: HttpConnectionLimiter
+  private readonly queue = new HttpRequestQueue(1)
+  private readonly probeQueue = new HttpRequestQueue(PROBES_PER_TURN)
   private readonly http: HttpServer
   /** Performs the TLS handshakes; null on a plain port. */
   private acceptor: TlsAcceptor | null = null
@@ -51,7 +51,7 @@ class NodeHttpListener implements HttpListener {
     this.options = options
     this.handle = handle
     this.http = this.makeHttp()
-    this.connections = new HttpConnections(options.connectionsMax)
+    this.connections = new HttpConnectionLimiter(options.connectionsMax)
     // The options that `node:http` uses for its own sockets.
     const socketOptions = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true }
     this.acceptors = new MultiAddressServer(() => createServer(socketOptions, (socket) => this.accept(socket)))
@@ -143,7 +143,7 @@ function refusal(status: number, message: string): HttpResponse {
 }
 
 /** One request and its response. The idle timeout runs only while the server waits for the client. */
-class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
+class Exchange implements HttpRequest, ActiveHttpRequest, MemoryHolder {
   readonly method: string
   readonly path: string
   readonly query: URLSearchParams
@@ -340,7 +340,7 @@ function drained(reply: ServerResponse): Promise<void> {
 const REST_MS = 2
 
 /** Admits HTTP requests in small groups, in the order of their arrival. */
-export class HttpQueue {
+export class HttpRequestQueue {
   private readonly groupSize: number
   private readonly waiting = new Set<() => void>()
   private task: Task | null = null
@@ -358,7 +358,7 @@ export class HttpQueue {
       }
       ended.addEventListener('abort', leave)
       this.waiting.add(leave)
-      if (!this.task?.isActive) this.task = nodeScheduler.run(this.admitAll(), Priority.LOW)
+      if (!this.task?.isActive) this.task = nodeScheduler.run(this.admitAll(), TaskPriority.LOW)
     })
   }
 

@@ -15,18 +15,18 @@ import {
   noopConnectionHandler,
   peerAddress,
 } from '../network.ts'
-import { ActionQueue, Priority } from '../scheduler.ts'
+import { ActionQueue, TaskPriority } from '../scheduler.ts'
 import { AcceptedConnection, interceptConnections, type TcpHandle } from './accepted-connection.ts'
-import { directHandle, writeDirectly } from './direct-write.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
-import { nodeLookUp } from './node-dns.ts'
+import { directHandle, writeDirectly } from './native-socket-write.ts'
+import { nodeDnsLookup } from './node-dns.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { connectWithSharedBuffer, forwardDataEvents } from './shared-input-socket.ts'
 import { type StreamBinding, streamBinding } from './stream-binding.ts'
 
 /** Implements `Network` with `node:net`. */
 export class NodeNetwork implements Network {
-  readonly lookUp: LookUp = nodeLookUp
+  readonly lookUp: LookUp = nodeDnsLookup
 
   listen(
     options: ListenOptions,
@@ -95,7 +95,7 @@ export function wrapAcceptedSocket(socket: Socket): NetworkConnection {
 }
 
 /** The file descriptor for direct writes to the connection; -1 if it has none or must not be written to now. */
-export function descriptorOf(connection: NetworkConnection): number {
+export function socketDescriptorOf(connection: NetworkConnection): number {
   return connection instanceof AcceptedConnection ? connection.descriptor : -1
 }
 
@@ -153,7 +153,7 @@ class NodeListener implements Listener {
   /** The number of open connections on native handles. `net.Server` does not count those. */
   private openCount = 0
   /** Each port has its own queue, so that ensemble members do not wait behind clients. */
-  private readonly endings = new ActionQueue(nodeScheduler, Priority.HIGH)
+  private readonly endings = new ActionQueue(nodeScheduler, TaskPriority.HIGH)
   private done: (() => void) | null = null
   /** Shared by all connections, to save a closure for each. */
   private readonly gone = (): void => {
@@ -263,7 +263,7 @@ class NodeConnection implements NetworkConnection {
 }
 
 /** Writes an event straight to the descriptors of many sockets, which saves a buffer and a write request for each of them. */
-export class NodeFanOut implements FanOut {
+export class NodeFanOutWriter implements FanOut {
   readonly audienceMin: number = 256
   /** Writing to this many sockets takes a few milliseconds. */
   readonly countMax: number = 384

@@ -1,11 +1,11 @@
 import { nativeCrc32 } from '@tskeeper/storage/disk/native-crc32'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { HttpNetwork } from '../http.ts'
-import { processMemory } from '../process-memory.ts'
+import { processMemoryMeter } from '../process-memory.ts'
 import type { OpenFiles, Random, Runtime } from '../runtime.ts'
 import { lazyNodeTls } from './lazy-node-tls.ts'
 import { canonicalName } from './node-dns.ts'
-import { descriptorOf, NodeFanOut, NodeNetwork } from './node-network.ts'
+import { NodeFanOutWriter, NodeNetwork, socketDescriptorOf } from './node-network.ts'
 import { findPackage, importPackage } from './node-packages.ts'
 import { nodeThreads } from './node-threads.ts'
 import { nodeClock, nodeTimers } from './node-timers.ts'
@@ -26,9 +26,9 @@ export function nodeRuntime(): Runtime {
     importPackage,
     canonicalName,
     crc32: nativeCrc32,
-    memory: processMemory,
+    memory: processMemoryMeter,
     openFiles,
-    fanOut: new NodeFanOut(descriptorOf),
+    fanOut: new NodeFanOutWriter(socketDescriptorOf),
     clientThreads: async (program) => (await import('./io-thread-launcher.ts')).threadLauncher(program),
   }
 }

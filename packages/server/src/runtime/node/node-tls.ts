@@ -1,6 +1,6 @@
 // Implements TLS with `node:tls`. Only servers that use TLS load this file.
 //
-// These sockets never use the native handles of `accepted-connection.ts` and `direct-write.ts`, because bypassing the stream
+// These sockets never use the native handles of `accepted-connection.ts` and `native-socket-write.ts`, because bypassing the stream
 // would bypass the encryption.
 
 import type { X509Certificate } from 'node:crypto'
@@ -19,13 +19,13 @@ import {
   noopConnectionHandler,
   peerAddress,
 } from '../network.ts'
-import { ActionQueue, Priority } from '../scheduler.ts'
+import { ActionQueue, TaskPriority } from '../scheduler.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../tls.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
-import { lookupOption } from './node-dns.ts'
+import { preresolvedLookupOption } from './node-dns.ts'
 import { closeIfDescriptorReserved, wrapAcceptedSocket } from './node-network.ts'
 import { nodeScheduler } from './node-timers.ts'
-import { PeerTrust, secureContextOptions, TlsAcceptor, verifyPeerHostname } from './tls-acceptor.ts'
+import { PeerCertificateVerifier, secureContextOptions, TlsAcceptor, verifyPeerHostname } from './tls-acceptor.ts'
 
 // In a single-file bundle, a static import would load `node:tls` at every start.
 const { connect: connectTls, createSecureContext } = process.getBuiltinModule('node:tls')
@@ -44,7 +44,7 @@ export class NodeSecureNetwork implements SecureNetwork {
   }
   private options: TlsOptions
   private context: SecureContext
-  private trust: PeerTrust
+  private trust: PeerCertificateVerifier
   private readonly gate: HandshakeGate
   private readonly acceptors: Set<TlsAcceptor> = new Set()
 
@@ -52,12 +52,12 @@ export class NodeSecureNetwork implements SecureNetwork {
     this.options = options
     this.gate = gate
     this.context = createSecureContext(secureContextOptions(options))
-    this.trust = new PeerTrust(options, 'server')
+    this.trust = new PeerCertificateVerifier(options, 'server')
   }
 
   renew(options: TlsOptions): void {
     this.context = createSecureContext(secureContextOptions(options))
-    this.trust = new PeerTrust(options, 'server')
+    this.trust = new PeerCertificateVerifier(options, 'server')
     this.options = options
     for (const acceptor of this.acceptors) acceptor.renew(options)
   }
@@ -67,7 +67,7 @@ export class NodeSecureNetwork implements SecureNetwork {
   }
 
   private open(options: ListenOptions, accept: Accept, ready: ListenReady, isPlainAccepted: boolean): Listener {
-    const endings = new ActionQueue(nodeScheduler, Priority.HIGH)
+    const endings = new ActionQueue(nodeScheduler, TaskPriority.HIGH)
     const acceptor: TlsAcceptor = new TlsAcceptor({
       options: this.options,
       gate: this.gate,
@@ -124,13 +124,13 @@ class SecureAttempt implements ConnectionAttempt {
     options: ConnectOptions,
     tls: TlsOptions,
     context: SecureContext,
-    trust: PeerTrust,
+    trust: PeerCertificateVerifier,
     handler: ConnectionHandler,
     ready: ConnectReady,
   ) {
     const { host, port, timeoutMs, noDelay, keepAlive } = options
     this.ready = ready
-    const socket = connectSocket({ host, port, noDelay, keepAlive, allowHalfOpen: true, ...lookupOption(options) })
+    const socket = connectSocket({ host, port, noDelay, keepAlive, allowHalfOpen: true, ...preresolvedLookupOption(options) })
     this.socket = connectTls({
       socket,
       secureContext: context,
@@ -157,7 +157,7 @@ class SecureAttempt implements ConnectionAttempt {
     this.socket.destroy()
   }
 
-  private async check(tls: TlsOptions, trust: PeerTrust, host: string): Promise<X509Certificate> {
+  private async check(tls: TlsOptions, trust: PeerCertificateVerifier, host: string): Promise<X509Certificate> {
     const certificate = this.socket.getPeerX509Certificate()
     if (certificate === undefined) throw new Error('the server shows no certificate')
     trust.check(this.socket, certificate)
@@ -175,7 +175,7 @@ class SecureAttempt implements ConnectionAttempt {
   private succeed(handler: ConnectionHandler, certificate: X509Certificate): void {
     if (this.isOver) return
     this.conclude()
-    const connection = new SecureConnection(this.socket, certificate, new ActionQueue(nodeScheduler, Priority.HIGH))
+    const connection = new SecureConnection(this.socket, certificate, new ActionQueue(nodeScheduler, TaskPriority.HIGH))
     connection.handler = handler
     this.ready(null, connection)
   }

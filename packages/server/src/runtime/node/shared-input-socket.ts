@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net'
 import type { ConnectOptions } from '../network.ts'
-import { lookupOption } from './node-dns.ts'
+import { preresolvedLookupOption } from './node-dns.ts'
 
 const BUFFER_BYTES = 64 * 1024
 
@@ -11,22 +11,30 @@ export const sharedInputBytes: Uint8Array = new Uint8Array(BUFFER_BYTES)
 export const sharedInputView: DataView = new DataView(sharedInputBytes.buffer)
 
 /** Receives a socket's input as `bytes[0, length)`, which is valid only during the call. */
-export type InputCallback = (bytes: Uint8Array, view: DataView, length: number) => void
+export type SocketDataCallback = (bytes: Uint8Array, view: DataView, length: number) => void
 
 /** Passes the `data` events of a paused socket to `receive`. This does not use the shared buffer. */
-export function forwardDataEvents(socket: Socket, receive: InputCallback): Socket {
+export function forwardDataEvents(socket: Socket, receive: SocketDataCallback): Socket {
   socket.on('data', (chunk: Buffer) => receive(chunk, new DataView(chunk.buffer, chunk.byteOffset, chunk.length), chunk.length))
   socket.resume()
   return socket
 }
 
 /** Opens a connection that reads into the shared buffer. Its input goes to `receive` instead of `data` events. */
-export function connectWithSharedBuffer(options: ConnectOptions, receive: InputCallback): Socket {
+export function connectWithSharedBuffer(options: ConnectOptions, receive: SocketDataCallback): Socket {
   const { host, port, noDelay, keepAlive } = options
-  return connect({ host, port, noDelay, keepAlive, allowHalfOpen: true, onread: reading(receive), ...lookupOption(options) })
+  return connect({
+    host,
+    port,
+    noDelay,
+    keepAlive,
+    allowHalfOpen: true,
+    onread: reading(receive),
+    ...preresolvedLookupOption(options),
+  })
 }
 
-function reading(receive: InputCallback): { buffer: Uint8Array; callback: (length: number) => boolean } {
+function reading(receive: SocketDataCallback): { buffer: Uint8Array; callback: (length: number) => boolean } {
   const callback = (length: number): boolean => {
     receive(sharedInputBytes, sharedInputView, length)
     return true

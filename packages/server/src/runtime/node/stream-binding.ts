@@ -34,15 +34,15 @@ export interface StreamBinding {
 export const TESTED_NODE_MAJORS: readonly number[] = [20, 22, 24, 26]
 
 /** Whether native handles may be used on a runtime. Bun and Deno report a version of Node, too, but only imitate its handles. */
-export function hasTestedHandles(versions: { readonly node: string }): boolean {
+export function supportsNativeHandles(versions: { readonly node: string }): boolean {
   return !('bun' in versions || 'deno' in versions) && TESTED_NODE_MAJORS.includes(Number.parseInt(versions.node, 10))
 }
 
 /** Null if the server must use ordinary sockets. */
-export const streamBinding: StreamBinding | null = hasTestedHandles(process.versions) ? findBinding() : null
+export const streamBinding: StreamBinding | null = supportsNativeHandles(process.versions) ? findStreamBinding() : null
 
 /** Returns the binding on any runtime that has one, so that the tests can try it on a new version. */
-export function findBinding(): StreamBinding | null {
+export function findStreamBinding(): StreamBinding | null {
   const { binding: find } = process as unknown as { binding?: (name: string) => unknown }
   if (typeof find !== 'function') return null
   try {

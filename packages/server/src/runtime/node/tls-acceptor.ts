@@ -10,8 +10,8 @@ import { peerAddress } from '../network.ts'
 import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultCaCertificates } from './default-ca-certificates.ts'
-import { HandshakeQueue } from './handshake-queue.ts'
 import { namesOfAddress } from './node-dns.ts'
+import { TlsHandshakeQueue } from './tls-handshake-queue.ts'
 
 // Load `node:tls` here, because in a single-file bundle a static import would load it at every start.
 const { createServer: createTlsServer, getCiphers } = process.getBuiltinModule('node:tls')
@@ -34,18 +34,18 @@ export interface TlsAcceptorDeps {
 export class TlsAcceptor {
   private readonly deps: TlsAcceptorDeps
   private readonly server: TlsServer
-  private trust: PeerTrust
+  private trust: PeerCertificateVerifier
   /** The handshakes in progress, by address and port. */
   private readonly handshakes: Map<string, { readonly address: string; readonly socket: Socket }> = new Map()
   /** Each port has its own queue, so that ensemble members do not wait behind clients. */
-  private readonly queue = new HandshakeQueue()
+  private readonly queue = new TlsHandshakeQueue()
   private isClosed = false
 
   /** Throws if the options are invalid. */
   constructor(deps: TlsAcceptorDeps) {
     this.deps = deps
     const { options } = deps
-    this.trust = new PeerTrust(options, 'client')
+    this.trust = new PeerCertificateVerifier(options, 'client')
     this.server = createTlsServer({
       ...secureContextOptions(options),
       handshakeTimeout: options.handshakeTimeoutMs,
@@ -69,7 +69,7 @@ export class TlsAcceptor {
   /** Replaces the keys and certificates for new handshakes. */
   renew(options: TlsOptions): void {
     this.server.setSecureContext(secureContextOptions(options))
-    this.trust = new PeerTrust(options, 'client')
+    this.trust = new PeerCertificateVerifier(options, 'client')
   }
 
   /** From now on, sockets are closed instead of being passed on. */
@@ -164,7 +164,7 @@ export class TlsAcceptor {
 }
 
 /** Verifies the certificates of peers. */
-export class PeerTrust {
+export class PeerCertificateVerifier {
   private readonly role: CertificateRole
   private readonly options: TlsOptions
   /** Created when OpenSSL first rejects a certificate. */

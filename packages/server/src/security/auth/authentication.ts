@@ -5,7 +5,7 @@ import { type SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { type AuthOptions } from './auth-options.ts'
 import { type AuthConnection, type AuthProvider } from './auth-provider.ts'
 import { DigestProvider } from './digest-provider.ts'
-import { EnsembleProvider } from './ensemble-provider.ts'
+import { EnsembleAuthProvider } from './ensemble-provider.ts'
 import { ipIdentity, ipProvider } from './ip-provider.ts'
 import { type SaslAuthenticator } from './sasl-authenticator.ts'
 import { saslProvider } from './sasl-provider.ts'
@@ -85,7 +85,7 @@ function chooseProviders(options: AuthOptions, logger: Logger, metrics: Security
     if (className === `${PACKAGE}DigestAuthenticationProvider`) providers.set(digestProvider.scheme, digestProvider)
     else if (className === `${PACKAGE}X509AuthenticationProvider`) providers.set(x509Provider.scheme, x509Provider)
     else if (className === `${PACKAGE}EnsembleAuthenticationProvider`)
-      providers.set('ensemble', new EnsembleProvider(options.ensembleNames, metrics))
+      providers.set('ensemble', new EnsembleAuthProvider(options.ensembleNames, metrics))
     else if (className === `${PACKAGE}SASLAuthenticationProvider`) providers.set('sasl', saslProvider(options.anySaslUserId))
     else if (className !== `${PACKAGE}IPAuthenticationProvider`) warnOfMissingProvider(property, className, logger)
   }

@@ -16,7 +16,7 @@ const aclScheme: AclScheme = {
  * grants no identity. On a mismatch the server disconnects without a reply, so the client tries its next server instead of ending
  * its session.
  */
-export class EnsembleProvider implements AuthProvider {
+export class EnsembleAuthProvider implements AuthProvider {
   readonly scheme: string = aclScheme.name
   readonly aclScheme: AclScheme = aclScheme
   readonly refusesSilently = true

@@ -1,7 +1,7 @@
 import type { Identity } from '@tskeeper/core'
 
 /** The result of processing one SASL token. */
-export type SaslStep =
+export type SaslStepResult =
   /** `identities` are null until the exchange is complete. Kerberos ends with a null token. */
   { readonly failure: null; readonly token: Uint8Array | null; readonly identities: readonly Identity[] | null } | SaslFailure
 
@@ -23,7 +23,7 @@ export interface SaslConnection {
 /** The server side of SASL for clients. */
 export interface SaslAuthenticator {
   /** Processes the next token of a connection. The caller waits for the result before it passes another one. */
-  step(connection: SaslConnection, token: Uint8Array | null): SaslStep | Promise<SaslStep>
+  step(connection: SaslConnection, token: Uint8Array | null): SaslStepResult | Promise<SaslStepResult>
   /** Verifies a password that was sent directly, as over HTTP. Returns the user's identities, or null if it is wrong. */
   check(user: string, password: string): readonly Identity[] | null
 }

@@ -1,5 +1,5 @@
 import { type AclScheme, type Identity, superIdentity, x509Scheme } from '@tskeeper/core'
-import { subjectName } from '../../runtime/certificates/subject-name.ts'
+import { formatCertificateSubject } from '../../runtime/certificates/subject-name.ts'
 import type { AuthConnection, AuthProvider } from './auth-provider.ts'
 
 /** The `x509` scheme: a client's identity is the subject of its TLS certificate. `superUser` is the superuser's subject. */
@@ -16,7 +16,7 @@ export class X509Provider implements AuthProvider {
   authenticate(_data: Uint8Array | null, connection: AuthConnection): readonly Identity[] | null {
     const certificate = connection.encryption?.peerCertificate ?? null
     if (certificate === null) return null
-    const id = subjectName(certificate)
+    const id = formatCertificateSubject(certificate)
     const identity: Identity = { scheme: x509Scheme.name, id }
     return id === this.superUser ? [superIdentity, identity] : [identity]
   }

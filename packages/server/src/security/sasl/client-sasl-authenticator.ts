@@ -4,7 +4,7 @@ import { type Identity, superIdentity } from '@tskeeper/core'
 import { SaslError } from '@tskeeper/protocol/sasl'
 import type { SaslSettings } from '../../config/sasl-settings.ts'
 import { isSameSecret } from '../auth/hash.ts'
-import type { SaslAuthenticator, SaslConnection, SaslStep } from '../auth/sasl-authenticator.ts'
+import type { SaslAuthenticator, SaslConnection, SaslStepResult } from '../auth/sasl-authenticator.ts'
 import {
   type AuthFailureLogLimiter,
   type SaslAcceptor,
@@ -14,7 +14,7 @@ import {
   trySaslStep,
 } from './mechanism.ts'
 
-export interface ClientMechanism {
+export interface ClientSaslMechanism {
   readonly accept: SaslAcceptor
   /** Null if the user has no password. */
   passwordOf(username: string): string | null
@@ -25,21 +25,21 @@ export interface ClientMechanism {
 }
 
 export class ClientSaslAuthenticator implements SaslAuthenticator {
-  private readonly mechanism: ClientMechanism
+  private readonly mechanism: ClientSaslMechanism
   private readonly settings: SaslSettings
   /** The exchanges in progress. The map is weak, so a closed connection needs no cleanup. */
   private readonly exchanges = new WeakMap<SaslConnection, SaslServerExchange>()
 
-  constructor(mechanism: ClientMechanism, settings: SaslSettings) {
+  constructor(mechanism: ClientSaslMechanism, settings: SaslSettings) {
     this.mechanism = mechanism
     this.settings = settings
   }
 
-  step(connection: SaslConnection, token: SaslToken): SaslStep | Promise<SaslStep> {
+  step(connection: SaslConnection, token: SaslToken): SaslStepResult | Promise<SaslStepResult> {
     const exchange =
       this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen && connection.hasClientLeft !== true)
     this.exchanges.set(connection, exchange)
-    const conclude = (reply: SaslToken | SaslError): SaslStep => this.conclude(connection, exchange.username, reply)
+    const conclude = (reply: SaslToken | SaslError): SaslStepResult => this.conclude(connection, exchange.username, reply)
     const reply = trySaslStep(() => exchange.step(token))
     return reply instanceof Promise ? reply.then(conclude) : conclude(reply)
   }
@@ -51,7 +51,7 @@ export class ClientSaslAuthenticator implements SaslAuthenticator {
       : null
   }
 
-  private conclude(connection: SaslConnection, username: string | null, reply: SaslToken | SaslError): SaslStep {
+  private conclude(connection: SaslConnection, username: string | null, reply: SaslToken | SaslError): SaslStepResult {
     if (reply instanceof SaslError) {
       // Discard the exchange, so that the next attempt gets a new nonce.
       this.exchanges.delete(connection)

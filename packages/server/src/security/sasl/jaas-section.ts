@@ -70,7 +70,7 @@ export function loginFileErrorAt({ path, line, section }: KerberosLogin, problem
 }
 
 /** The passwords by user name. Throws `LoginFileError` if the section is missing or has no user. */
-export function usersOf(file: LoginFile, sectionName: string): ReadonlyMap<string, string> {
+export function jaasPasswordsByUser(file: LoginFile, sectionName: string): ReadonlyMap<string, string> {
   const modules = digestModules(file, sectionName)
   const users = new Map<string, string>()
   for (const { options } of modules) {

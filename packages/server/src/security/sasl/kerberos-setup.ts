@@ -13,13 +13,13 @@ import {
   type ServiceKey,
 } from './kerberos-package.ts'
 
-export class KerberosSections {
+export class KerberosCredentialLoader {
   readonly library: KerberosLibrary
   readonly defaultRealm: string | null
   private readonly defaultKeytab: string
 
   /** Loads the Kerberos package. Errors refer to the login section `first`. */
-  static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosSections> {
+  static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosCredentialLoader> {
     const url = runtime.findPackage?.(KERBEROS_PACKAGE) ?? null
     const found: unknown = url === null ? null : await (runtime.importPackage?.(url) ?? import(url))
     if (!isKerberosPackage(found)) throw loginFileErrorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
@@ -29,7 +29,7 @@ export class KerberosSections {
     const { Kerberos } = found as KerberosPackage
     const library = new Kerberos({ configFile: configFile ?? undefined })
     try {
-      return new KerberosSections(library, await library.defaults())
+      return new KerberosCredentialLoader(library, await library.defaults())
     } catch (error) {
       library.close()
       throw loginFileErrorAt(first, `asks for Kerberos: ${(error as Error).message}`)

@@ -8,7 +8,7 @@ import { QuorumAuthStatus } from '@tskeeper/protocol/server'
 import type { QuorumSaslSettings } from '../../config/sasl-settings.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
-import type { KerberosMembers } from './kerberos-members.ts'
+import type { KerberosPeerTickets } from './kerberos-peer-tickets.ts'
 import {
   type AuthFailureLogLimiter,
   type SaslAcceptor,
@@ -25,7 +25,7 @@ export interface PeerSaslAuthenticatorDeps {
   readonly connect: (host: string) => SaslClientExchange
   readonly accept: SaslAcceptor
   /** Null without Kerberos. */
-  readonly members: KerberosMembers | null
+  readonly members: KerberosPeerTickets | null
   /** Null if every failure is logged. */
   readonly failures: AuthFailureLogLimiter | null
   readonly timers: Timers

@@ -7,21 +7,21 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import type { QuorumSaslSettings, SaslSettings } from '../../config/sasl-settings.ts'
 import type { StartOptions } from '../../runtime/runtime.ts'
 import { AuthToLocalRules } from './auth-to-local-rules.ts'
-import { type ClientMechanism, ClientSaslAuthenticator, shortPrincipalName } from './client-sasl-authenticator.ts'
+import { ClientSaslAuthenticator, type ClientSaslMechanism, shortPrincipalName } from './client-sasl-authenticator.ts'
 import { type LoginFile, LoginFileError, parseLoginFile } from './jaas-file.ts'
-import { type KerberosLogin, kerberosLoginOf, type Login, loginOf, usersOf } from './jaas-section.ts'
+import { jaasPasswordsByUser, type KerberosLogin, kerberosLoginOf, type Login, loginOf } from './jaas-section.ts'
 import { KerberosAcceptor } from './kerberos-acceptor.ts'
-import { KerberosMembers } from './kerberos-members.ts'
 import type { KerberosCredentials } from './kerberos-package.ts'
-import { KerberosSections } from './kerberos-setup.ts'
+import { KerberosPeerTickets } from './kerberos-peer-tickets.ts'
+import { KerberosCredentialLoader } from './kerberos-setup.ts'
 import { AuthFailureLogLimiter, type SaslAcceptor, type SaslClientExchange } from './mechanism.ts'
 import { PeerSaslAuthenticator, type PeerSaslAuthenticatorDeps } from './peer-sasl-authenticator.ts'
-import type { Sasl } from './sasl.ts'
+import type { SaslAuthenticators } from './sasl.ts'
 
 const SUPER_USER = 'super'
 
 /** Rejects with an error that has the file name, and the line if known, if the login file is invalid. */
-export async function openSasl(path: string, settings: SaslSettings, options: StartOptions): Promise<Sasl> {
+export async function openSasl(path: string, settings: SaslSettings, options: StartOptions): Promise<SaslAuthenticators> {
   const file = readLoginFile(path, settings, options.runtime.disk)
   for (const warning of file.warnings ?? []) options.logger.warn(warning)
   const setUp = new SaslSetUp(file, settings, options)
@@ -54,8 +54,8 @@ class SaslSetUp {
   private readonly file: LoginFile
   private readonly settings: SaslSettings
   private readonly options: StartOptions
-  private kerberos: KerberosSections | null = null
-  private members: KerberosMembers | null = null
+  private kerberos: KerberosCredentialLoader | null = null
+  private members: KerberosPeerTickets | null = null
 
   constructor(file: LoginFile, settings: SaslSettings, options: StartOptions) {
     this.file = file
@@ -98,9 +98,9 @@ class SaslSetUp {
     this.kerberos?.library.close()
   }
 
-  private passwordClients(): ClientMechanism {
+  private passwordClients(): ClientSaslMechanism {
     const { file, settings } = this
-    const users = usersOf(file, settings.serverSection)
+    const users = jaasPasswordsByUser(file, settings.serverSection)
     this.options.logger.info(`Clients can authenticate with SASL (DIGEST-MD5) as one of ${users.size} users of ${file.path}`)
     const passwordOf = (username: string): string | null => this.superPasswordOf(username) ?? users.get(username) ?? null
     return {
@@ -111,7 +111,7 @@ class SaslSetUp {
     }
   }
 
-  private async kerberosClients(login: KerberosLogin): Promise<ClientMechanism> {
+  private async kerberosClients(login: KerberosLogin): Promise<ClientSaslMechanism> {
     const { settings } = this
     const { logger } = this.options
     const kerberos = await this.openKerberos(login)
@@ -154,7 +154,7 @@ class SaslSetUp {
   }
 
   private passwordPeers({ serverSection }: QuorumSaslSettings): SaslAcceptor {
-    const users = usersOf(this.file, serverSection)
+    const users = jaasPasswordsByUser(this.file, serverSection)
     return () => new DigestMd5Server(QUORUM_SERVICE, this.makeNonce(), (username) => users.get(username) ?? null)
   }
 
@@ -165,20 +165,20 @@ class SaslSetUp {
     return (isOpen) => acceptor.begin(isOpen, (principal) => members.authorize(principal))
   }
 
-  private async openKerberos(login: KerberosLogin): Promise<KerberosSections> {
-    this.kerberos ??= await KerberosSections.open(login, this.settings.kerberos, this.options.runtime)
+  private async openKerberos(login: KerberosLogin): Promise<KerberosCredentialLoader> {
+    this.kerberos ??= await KerberosCredentialLoader.open(login, this.settings.kerberos, this.options.runtime)
     return this.kerberos
   }
 
-  /** Creates `KerberosMembers` on first use. The learner's section is read first, so the first call has its credentials. */
+  /** Creates `KerberosPeerTickets` on first use. The learner's section is read first, so the first call has its credentials. */
   private openMembers(
-    { library }: KerberosSections,
+    { library }: KerberosCredentialLoader,
     { servicePrincipal }: QuorumSaslSettings,
     credentials: KerberosCredentials | null,
-  ): KerberosMembers {
+  ): KerberosPeerTickets {
     const { runtime, logger } = this.options
     const canonicalName = this.settings.kerberos.canonicalizesHosts ? runtime.canonicalName : null
-    this.members ??= new KerberosMembers({
+    this.members ??= new KerberosPeerTickets({
       library,
       credentials,
       servicePrincipal,

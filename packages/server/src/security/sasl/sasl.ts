@@ -2,7 +2,7 @@ import type { SaslAuthenticator } from '../auth/sasl-authenticator.ts'
 import type { PeerAuthentication } from './peer-authentication.ts'
 
 /** A server's SASL authenticators. */
-export interface Sasl {
+export interface SaslAuthenticators {
   /** Null if SASL is off for clients. */
   readonly clients: SaslAuthenticator | null
   /** Null if SASL is off between servers. */

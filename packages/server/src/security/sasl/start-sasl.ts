@@ -5,9 +5,12 @@ import { EXIT_BAD_CONFIG } from '../../config/load-config.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { StartOptions } from '../../runtime/runtime.ts'
 import { readAuthOptions } from '../auth/auth-options.ts'
-import type { Sasl } from './sasl.ts'
+import type { SaslAuthenticators } from './sasl.ts'
 
-export async function saslOf({ sasl, isDistributed }: ServerConfig, options: StartOptions): Promise<Sasl | null> {
+export async function startSaslIfConfigured(
+  { sasl, isDistributed }: ServerConfig,
+  options: StartOptions,
+): Promise<SaslAuthenticators | null> {
   const settings = isDistributed ? sasl : { ...sasl, quorum: null }
   if (sasl.loginFile === null) {
     if (settings.quorum === null) return null
@@ -25,7 +28,7 @@ export async function saslOf({ sasl, isDistributed }: ServerConfig, options: Sta
 }
 
 /** Returns a warning if SASL is mandatory for clients but not set up, or else null. Such a server still starts, as Apache's does. */
-export function whyClientSaslUnavailable(config: ServerConfig, sasl: Sasl | null): string | null {
+export function whyClientSaslUnavailable(config: ServerConfig, sasl: SaslAuthenticators | null): string | null {
   if (sasl?.clients || readAuthOptions(config).mandatorySchemes.join() !== 'sasl') return null
   return `Clients must use SASL, so all are rejected: set java.security.auth.login.config to a JAAS file with the section ${config.sasl.serverSection}`
 }

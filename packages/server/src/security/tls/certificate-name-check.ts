@@ -5,7 +5,7 @@ import { isAnyAddress } from '@tskeeper/core'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { outgoingTls, type TlsSettings } from '../../config/tls-settings.ts'
-import { nodeLookUp } from '../../runtime/node/node-dns.ts'
+import { nodeDnsLookup } from '../../runtime/node/node-dns.ts'
 import { verifyPeerHostname } from '../../runtime/node/tls-acceptor.ts'
 import { loadTlsOptions } from './key-material.ts'
 
@@ -17,7 +17,7 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   for (const { host } of member.addresses) {
     // Skip a wildcard address: the other members' `server.N` lines have this member's real address.
     if (isAnyAddress(host)) continue
-    const addresses = await new Promise<readonly string[]>((resolve) => nodeLookUp(host, (_error, found) => resolve(found)))
+    const addresses = await new Promise<readonly string[]>((resolve) => nodeDnsLookup(host, (_error, found) => resolve(found)))
     const reason =
       (await whyRefused(peerTls, host, addresses, disk)) ??
       (isSeenAsClient ? await whyRefused(outgoingTls(peerTls), null, addresses, disk) : null)

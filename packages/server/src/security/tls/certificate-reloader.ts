@@ -4,7 +4,7 @@ import { type DiskJob, io, orNull, runLater, runNow } from '@tskeeper/storage/di
 import type { StoreSettings, TlsSettings } from '../../config/tls-settings.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { SecureNetwork } from '../../runtime/tls.ts'
-import type { CertificateMonitor } from './certificate-monitor.ts'
+import type { CertificateExpiryMonitor } from './certificate-expiry-monitor.ts'
 import { loadTlsOptions } from './key-material.ts'
 
 export interface CertificateReloaderDeps {
@@ -14,7 +14,7 @@ export interface CertificateReloaderDeps {
   readonly logger: Logger
   readonly network: Pick<SecureNetwork, 'renew'>
   /** Receives the new certificates after a reload. */
-  readonly watch: Pick<CertificateMonitor, 'watch'>
+  readonly watch: Pick<CertificateExpiryMonitor, 'watch'>
 }
 
 const INTERVAL_MS = 10_000

@@ -9,7 +9,7 @@
 // A protected key is a 20-byte salt, the encrypted key, and the SHA-1 of password and plain key. The key is XORed with a chain of
 // SHA-1 hashes. Each hash covers the password and the previous hash, starting from the salt.
 
-import { DerTag, readDerValue, readSequence } from '../../runtime/certificates/der.ts'
+import { DerTag, readDerSequence, readDerValue } from '../../runtime/certificates/der.ts'
 import { type KeyStore, KeyStoreError, utf16BigEndian } from './key-store.ts'
 
 export const JKS_MAGIC = 0xfeedfeed
@@ -59,7 +59,7 @@ export function readJksStore(bytes: Uint8Array, password: string | null): KeySto
 }
 
 function recoverKey(encryptedInfo: Uint8Array, secret: Uint8Array): Uint8Array {
-  const [, value] = readSequence(readDerValue(encryptedInfo, DerTag.SEQUENCE))
+  const [, value] = readDerSequence(readDerValue(encryptedInfo, DerTag.SEQUENCE))
   const contents = value?.contents ?? new Uint8Array()
   const end = contents.length - DIGEST_BYTES
   const key = contents.slice(SALT_BYTES, end)

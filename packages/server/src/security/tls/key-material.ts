@@ -51,7 +51,7 @@ export function loadTlsOptions(settings: TlsSettings, disk: Disk): TlsOptions {
 
 /**
  * A list without a suite of TLS 1.3 turns that version off. If TLS 1.2 cannot work either, Java would refuse every client. Such
- * configurations have always worked here through TLS 1.3, so they keep it, and `CertificateMonitor` warns.
+ * configurations have always worked here through TLS 1.3, so they keep it, and `CertificateExpiryMonitor` warns.
  */
 function newestVersion(
   { versionMin, versionMax }: TlsSettings,

@@ -14,7 +14,7 @@ import { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { CertificateMonitor, type CertificateUse } from './certificate-monitor.ts'
+import { CertificateExpiryMonitor, type CertificateUse } from './certificate-expiry-monitor.ts'
 import { CertificateReloader } from './certificate-reloader.ts'
 import { openSecureNetwork, type TlsPurpose } from './tls-network-setup.ts'
 
@@ -47,7 +47,7 @@ export class PeerTls {
   /** The network for all connections between servers. */
   readonly network: Network
   private readonly deps: PeerTlsDeps
-  private readonly running: (CertificateReloader | CertificateMonitor)[] = []
+  private readonly running: (CertificateReloader | CertificateExpiryMonitor)[] = []
 
   private constructor(network: Network, deps: PeerTlsDeps) {
     this.network = network
@@ -78,7 +78,7 @@ export class PeerTls {
   start({ security: metrics, backgroundTasks }: ServerMetrics): void {
     const { runtime, logger, sides } = this.deps
     for (const { use, settings, network, options } of sides) {
-      const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics })
+      const watch = new CertificateExpiryMonitor({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
       const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
       renewal.start()

@@ -3,10 +3,10 @@
 import {
   DerTag,
   type DerValue,
-  expectTag,
+  expectDerTag,
+  readDerInteger,
+  readDerSequence,
   readObjectIdentifier,
-  readSequence,
-  readSmallInteger,
 } from '../../runtime/certificates/der.ts'
 import { KeyStoreError, utf16BigEndian } from './key-store.ts'
 import { decryptRc2 } from './rc2.ts'
@@ -56,27 +56,27 @@ const ITERATIONS_MAX = 10_000_000
 
 /** Verifies the MAC in `macData` against `contents` and the password. */
 export function isMacValid(macData: DerValue, contents: Uint8Array, password: string): boolean {
-  const [digestInfo, salt, iterations] = readSequence(macData)
-  const [algorithm, expected] = readSequence(digestInfo)
-  const identifier = readObjectIdentifier(readSequence(algorithm)[0])
+  const [digestInfo, salt, iterations] = readDerSequence(macData)
+  const [algorithm, expected] = readDerSequence(digestInfo)
+  const identifier = readObjectIdentifier(readDerSequence(algorithm)[0])
   const digest = DIGESTS.get(identifier)
   if (digest === undefined) throw unknownAlgorithm(identifier)
   const count = iterations === undefined ? 1 : readIterations(iterations)
-  const saltBytes = expectTag(salt, DerTag.OCTET_STRING).contents
+  const saltBytes = expectDerTag(salt, DerTag.OCTET_STRING).contents
   const key = deriveKey(digest, Purpose.INTEGRITY, password, saltBytes, count, digest.bytes)
   const { createHmac, timingSafeEqual } = process.getBuiltinModule('node:crypto')
   const actual = createHmac(digest.name, key).update(contents).digest()
-  const { contents: wanted } = expectTag(expected, DerTag.OCTET_STRING)
+  const { contents: wanted } = expectDerTag(expected, DerTag.OCTET_STRING)
   return wanted.length === actual.length && timingSafeEqual(wanted, actual)
 }
 
 /** Decrypts `bytes` with the password-based `algorithm`. */
-export function decrypt(algorithm: DerValue | undefined, bytes: Uint8Array, password: string): Uint8Array {
-  const [identifier, parameters] = readSequence(algorithm)
+export function decryptPkcs12(algorithm: DerValue | undefined, bytes: Uint8Array, password: string): Uint8Array {
+  const [identifier, parameters] = readDerSequence(algorithm)
   const name = readObjectIdentifier(identifier)
   if (name === PBES2) return decryptPbes2(parameters, bytes, password)
-  const [salt, iterations] = readSequence(parameters)
-  const saltBytes = expectTag(salt, DerTag.OCTET_STRING).contents
+  const [salt, iterations] = readDerSequence(parameters)
+  const saltBytes = expectDerTag(salt, DerTag.OCTET_STRING).contents
   const derive = (purpose: Purpose, length: number): Uint8Array =>
     deriveKey(SHA1, purpose, password, saltBytes, readIterations(iterations), length)
   const initial = derive(Purpose.INITIAL_BLOCK, 8)
@@ -86,24 +86,24 @@ export function decrypt(algorithm: DerValue | undefined, bytes: Uint8Array, pass
 }
 
 function decryptPbes2(parameters: DerValue | undefined, bytes: Uint8Array, password: string): Uint8Array {
-  const [derivation, encryption] = readSequence(parameters)
-  const [derivationName, derivationParameters] = readSequence(derivation)
-  const [cipherName, initial] = readSequence(encryption)
+  const [derivation, encryption] = readDerSequence(parameters)
+  const [derivationName, derivationParameters] = readDerSequence(derivation)
+  const [cipherName, initial] = readDerSequence(encryption)
   const derivationIdentifier = readObjectIdentifier(derivationName)
   if (derivationIdentifier !== PBKDF2) throw unknownAlgorithm(derivationIdentifier)
   const cipherIdentifier = readObjectIdentifier(cipherName)
   const cipher = CIPHERS.get(cipherIdentifier)
   if (cipher === undefined) throw unknownAlgorithm(cipherIdentifier)
-  const [salt, iterations, ...more] = readSequence(derivationParameters)
+  const [salt, iterations, ...more] = readDerSequence(derivationParameters)
   // Skip the optional key length, which the cipher implies.
   const hmac = more.find(({ tag }) => tag === DerTag.SEQUENCE)
-  const hmacIdentifier = hmac === undefined ? HMAC_SHA1 : readObjectIdentifier(readSequence(hmac)[0])
+  const hmacIdentifier = hmac === undefined ? HMAC_SHA1 : readObjectIdentifier(readDerSequence(hmac)[0])
   const digest = HMACS.get(hmacIdentifier)
   if (digest === undefined) throw unknownAlgorithm(hmacIdentifier)
   const { pbkdf2Sync } = process.getBuiltinModule('node:crypto')
-  const saltBytes = expectTag(salt, DerTag.OCTET_STRING).contents
+  const saltBytes = expectDerTag(salt, DerTag.OCTET_STRING).contents
   const key = pbkdf2Sync(password, saltBytes, readIterations(iterations), cipher.keyBytes, digest)
-  return decipher(cipher.name, key, expectTag(initial, DerTag.OCTET_STRING).contents, bytes)
+  return decipher(cipher.name, key, expectDerTag(initial, DerTag.OCTET_STRING).contents, bytes)
 }
 
 function decipher(name: string, key: Uint8Array, initial: Uint8Array, bytes: Uint8Array): Uint8Array {
@@ -116,7 +116,7 @@ function withoutPadding(bytes: Uint8Array): Uint8Array {
 }
 
 function readIterations(value: DerValue | undefined): number {
-  const iterations = readSmallInteger(value)
+  const iterations = readDerInteger(value)
   if (iterations >= 1 && iterations <= ITERATIONS_MAX) return iterations
   throw new KeyStoreError(`its iteration count is ${iterations}, which is not between 1 and ${ITERATIONS_MAX}`)
 }

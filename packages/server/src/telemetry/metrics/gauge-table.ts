@@ -1,6 +1,6 @@
 // The gauges, in the order in which `mntr` prints them.
 
-import { keyOrOverflow } from './keyed-metrics.ts'
+import { metricKeyOrOverflow } from './keyed-metrics.ts'
 import type { GaugeDefinition, GaugeSetDefinition, MetricScope } from './metric-definition.ts'
 import type { MetricReadings, NamespaceQuota } from './metric-readings.ts'
 import type { ServerMetrics } from './server-metrics.ts'
@@ -235,7 +235,7 @@ export const GAUGE_SETS: readonly GaugeSetDefinition[] = [
 function sumByNamespace(quotas: Iterable<NamespaceQuota>, read: (quota: NamespaceQuota) => number): Map<string, number> {
   const values = new Map<string, number>()
   for (const quota of quotas) {
-    const key = keyOrOverflow(values, quota.namespace)
+    const key = metricKeyOrOverflow(values, quota.namespace)
     const value = read(quota)
     const known = values.get(key)
     values.set(key, known === undefined || known < 0 ? value : value < 0 ? known : known + value)

@@ -23,7 +23,7 @@ const isLittleEndian = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1
 const HIGH_HALF = isLittleEndian ? 1 : 0
 
 /** A reader's position in a histogram, for `percentilesSince`. */
-export class HistogramMark {
+export class HistogramCheckpoint {
   /** A copy of the current generation at the last reading. */
   counts: Uint32Array | null = null
   turn = 0
@@ -39,7 +39,7 @@ export class LogHistogram {
   /** Null until the first value: a server has a hundred histograms and most stay empty. */
   private current: Uint32Array | null = null
   private previous: Uint32Array | null = null
-  /** The number of the current generation. A `HistogramMark` stores it to detect rotations. */
+  /** The number of the current generation. A `HistogramCheckpoint` stores it to detect rotations. */
   private turn = 0
 
   /** With n bits of precision a percentile is at most 1/2^n below the true value, and whole numbers below 2^(n+1) are exact. */
@@ -94,19 +94,19 @@ export class LogHistogram {
    * Computes percentiles of the values recorded since the last call with this mark, even across a rotation. Writes one result for
    * each share to `target`, starting at index `at`.
    */
-  percentilesSince(mark: HistogramMark, shares: readonly number[], target: Float64Array, at: number): void {
+  percentilesSince(mark: HistogramCheckpoint, shares: readonly number[], target: Float64Array, at: number): void {
     const turns = this.turn - mark.turn
-    const isNew = (bucket: number): number => {
+    const newCountOf = (bucket: number): number => {
       const known = turns > 1 ? 0 : (mark.counts?.[bucket] ?? 0)
       const current = this.current?.[bucket] ?? 0
       return turns === 0 ? current - known : current + (this.previous?.[bucket] ?? 0) - known
     }
     let total = 0
-    for (let bucket = 0; bucket < this.size; bucket++) total += isNew(bucket)
+    for (let bucket = 0; bucket < this.size; bucket++) total += newCountOf(bucket)
     let seen = 0
     let next = 0
     for (let bucket = 0; bucket < this.size && next < shares.length; bucket++) {
-      seen += isNew(bucket)
+      seen += newCountOf(bucket)
       while (next < shares.length && total > 0 && seen >= Math.max(1, Math.ceil((shares[next] ?? 1) * total)))
         target[at + next++] = this.lowerBoundOf(bucket)
     }

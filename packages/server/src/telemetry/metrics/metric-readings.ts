@@ -4,7 +4,7 @@ import type { SequenceCounter } from '@tskeeper/core'
 import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import type { MemoryReading } from '../../runtime/process-memory.ts'
 import type { FutureZxidRefusal } from '../future-zxid-refusals.ts'
-import type { OversizedList } from '../oversized-lists.ts'
+import type { OversizedChildList } from '../oversized-child-lists.ts'
 
 /** Values that are read each time the metrics are requested. */
 export interface MetricReadings {
@@ -43,7 +43,7 @@ export interface MetricReadings {
   /** The sequence counters that have used half of their range, the highest first. */
   highSequenceCounters(): readonly SequenceCounter[]
   /** The lists of children that clients have read, and that are too long for Apache's Java client. */
-  oversizedLists(): readonly OversizedList[]
+  oversizedLists(): readonly OversizedChildList[]
   /** Null unless clients were recently refused for their zxid. */
   refusedZxid(): FutureZxidRefusal | null
   /** The number of voters; null for a standalone server. */
@@ -84,7 +84,7 @@ export interface LeaderReadings {
 }
 
 /** The points in time that a server can restore. Times are in milliseconds since 1970. Only archives report losses and gaps. */
-export interface HistoryReadings {
+export interface RestorableTimeRange {
   /** The oldest restorable time: null if there is only the latest state, and missing if it is unknown. */
   readonly oldestMs?: number | null | undefined
   /** Set if the history from this time up to `oldestMs` is lost, although it is within the retention. */
@@ -93,14 +93,14 @@ export interface HistoryReadings {
   readonly gaps: readonly HistoryGap[]
 }
 
-export interface ServerHistory extends HistoryReadings {
+export interface ServerHistory extends RestorableTimeRange {
   /** 0 for a standalone server. */
   readonly id: number
   readonly isArchive: boolean
 }
 
 /** An archive in the list of members, as the leader sees it. */
-export interface ArchiveReadings extends HistoryReadings {
+export interface ArchiveReadings extends RestorableTimeRange {
   readonly id: number
   /** How many transactions the archive's disk is behind, going by its last report. Null if it has not reported to this leader. */
   readonly lagCount: number | null

@@ -3,13 +3,13 @@
 // 26 KiB.
 
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
-import { HistogramMark } from './log-histogram.ts'
+import { HistogramCheckpoint } from './log-histogram.ts'
 import type { MetricReadings } from './metric-readings.ts'
-import { HistoryField, SERIES_FIELD_COUNT } from './series-fields.ts'
+import { HistoryField, METRIC_SERIES_FIELD_COUNT } from './series-fields.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 import type { Summary } from './summary.ts'
 
-export const SERIES_INTERVAL_MS = 2000
+export const METRIC_SAMPLE_INTERVAL_MS = 2000
 const POINTS_MAX = 300
 
 export class MetricSeries {
@@ -47,7 +47,7 @@ export class MetricSeries {
   }
 
   private schedule(): void {
-    this.timer = this.timers.after(SERIES_INTERVAL_MS, () => {
+    this.timer = this.timers.after(METRIC_SAMPLE_INTERVAL_MS, () => {
       this.take()
       this.schedule()
     })
@@ -59,9 +59,9 @@ export class MetricSeries {
   }
 
   private point(index: number): Float64Array {
-    this.points ??= new Float64Array(POINTS_MAX * SERIES_FIELD_COUNT)
-    const start = (index % POINTS_MAX) * SERIES_FIELD_COUNT
-    return this.points.subarray(start, start + SERIES_FIELD_COUNT)
+    this.points ??= new Float64Array(POINTS_MAX * METRIC_SERIES_FIELD_COUNT)
+    const start = (index % POINTS_MAX) * METRIC_SERIES_FIELD_COUNT
+    return this.points.subarray(start, start + METRIC_SERIES_FIELD_COUNT)
   }
 
   private take(): void {
@@ -82,7 +82,7 @@ export class MetricSeries {
 /** Reads the values that were added to a summary since the last reading. */
 class Stream {
   private readonly summary: Summary
-  private readonly mark = new HistogramMark()
+  private readonly mark = new HistogramCheckpoint()
   private count = 0
 
   constructor(summary: Summary) {

@@ -3,11 +3,11 @@
 import type { MetricDefinition, SummaryLevel } from './metric-definition.ts'
 import type { MetricReadings } from './metric-readings.ts'
 import { METRICS } from './metric-table.ts'
-import { doubleText, integerText } from './number-format.ts'
+import { formatMetricDouble, formatMetricInteger } from './number-format.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 import type { Summary } from './summary.ts'
 
-export interface MonitorSource {
+export interface MntrSource {
   readonly version: string
   /** The mode of the server as in `srvr`. */
   readonly mode: string
@@ -20,7 +20,7 @@ export interface MonitorSource {
 }
 
 /** One line of `mntr`, without its prefix. */
-export interface MonitorEntry {
+export interface MntrEntry {
   readonly name: string
   readonly value: number | string
   /** True for numbers that are shown with a decimal point even when they are whole. */
@@ -28,7 +28,7 @@ export interface MonitorEntry {
 }
 
 /** The percentiles of an advanced summary, each with the prefix of its name. */
-export const MONITOR_PERCENTILES: readonly (readonly [string, number])[] = [
+export const MNTR_PERCENTILES: readonly (readonly [string, number])[] = [
   ['p50', 0.5],
   ['p95', 0.95],
   ['p99', 0.99],
@@ -36,8 +36,8 @@ export const MONITOR_PERCENTILES: readonly (readonly [string, number])[] = [
 ]
 
 /** All entries: version and states first, then the metrics in the order of the table. */
-export function monitorEntries(source: MonitorSource): MonitorEntry[] {
-  const entries: MonitorEntry[] = [text('version', source.version), text('server_state', source.mode)]
+export function mntrEntries(source: MntrSource): MntrEntry[] {
+  const entries: MntrEntry[] = [text('version', source.version), text('server_state', source.mode)]
   if (source.peerState !== null) entries.push(text('peer_state', source.peerState))
   if (source.observerMasterId !== null) entries.push(text('observer_master_id', source.observerMasterId))
   for (const metric of METRICS) addMetric(entries, metric, source)
@@ -45,12 +45,12 @@ export function monitorEntries(source: MonitorSource): MonitorEntry[] {
 }
 
 /** The value of an entry as text: numbers in plain decimal, doubles with a point. */
-export function entryText(entry: MonitorEntry): string {
+export function formatMntrValue(entry: MntrEntry): string {
   if (typeof entry.value === 'string') return entry.value
-  return entry.isDouble ? doubleText(entry.value) : integerText(entry.value)
+  return entry.isDouble ? formatMetricDouble(entry.value) : formatMetricInteger(entry.value)
 }
 
-function addMetric(entries: MonitorEntry[], metric: MetricDefinition, source: MonitorSource): void {
+function addMetric(entries: MntrEntry[], metric: MetricDefinition, source: MntrSource): void {
   switch (metric.kind) {
     case 'gauge': {
       const value = metric.read(source.metrics, source.readings)
@@ -81,23 +81,23 @@ function addMetric(entries: MonitorEntry[], metric: MetricDefinition, source: Mo
  * Minimum, maximum, sum and percentiles are printed as integers. The minimum is rounded down and the maximum up, so that the
  * average stays between them.
  */
-function addSummary(entries: MonitorEntry[], name: string, level: SummaryLevel, summary: Summary): void {
+function addSummary(entries: MntrEntry[], name: string, level: SummaryLevel, summary: Summary): void {
   entries.push({ name: `avg_${name}`, value: summary.average, isDouble: true })
   entries.push(integer(`min_${name}`, Math.floor(summary.minimum)))
   entries.push(integer(`max_${name}`, Math.ceil(summary.max)))
   entries.push(integer(`cnt_${name}`, summary.count))
   entries.push(integer(`sum_${name}`, summary.sum))
   if (level === 'basic') return
-  for (const [prefix, share] of MONITOR_PERCENTILES) {
+  for (const [prefix, share] of MNTR_PERCENTILES) {
     const value = summary.percentile(share)
     entries.push(integer(`${prefix}_${name}`, Number.isNaN(value) ? 0 : value))
   }
 }
 
-function text(name: string, value: string): MonitorEntry {
+function text(name: string, value: string): MntrEntry {
   return { name, value, isDouble: false }
 }
 
-function integer(name: string, value: number): MonitorEntry {
+function integer(name: string, value: number): MntrEntry {
   return { name, value: Math.round(value), isDouble: false }
 }

@@ -5,7 +5,7 @@
 
 import { hasSameBytes } from '@tskeeper/core'
 import { utf8Read } from '@tskeeper/protocol/server'
-import { KEY_LENGTH_MAX, OVERFLOW_KEY, SET_KEYS_MAX, SummarySet } from './keyed-metrics.ts'
+import { METRIC_KEY_LENGTH_MAX, METRIC_SET_KEYS_MAX, OVERFLOW_METRIC_KEY, SummarySet } from './keyed-metrics.ts'
 import type { Summary } from './summary.ts'
 
 const SLASH = 0x2f
@@ -52,7 +52,8 @@ export class NamespaceTraffic {
       this.last = namespace
       return namespace.summary
     }
-    if (this.knownCount >= SET_KEYS_MAX || end - start - 1 > KEY_LENGTH_MAX) return this.summaries.get(OVERFLOW_KEY)
+    if (this.knownCount >= METRIC_SET_KEYS_MAX || end - start - 1 > METRIC_KEY_LENGTH_MAX)
+      return this.summaries.get(OVERFLOW_METRIC_KEY)
     const prefix = new Uint8Array(end - start)
     prefix.set(new Uint8Array(view.buffer, view.byteOffset + start, prefix.length))
     const summary = this.summaries.get(utf8Read(prefix, 1, prefix.length))
@@ -69,4 +70,4 @@ function isInside({ prefix, length: end }: Namespace, view: DataView, start: num
 }
 
 /** The initial value of `last`. It matches no path, because paths cannot contain NUL. */
-const NO_NAMESPACE = new Namespace(new DataView(Uint8Array.of(SLASH, 0).buffer), new SummarySet().get(OVERFLOW_KEY), null)
+const NO_NAMESPACE = new Namespace(new DataView(Uint8Array.of(SLASH, 0).buffer), new SummarySet().get(OVERFLOW_METRIC_KEY), null)

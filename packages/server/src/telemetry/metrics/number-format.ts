@@ -5,7 +5,7 @@ const DECIMALS_SCALE = 10_000
 const NO_FRACTION_MIN = 2 ** 53
 
 /** A whole number in plain decimal; fractions are rounded. */
-export function integerText(value: number): string {
+export function formatMetricInteger(value: number): string {
   const rounded = Math.round(value)
   return Math.abs(rounded) >= NO_FRACTION_MIN ? BigInt(rounded).toString() : String(rounded)
 }
@@ -14,7 +14,7 @@ export function integerText(value: number): string {
  * A double as `mntr` and `srvr` print it: rounded half up to at most four decimals, always with a point, never with
  * an exponent: `0.0`, `8.25`, `1.2317`.
  */
-export function doubleText(value: number): string {
+export function formatMetricDouble(value: number): string {
   if (Math.abs(value) >= NO_FRACTION_MIN) return `${BigInt(value)}.0`
   const scaled = Math.floor(value * DECIMALS_SCALE + 0.5)
   const rounded = Math.abs(scaled) < NO_FRACTION_MIN ? scaled / DECIMALS_SCALE : value

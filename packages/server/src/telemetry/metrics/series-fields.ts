@@ -18,4 +18,4 @@ export const HistoryField = {
   SYNC_P99_MS: 10,
 } as const
 
-export const SERIES_FIELD_COUNT = 11
+export const METRIC_SERIES_FIELD_COUNT = 11

@@ -7,7 +7,7 @@
 
 import { EventType } from '@tskeeper/protocol/server'
 import { BackgroundTaskMonitor } from '../../runtime/background-task-monitor.ts'
-import { OversizedLists } from '../oversized-lists.ts'
+import { OversizedChildListTracker } from '../oversized-child-lists.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
 import type { SlowRequests } from '../tracing/slow-requests.ts'
@@ -97,7 +97,7 @@ export class RequestMetrics {
   readonly readTraffic: NamespaceTraffic = new NamespaceTraffic()
   readonly writeTraffic: NamespaceTraffic = new NamespaceTraffic()
   readonly quotaExceeded: CounterSet = new CounterSet()
-  readonly oversizedLists: OversizedLists = new OversizedLists()
+  readonly oversizedLists: OversizedChildListTracker = new OversizedChildListTracker()
 }
 
 /** Written by the request throttle. */

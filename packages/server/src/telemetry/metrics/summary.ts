@@ -1,10 +1,10 @@
-import { type HistogramMark, LogHistogram } from './log-histogram.ts'
+import { type HistogramCheckpoint, LogHistogram } from './log-histogram.ts'
 
 /** Precision of the percentiles of a single summary: at most 3 % below the true value, 6.5 KB for each generation. */
 const SUMMARY_PRECISION_BITS = 5
 
 /** Precision inside a set, of which there may be hundreds: at most 12 % below the true value, 1.6 KB for each generation. */
-export const SET_PRECISION_BITS = 3
+export const SUMMARY_SET_PRECISION_BITS = 3
 
 /**
  * Statistics of a stream of measurements: count, sum, minimum, maximum and percentiles. Times are in milliseconds and may be
@@ -57,7 +57,7 @@ export class Summary {
   }
 
   /** Percentiles of the values since the last call with this mark: see `LogHistogram`. Nothing is written if there are none. */
-  percentilesSince(mark: HistogramMark, shares: readonly number[], target: Float64Array, at: number): void {
+  percentilesSince(mark: HistogramCheckpoint, shares: readonly number[], target: Float64Array, at: number): void {
     this.histogram.percentilesSince(mark, shares, target, at)
   }
 

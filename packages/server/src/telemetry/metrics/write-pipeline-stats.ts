@@ -1,10 +1,10 @@
 // Statistics of the write pipeline, which the request limits read. They cover the transactions from all members.
 
-/** Writes below this size are not tracked, because they cannot make a reply larger than `costOfRead` expects anyway. */
+/** Writes below this size are not tracked, because they cannot make a reply larger than `estimateReadCost` expects anyway. */
 const LARGE_BYTES_MIN = 16 * 1024
 
 /** An upper bound for the size of the large writes in a queue. Writes must be added in ascending order of position. */
-export class LargestWrite {
+export class LargestWriteTracker {
   bytes = 0
   private position = 0
 
@@ -25,5 +25,5 @@ export class WritePipelineStats {
   loggedBytes = 0
   appliedBytes = 0
   /** Bounds the size of the largest transaction that this server knows of and has not applied. Positions are zxids. */
-  readonly unapplied: LargestWrite = new LargestWrite()
+  readonly unapplied: LargestWriteTracker = new LargestWriteTracker()
 }

@@ -4,7 +4,7 @@
 import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 
 /** Longer paths are truncated to their deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
-export const PATH_BYTES_MAX = 512
+export const SAMPLED_PATH_BYTES_MAX = 512
 /** The average distance between samples grows by one after this many requests. */
 const REQUESTS_PER_GAP = 256
 /** An op of a multi begins with int type, boolean done and int error. */
@@ -29,16 +29,16 @@ interface SampledRequest {
 }
 
 /** Receives a sample and the numbers of requests that it stands for. The path is not validated. */
-export type SampleSink = (path: string, reads: number, writes: number) => void
+export type PathSampleSink = (path: string, reads: number, writes: number) => void
 
 export class PathSampler {
-  private readonly sink: SampleSink
+  private readonly sink: PathSampleSink
   private seenCount = 0
   private gap = 1
   private untilSample = 1
   private random = 1
 
-  constructor(sink: SampleSink) {
+  constructor(sink: PathSampleSink) {
     this.sink = sink
   }
 
@@ -73,6 +73,6 @@ function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest
   } else if (!BEGINS_WITH_PATH.has(op) && standsFor(op) === op) return null
   const length = intAt(at)
   if (length < 0 || at + 4 + length > end) return null
-  const path = decoder.decode(bytes.subarray(at + 4, at + 4 + Math.min(length, PATH_BYTES_MAX)))
-  return length > PATH_BYTES_MAX ? path.slice(0, Math.max(path.lastIndexOf('/'), 1)) : path
+  const path = decoder.decode(bytes.subarray(at + 4, at + 4 + Math.min(length, SAMPLED_PATH_BYTES_MAX)))
+  return length > SAMPLED_PATH_BYTES_MAX ? path.slice(0, Math.max(path.lastIndexOf('/'), 1)) : path
 }

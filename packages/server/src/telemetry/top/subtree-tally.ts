@@ -10,11 +10,11 @@ import { parentPath } from '@tskeeper/protocol/server'
 export type SubtreeFigures<Key = string | null> = readonly [path: Key, first: number, second: number]
 
 /** Combines the two figures into one weight, and is linear in both. */
-export type WeightFunction = (first: number, second: number) => number
+export type SubtreeWeightFunction = (first: number, second: number) => number
 
-export const weighByRequests: WeightFunction = (reads, writes) => reads + writes
+export const weighByRequests: SubtreeWeightFunction = (reads, writes) => reads + writes
 /** A node takes about as much memory as 128 bytes of data. */
-export const weighBySize: WeightFunction = (nodes, bytes) => 128 * nodes + bytes
+export const weighBySize: SubtreeWeightFunction = (nodes, bytes) => 128 * nodes + bytes
 
 const ENTRIES_MAX = 1024
 /** Entries that have not merged after moving up this many levels go to the root. This limits the time of `shrink`. */
@@ -25,15 +25,15 @@ export class SubtreeTally<Key> {
   private readonly entries = new Map<Key, { first: number; second: number }>()
   private readonly root: Key
   private readonly parentOf: (key: Key) => Key
-  private readonly weigh: WeightFunction
+  private readonly weigh: SubtreeWeightFunction
 
-  constructor(root: Key, parentOf: (key: Key) => Key, weigh: WeightFunction) {
+  constructor(root: Key, parentOf: (key: Key) => Key, weigh: SubtreeWeightFunction) {
     this.root = root
     this.parentOf = parentOf
     this.weigh = weigh
   }
 
-  static ofPaths(weigh: WeightFunction): SubtreeTally<string> {
+  static ofPaths(weigh: SubtreeWeightFunction): SubtreeTally<string> {
     return new SubtreeTally('/', parentPath, weigh)
   }
 
@@ -88,7 +88,7 @@ export class SubtreeTally<Key> {
   }
 }
 
-function heaviestFirst(weigh: WeightFunction): (left: SubtreeFigures<unknown>, right: SubtreeFigures<unknown>) => number {
+function heaviestFirst(weigh: SubtreeWeightFunction): (left: SubtreeFigures<unknown>, right: SubtreeFigures<unknown>) => number {
   return (left, right) => weigh(right[1], right[2]) - weigh(left[1], left[2])
 }
 
@@ -107,7 +107,7 @@ const REST_SHARE = 0.1
  * The subtrees that contribute most to the figures, the heaviest first. The search descends as long as a child stands out from its
  * siblings. So it names a deep queue, but neither the queue's ancestors nor its many items.
  */
-export function heaviestSubtrees(figures: readonly SubtreeFigures[], weigh: WeightFunction): SubtreeFigures[] {
+export function heaviestSubtrees(figures: readonly SubtreeFigures[], weigh: SubtreeWeightFunction): SubtreeFigures[] {
   type Entries = readonly SubtreeFigures<string>[]
   // Only gains guide the search, so that a shrinking subtree does not hide its growing sibling.
   const gainOf = (entries: readonly SubtreeFigures[]): number =>

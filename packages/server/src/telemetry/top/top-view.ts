@@ -74,7 +74,7 @@ export class TopViewer {
     const busy = reports.flatMap(({ busy: all, seconds }) =>
       all.map(([path, reads, writes]): SubtreeFigures => [path, reads / seconds, writes / seconds]),
     )
-    const clients = new ClientTally()
+    const clients = new ClientLoadTally()
     for (const report of reports) for (const client of report.clients) clients.add(ratesOf(client, report.seconds))
     return {
       seconds: rounded(Math.max(...reports.map(({ seconds }) => seconds))),
@@ -116,7 +116,7 @@ function rounded(value: number): number {
 const CLIENTS_MAX = 2048
 
 /** Sums the load by address and user. When it is full, it forgets the quiet clients. */
-export class ClientTally {
+export class ClientLoadTally {
   private clients = new Map<string, ClientLoad>()
 
   /** Adds a client's load. The tally takes ownership of `load`, and may modify it. */

@@ -1,11 +1,11 @@
 // Measures the sizes and the growth of subtrees for `top`. Nothing is kept for each node, and nothing runs unless `top` is in use.
 
 import { type DataTree, NodeField, type Steps, type TreeChangeListener, TreeWalk } from '@tskeeper/core'
-import { PATH_BYTES_MAX } from './path-sampler.ts'
+import { SAMPLED_PATH_BYTES_MAX } from './path-sampler.ts'
 import { type SubtreeFigures, SubtreeTally, weighBySize } from './subtree-tally.ts'
 
 /** The most subtrees in each list of a report. */
-export const SUBTREES_MAX = 256
+export const REPORTED_SUBTREES_MAX = 256
 /** About half a millisecond of work. */
 const NODES_PER_STEP = 4096
 /** A subtree smaller than this share of the tree is added to its parent's entry. */
@@ -20,12 +20,12 @@ export function trackSubtreeGrowth(tree: DataTree): () => SubtreeFigures<string>
   const tally = new SubtreeTally(tree.root, parentOf, weighBySize)
   tree.onResize = (node, nodes, bytes): void => {
     if (nodes < 0) tally.moveUp(node)
-    const isOwn = nodes === 0 && (tally.size < SUBTREES_MAX || Math.abs(bytes) >= BYTES_MIN || tally.has(node))
+    const isOwn = nodes === 0 && (tally.size < REPORTED_SUBTREES_MAX || Math.abs(bytes) >= BYTES_MIN || tally.has(node))
     tally.add(isOwn || node === tree.root ? node : parentOf(node), nodes, bytes)
   }
   return () => {
     tree.onResize = null
-    return tally.list(SUBTREES_MAX).map(([node, nodes, bytes]) => [shortPath(tree, node), nodes, bytes])
+    return tally.list(REPORTED_SUBTREES_MAX).map(([node, nodes, bytes]) => [shortPath(tree, node), nodes, bytes])
   }
 }
 
@@ -64,7 +64,7 @@ export function* measureSubtreeSizes(tree: DataTree, done: (sizes: SubtreeFigure
       if (visited % NODES_PER_STEP === 0) yield
     }
     while (open.length > 0) leave()
-    done(tally.list(SUBTREES_MAX))
+    done(tally.list(REPORTED_SUBTREES_MAX))
   } finally {
     walk.close()
     tree.removeCursor(cursor)
@@ -73,6 +73,6 @@ export function* measureSubtreeSizes(tree: DataTree, done: (sizes: SubtreeFigure
 
 function shortPath(tree: DataTree, node: number): string {
   let at = node
-  while (tree.nodes.pathLength(at) > PATH_BYTES_MAX) at = tree.nodes.getInt(at, NodeField.PARENT)
+  while (tree.nodes.pathLength(at) > SAMPLED_PATH_BYTES_MAX) at = tree.nodes.getInt(at, NodeField.PARENT)
   return tree.path(at)
 }

@@ -20,7 +20,7 @@ const PATH_LENGTH_MAX = 256
 type StageName = 'queue' | 'earlier writes' | 'read' | 'leader' | 'log' | 'quorum' | 'apply'
 
 /** A stage and when it ended, in monotonic milliseconds. */
-export type StageEnd = readonly [name: StageName, endMs: number]
+export type RequestStageEnd = readonly [name: StageName, endMs: number]
 
 /** A slow request to trace. It omits the session id, from which the session's password can be computed. */
 export interface SlowRequest {
@@ -28,7 +28,7 @@ export interface SlowRequest {
   readonly xid: number
   /** Monotonic milliseconds. */
   readonly arrivedMs: number
-  readonly stages: readonly StageEnd[]
+  readonly stages: readonly RequestStageEnd[]
   /** Null for writes that no client of this server has sent. */
   readonly client: { readonly remoteAddress: string; readonly remotePort: number } | null
   readonly path: string | null

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { rotatePercentiles } from '../../../src/telemetry/metrics/percentile-window.ts'
+import { rotatePercentiles } from '../../../src/telemetry/metrics/percentile-rotator.ts'
 import { fakeEnsemble, NOW_MS } from '../fake-server-view.ts'
 import { FakeAdmin } from './fake-admin.ts'
 

@@ -4,7 +4,7 @@ import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
-import type { BackupControl, DataDescription, SnapshotFile } from '../../../src/admin/backup-control.ts'
+import type { BackupControl, RestoreTargetInfo, SnapshotFile } from '../../../src/admin/backup-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
 import { Router, type RouteTable } from '../../../src/admin/http/router.ts'
 import { adminRoutes } from '../../../src/admin/http/routes.ts'
@@ -31,7 +31,7 @@ export class FakeData implements BackupControl {
   restored: string[] = []
   failure: Error | null = null
 
-  describe(): DataDescription {
+  describe(): RestoreTargetInfo {
     return { sessionIds: [1n, -1n], restoredAt: 0x1ffffffff, pathsWithoutAcl: [] }
   }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { COMMAND_RULES } from '../../../src/admin/http/commands.ts'
+import { COMMAND_ACCESS_RULES } from '../../../src/admin/http/commands.ts'
 import { ACCESS_RULES, HttpAuthorizer } from '../../../src/admin/http/http-authorizer.ts'
 import type { HttpRequest } from '../../../src/runtime/http.ts'
 import { FakeAdmin } from './fake-admin.ts'
@@ -11,7 +11,7 @@ const BROWSER = { 'accept-language': 'en' }
 
 const targets = (admin: FakeAdmin) => [
   ...admin.table.routes.map(({ prefix, rule }) => ({ path: prefix, rule })),
-  ...Array.from(COMMAND_RULES, ([{ name }, rule]) => ({ path: `/commands/${name}`, rule })),
+  ...Array.from(COMMAND_ACCESS_RULES, ([{ name }, rule]) => ({ path: `/commands/${name}`, rule })),
 ]
 
 test('each route and command declares a rule, and the router enforces it', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Double, jsonText } from '../../../src/admin/http/json-format.ts'
+import { JsonDouble, jsonText } from '../../../src/admin/http/json-format.ts'
 
 test('objects have one member per line, and arrays stay on one line', () => {
   expect(
@@ -20,7 +20,7 @@ test('64-bit numbers are printed exactly', () => {
 })
 
 test('a double has a point, and at most four decimals', () => {
-  expect(jsonText([new Double(0), new Double(17.875), new Double(1 / 3)])).toBe('[ 0.0, 17.875, 0.3333 ]')
+  expect(jsonText([new JsonDouble(0), new JsonDouble(17.875), new JsonDouble(1 / 3)])).toBe('[ 0.0, 17.875, 0.3333 ]')
 })
 
 test('a map keeps its order even if its keys look like numbers', () => {

@@ -1,11 +1,15 @@
 import { expect, test, vi } from 'vitest'
 import { ClientConnection } from '../../../src/connections/listener/client-connection.ts'
-import { OutputPool } from '../../../src/connections/listener/output-pool.ts'
-import { PauseReason } from '../../../src/connections/listener/read-pause.ts'
+import { OutputBufferPool } from '../../../src/connections/listener/output-buffer-pool.ts'
+import { PauseReason } from '../../../src/connections/listener/socket-pause-state.ts'
 
 /** A connection whose socket holds each buffer until `onDrain`. */
 function slowConnection() {
-  const service = { flusher: { buffers: new OutputPool(), add: vi.fn(), eventBytesOwed: 0 }, blocked: vi.fn(), drained: vi.fn() }
+  const service = {
+    flusher: { buffers: new OutputBufferPool(), add: vi.fn(), eventBytesOwed: 0 },
+    blocked: vi.fn(),
+    drained: vi.fn(),
+  }
   const clock = { nowMs: () => 0, monotonicMs: () => 0 }
   const connection = new ClientConnection(service as never, { write: () => false } as never, [], clock, {} as never)
   const reasons = () => Object.entries(PauseReason).flatMap(([name, reason]) => (connection.pause.has(reason) ? [name] : []))

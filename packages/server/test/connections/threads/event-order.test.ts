@@ -2,7 +2,7 @@
 
 import { Op, Xid } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { RecordWriter } from '../../../src/connections/threads/record-batches.ts'
+import { RecordBatchWriter } from '../../../src/connections/threads/record-batches.ts'
 import {
   bareRequest,
   createRequest,
@@ -52,7 +52,7 @@ test.each([
   ['a ping', bareRequest(Xid.ping, Op.ping), Xid.ping],
 ])('%s right after a long reply does not overtake the event that waited behind that reply', (_name, request, xid) => {
   // As on a busy server, reply and event reach the thread in different messages.
-  vi.spyOn(RecordWriter.prototype, 'byteCount', 'get').mockReturnValue(Number.POSITIVE_INFINITY)
+  vi.spyOn(RecordBatchWriter.prototype, 'byteCount', 'get').mockReturnValue(Number.POSITIVE_INFINITY)
   const client = watcherOfFlag()
   client.send(readRequest(2, Op.getChildren, '/wide', true))
   writer.takeBytes()

@@ -5,10 +5,10 @@ import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThread } from '../../../src/connections/threads/io-thread.ts'
-import { RecordWriter, readRecords } from '../../../src/connections/threads/record-batches.ts'
+import { RecordBatchWriter, readRecordBatch } from '../../../src/connections/threads/record-batches.ts'
 import {
-  type MainMessage,
-  type ThreadMessage,
+  type FromIoThreadMessage,
+  type ToIoThreadMessage,
   ToMainRecordKind,
   ToThreadRecordKind,
 } from '../../../src/connections/threads/thread-messages.ts'
@@ -90,7 +90,7 @@ class Stage {
   collectionCount = 0
   private readonly front: IoThread
   /** Messages of the main thread that the I/O thread has not processed yet. */
-  readonly messages: MainMessage[] = []
+  readonly messages: ToIoThreadMessage[] = []
   private readonly later: (() => void)[] = []
 
   constructor(frameLengthMax = 2 ** 31 - 1) {
@@ -141,17 +141,17 @@ class Stage {
     return this.forwarded.flatMap((frames) => xidsOf(frames, frames.length))
   }
 
-  private note(message: ThreadMessage): void {
+  private note(message: FromIoThreadMessage): void {
     if (message.kind !== 'batch') return
     const { records } = message
-    readRecords(records, (_id, kind, start, end) => {
+    readRecordBatch(records, (_id, kind, start, end) => {
       this.kinds.push(kind)
       if (kind === ToMainRecordKind.INPUT) this.forwarded.push(Buffer.from(records.slice(start, end)))
     })
   }
 
   tell(kind: number, ...frames: readonly Uint8Array[]): void {
-    const records = new RecordWriter()
+    const records = new RecordBatchWriter()
     records.add(1, kind, Buffer.concat(frames))
     this.messages.push({ kind: 'batch', structure: [], records: records.take() })
   }

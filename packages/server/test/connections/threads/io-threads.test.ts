@@ -3,11 +3,11 @@
 import { expect, test, vi } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThreads } from '../../../src/connections/threads/io-threads.ts'
-import { RecordWriter, readRecords } from '../../../src/connections/threads/record-batches.ts'
+import { RecordBatchWriter, readRecordBatch } from '../../../src/connections/threads/record-batches.ts'
 import {
   encodeHandshakeResult,
-  type MainMessage,
-  type ThreadMessage,
+  type FromIoThreadMessage,
+  type ToIoThreadMessage,
   ToMainRecordKind,
   ToThreadRecordKind,
 } from '../../../src/connections/threads/thread-messages.ts'
@@ -17,10 +17,10 @@ import type { TlsOptions } from '../../../src/runtime/tls.ts'
 const ADDRESS = { host: '', port: 1, backlog: -1, keepAlive: false }
 
 class Stage {
-  readonly told: MainMessage[] = []
+  readonly told: ToIoThreadMessage[] = []
   readonly listen = vi.fn<Network['listen']>()
   readonly threads: IoThreads
-  receive: (message: ThreadMessage) => void = () => {}
+  receive: (message: FromIoThreadMessage) => void = () => {}
 
   constructor() {
     const network = { listen: this.listen, connect: vi.fn<Network['connect']>() }
@@ -29,7 +29,7 @@ class Stage {
         engine: { nowMs: () => 0, collectSoon: () => {} },
         launch: (_program, _data, receive) => {
           this.receive = receive
-          return { post: (message) => void this.told.push(message as MainMessage), stop: () => {} }
+          return { post: (message) => void this.told.push(message as ToIoThreadMessage), stop: () => {} }
         },
       },
       program: new URL(import.meta.url),
@@ -71,12 +71,12 @@ test('a port is bound again only when the threads have closed it', () => {
 test('the main thread applies the server-wide limits to the handshakes of an I/O thread', async () => {
   const { threads, told, receive } = new Stage()
   await threads.secure({} as TlsOptions, { begin: (address) => address === '::1', end: () => {} })
-  const records = new RecordWriter()
+  const records = new RecordBatchWriter()
   records.add(1, ToMainRecordKind.REQUEST_HANDSHAKE, encodeHandshakeResult('::1', null))
   records.add(2, ToMainRecordKind.REQUEST_HANDSHAKE, encodeHandshakeResult('127.0.0.1', null))
   receive({ kind: 'batch', records: records.take() })
   const batch = await vi.waitUntil(() => told.find((message) => message.kind === 'batch'))
   const answers: number[] = []
-  readRecords(batch.records, (question, kind) => answers.push(question, kind))
+  readRecordBatch(batch.records, (question, kind) => answers.push(question, kind))
   expect(answers).toEqual([1, ToThreadRecordKind.ALLOW_HANDSHAKE, 2, ToThreadRecordKind.REFUSE_HANDSHAKE])
 })

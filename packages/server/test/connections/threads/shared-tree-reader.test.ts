@@ -6,12 +6,12 @@ import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RequestCursor } from '../../../src/connections/listener/request-cursor.ts'
-import { ReadPermit } from '../../../src/connections/threads/read-permit.ts'
+import { IoThreadReadPermit } from '../../../src/connections/threads/read-permit.ts'
 import { SharedTreeReader } from '../../../src/connections/threads/shared-tree-reader.ts'
 import { newTreeSeqlockMemory, TreeSeqlock, TreeSeqlockReader } from '../../../src/connections/threads/tree-seqlock.ts'
 
 const SEED = 7
-const PERMIT = Object.assign(new ReadPermit(), { isGiven: true })
+const PERMIT = Object.assign(new IoThreadReadPermit(), { isGiven: true })
 const PATHS = ['/a', '/b', '/a/1', '/a/2', '/a/3', '/b/1', '/b/2', '/c', '/c/1']
 const OPS = [Op.getData, Op.exists, Op.getChildren, Op.getChildren2]
 

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { subjectName } from '../../../src/runtime/certificates/subject-name.ts'
+import { formatCertificateSubject } from '../../../src/runtime/certificates/subject-name.ts'
 import subjects from '../../security/tls/golden/subjects.json' with { type: 'json' }
 
 test.each(subjects)('the subject is formatted as in Java: $name', ({ name, certificate }) => {
-  expect(subjectName(new X509Certificate(certificate).raw)).toBe(name)
+  expect(formatCertificateSubject(new X509Certificate(certificate).raw)).toBe(name)
 })

@@ -4,8 +4,8 @@ import type { ConnectionHandler } from '../../../src/runtime/network.ts'
 import { AcceptedConnection, interceptConnections } from '../../../src/runtime/node/accepted-connection.ts'
 import { nodeScheduler } from '../../../src/runtime/node/node-timers.ts'
 import { forwardDataEvents } from '../../../src/runtime/node/shared-input-socket.ts'
-import { findBinding } from '../../../src/runtime/node/stream-binding.ts'
-import { ActionQueue, Priority } from '../../../src/runtime/scheduler.ts'
+import { findStreamBinding } from '../../../src/runtime/node/stream-binding.ts'
+import { ActionQueue, TaskPriority } from '../../../src/runtime/scheduler.ts'
 
 let server: Server
 let port = 0
@@ -55,11 +55,17 @@ interface Pair {
 
 /** Opens a connection whose server side uses the native handle. */
 async function open(): Promise<Pair> {
-  const binding = findBinding() ?? expect.unreachable('this version of Node has no stream binding')
+  const binding = findStreamBinding() ?? expect.unreachable('this version of Node has no stream binding')
   const far = new Far()
   const accepted = new Promise<AcceptedConnection>((resolve) => {
     interceptConnections(server, (handle) => {
-      const connection = new AcceptedConnection(handle, binding, true, () => {}, new ActionQueue(nodeScheduler, Priority.HIGH))
+      const connection = new AcceptedConnection(
+        handle,
+        binding,
+        true,
+        () => {},
+        new ActionQueue(nodeScheduler, TaskPriority.HIGH),
+      )
       connection.handler = far
       resolve(connection)
     })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { HttpQueue } from '../../../src/runtime/node/node-http.ts'
+import { HttpRequestQueue } from '../../../src/runtime/node/node-http.ts'
 
 test('a request that has ended leaves the queue at once, and the others keep their order', async () => {
-  const queue = new HttpQueue(1)
+  const queue = new HttpRequestQueue(1)
   const endings = Array.from({ length: 4 }, () => new AbortController())
   const order: number[] = []
   const waits = endings.map(({ signal }, index) => queue.wait(signal).then(() => order.push(index)))

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { WatchedFiles } from '../../../../../tests/support/watched-files.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
-import { NodeFanOut } from '../../../src/runtime/node/node-network.ts'
+import { NodeFanOutWriter } from '../../../src/runtime/node/node-network.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'fan-out-'))
 const opened: number[] = []
@@ -22,9 +22,12 @@ function openFiles(name: string, count: number): { descriptors: number[]; read: 
 }
 
 /** A fan-out to fake connections that have only a descriptor. */
-function fanOutTo(descriptors: readonly number[]): { fanOut: NodeFanOut; connections: NetworkConnection[] } {
+function fanOutTo(descriptors: readonly number[]): { fanOut: NodeFanOutWriter; connections: NetworkConnection[] } {
   const connections = descriptors.map((descriptor) => ({ descriptor }) as unknown as NetworkConnection)
-  return { fanOut: new NodeFanOut((connection) => (connection as unknown as { descriptor: number }).descriptor), connections }
+  return {
+    fanOut: new NodeFanOutWriter((connection) => (connection as unknown as { descriptor: number }).descriptor),
+    connections,
+  }
 }
 
 const HELLO = new TextEncoder().encode('hello, all of you')

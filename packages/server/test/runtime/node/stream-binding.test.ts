@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { hasTestedHandles, TESTED_NODE_MAJORS } from '../../../src/runtime/node/stream-binding.ts'
+import { supportsNativeHandles, TESTED_NODE_MAJORS } from '../../../src/runtime/node/stream-binding.ts'
 
 test.each([
   [{ node: '20.20.0' }, true],
@@ -10,7 +10,7 @@ test.each([
   [{ node: '24.3.0', bun: '1.5.0' }, false],
   [{ node: '24.2.0', deno: '2.9.0' }, false],
 ])('native handles may be used on %j: %s', (versions, isTested) => {
-  expect(hasTestedHandles(versions)).toBe(isTested)
+  expect(supportsNativeHandles(versions)).toBe(isTested)
 })
 
 test.each(['ci.yml', 'nightly.yml'])('%s runs on every version of Node whose native handles are used', (name) => {

@@ -3,7 +3,7 @@
 import type { Database } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../../src/config/server-config.ts'
-import { AccessControl } from '../../../src/security/auth/access.ts'
+import { AccessControl } from '../../../src/security/auth/access-control.ts'
 import { readAuthOptions } from '../../../src/security/auth/auth-options.ts'
 import { Authentication } from '../../../src/security/auth/authentication.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'

@@ -2,7 +2,7 @@ import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { loginFileProperties } from '../../../src/config/sasl-settings.ts'
 import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
-import { kerberosLoginOf, loginOf, usersOf } from '../../../src/security/sasl/jaas-section.ts'
+import { jaasPasswordsByUser, kerberosLoginOf, loginOf } from '../../../src/security/sasl/jaas-section.ts'
 
 const DIGEST = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 
@@ -30,7 +30,7 @@ Other { com.example.Login required; };
 const file = parseLoginFile(FILE, 'jaas.conf')
 
 test('users are read from the server section, with quotes and escapes resolved', () => {
-  expect([...usersOf(file, 'Server')]).toEqual([
+  expect([...jaasPasswordsByUser(file, 'Server')]).toEqual([
     ['super', 'adminsecret'],
     ['bob', 'b"o\\b;}'],
     ['eve', 'plain'],
@@ -38,7 +38,7 @@ test('users are read from the server section, with quotes and escapes resolved',
 })
 
 test('the users of all modules of a section count', () => {
-  expect([...usersOf(file, 'QuorumServer').keys()]).toEqual(['a', 'b'])
+  expect([...jaasPasswordsByUser(file, 'QuorumServer').keys()]).toEqual(['a', 'b'])
 })
 
 test('the client section gives the user name and password', () => {
@@ -68,7 +68,7 @@ test.each([
   ['Empty', 'jaas.conf:18: the section Empty names no user'],
   ['Missing', 'jaas.conf: there is no section Missing; the file has Server, Client, QuorumServer, Kerberos, Empty, Other'],
 ])('the section %s is refused with the file and the line', (name, message) => {
-  expect(() => usersOf(file, name)).toThrow(message)
+  expect(() => jaasPasswordsByUser(file, name)).toThrow(message)
 })
 
 test('a client section without a user name and password is refused', () => {
@@ -100,7 +100,10 @@ test('a file with nothing but a comment has no sections', () => {
 test("Kafka's PlainLoginModule also supplies users and a login", () => {
   const module = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
   const file = parseLoginFile(`Server { ${module} username="a" password="b" user_c="d"; };`, 'jaas.conf')
-  expect([[...usersOf(file, 'Server')], loginOf(file, 'Server')]).toEqual([[['c', 'd']], { username: 'a', password: 'b' }])
+  expect([[...jaasPasswordsByUser(file, 'Server')], loginOf(file, 'Server')]).toEqual([
+    [['c', 'd']],
+    { username: 'a', password: 'b' },
+  ])
 })
 
 function optionsOf(options: string) {
@@ -131,7 +134,7 @@ test.each([
   ['"hunter\\062"', 'hunter062', 'Java reads a backslash'],
 ])('the password %s keeps its value, with a warning that names the line and not the password', (written, value, text) => {
   const parsed = parseLoginFile(`Server {\n  ${DIGEST} required\n  user_bob=${written};\n};`, 'jaas.conf')
-  expect(usersOf(parsed, 'Server').get('bob')).toBe(value)
+  expect(jaasPasswordsByUser(parsed, 'Server').get('bob')).toBe(value)
   expect(parsed.warnings).toEqual([expect.stringContaining(`jaas.conf:3: ${text}`)])
   expect(parsed.warnings?.join()).not.toContain('hunter')
 })

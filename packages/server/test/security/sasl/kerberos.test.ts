@@ -10,9 +10,9 @@ import { ClientSaslAuthenticator } from '../../../src/security/sasl/client-sasl-
 import { parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
 import { type KerberosLogin, kerberosLoginOf } from '../../../src/security/sasl/jaas-section.ts'
 import { KerberosAcceptor } from '../../../src/security/sasl/kerberos-acceptor.ts'
-import { KerberosMembers } from '../../../src/security/sasl/kerberos-members.ts'
 import type { KerberosCredentials, KerberosLibrary } from '../../../src/security/sasl/kerberos-package.ts'
-import { KerberosSections } from '../../../src/security/sasl/kerberos-setup.ts'
+import { KerberosPeerTickets } from '../../../src/security/sasl/kerberos-peer-tickets.ts'
+import { KerberosCredentialLoader } from '../../../src/security/sasl/kerberos-setup.ts'
 import { AuthFailureLogLimiter, TemporarySaslError } from '../../../src/security/sasl/mechanism.ts'
 import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
 import { InMemoryRuntime } from '../../roles/quorum/in-memory-runtime.ts'
@@ -74,7 +74,14 @@ function promisesSettled(): Promise<void> {
 function membersOf(hosts: string[], canonicalName: ((host: string) => Promise<string | null>) | null = null) {
   const [world, library, logger] = [new InMemoryRuntime(), new FakeLibrary(), new RecordingLogger()]
   const { timers } = world.runtime
-  const members = new KerberosMembers({ library, credentials: KEY, servicePrincipal: 'zk/_HOST', canonicalName, timers, logger })
+  const members = new KerberosPeerTickets({
+    library,
+    credentials: KEY,
+    servicePrincipal: 'zk/_HOST',
+    canonicalName,
+    timers,
+    logger,
+  })
   members.follow(() => hosts)
   const pass = async (durationMs: number): Promise<void> => {
     await promisesSettled()
@@ -216,7 +223,7 @@ test('each reason for a failure is logged three times in a minute, and at most 5
 })
 
 describe('login sections', () => {
-  const sections = new KerberosSections(new FakeLibrary(), DEFAULTS)
+  const sections = new KerberosCredentialLoader(new FakeLibrary(), DEFAULTS)
   const loginWith = (options: string) =>
     kerberosLoginOf(parseLoginFile(`Server { Krb5LoginModule required ${options}; };`, 'jaas.conf'), 'Server') as KerberosLogin
 
@@ -247,7 +254,7 @@ describe('login sections', () => {
 
   test('without the package, the error says what to install', async () => {
     const settings = { configFile: null, nameRules: '', canonicalizesHosts: false }
-    await expect(KerberosSections.open(loginWith(''), settings, new InMemoryRuntime().runtime as never)).rejects.toThrow(
+    await expect(KerberosCredentialLoader.open(loginWith(''), settings, new InMemoryRuntime().runtime as never)).rejects.toThrow(
       /jaas.conf:1: .* needs the package @tskeeper\/kerberos .*install it with npm/,
     )
   })
@@ -257,7 +264,7 @@ test('another package under the name of the Kerberos package is reported, with t
   const text = 'Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true principal="zk/one"; };'
   const login = kerberosLoginOf(parseLoginFile(text, 'jaas.conf'), 'Server') as KerberosLogin
   const runtime = { findPackage: () => 'file:///main.js', importPackage: async () => ({ connect() {} }) }
-  await expect(KerberosSections.open(login, { configFile: null } as never, runtime as never)).rejects.toThrow(
+  await expect(KerberosCredentialLoader.open(login, { configFile: null } as never, runtime as never)).rejects.toThrow(
     /^jaas\.conf:1: .*A git address installs the main package.*npm pack --workspace @tskeeper\/kerberos/,
   )
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { MetricSeries, SERIES_INTERVAL_MS } from '../../../src/telemetry/metrics/metric-series.ts'
+import { METRIC_SAMPLE_INTERVAL_MS, MetricSeries } from '../../../src/telemetry/metrics/metric-series.ts'
 import { HistoryField } from '../../../src/telemetry/metrics/series-fields.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { FakeReadings } from './fake-readings.ts'
@@ -25,7 +25,7 @@ class Stage {
   }
 
   /** Advances to the next point. */
-  tick(afterMs = SERIES_INTERVAL_MS): void {
+  tick(afterMs = METRIC_SAMPLE_INTERVAL_MS): void {
     this.clock.advance(afterMs)
     this.due()
   }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { LeaderReadings } from '../../../src/telemetry/metrics/metric-readings.ts'
 import { METRICS } from '../../../src/telemetry/metrics/metric-table.ts'
-import { entryText, type MonitorSource, monitorEntries } from '../../../src/telemetry/metrics/mntr-entries.ts'
+import { formatMntrValue, type MntrSource, mntrEntries } from '../../../src/telemetry/metrics/mntr-entries.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { FakeReadings } from './fake-readings.ts'
 import { recordTraffic } from './record-traffic.ts'
@@ -72,7 +72,7 @@ test('metrics are in the same order as in Apache’s server: gauges, counters an
 })
 
 test('a fresh server shows zeros, except for metrics with an initial value', () => {
-  const shown = new Map(monitorEntries(fakeSource()).map((entry) => [entry.name, entryText(entry)]))
+  const shown = new Map(mntrEntries(fakeSource()).map((entry) => [entry.name, formatMntrValue(entry)]))
   const nonZero = [...shown].filter(([, text]) => text !== '0' && text !== '0.0')
   expect(Object.fromEntries(nonZero)).toEqual({
     version: '3.9.5-test',
@@ -92,7 +92,7 @@ test('a fresh server shows zeros, except for metrics with an initial value', () 
 })
 
 test('doubles always have a decimal point, and other values never do', () => {
-  const doubles = monitorEntries(fakeSource()).filter((entry) => entryText(entry).includes('.') && entry.name !== 'version')
+  const doubles = mntrEntries(fakeSource()).filter((entry) => formatMntrValue(entry).includes('.') && entry.name !== 'version')
   const expected = [
     'avg_latency',
     'connection_drop_probability',
@@ -105,7 +105,7 @@ test('a basic summary shows average, extremes, count and sum; an advanced one pe
   const source = fakeSource()
   for (const timeMs of [0.4, 1.2, 11]) source.metrics.log.syncTimeMs.record(timeMs)
   for (let latencyMs = 1; latencyMs <= 1000; latencyMs++) source.metrics.requests.readLatencyMs.record(latencyMs)
-  const shown = new Map(monitorEntries(source).map((entry) => [entry.name, entryText(entry)]))
+  const shown = new Map(mntrEntries(source).map((entry) => [entry.name, formatMntrValue(entry)]))
   expect(pick(shown, ['avg_', 'min_', 'max_', 'cnt_', 'sum_', 'p50_'], 'fsynctime')).toEqual([
     '4.2',
     '0',
@@ -122,7 +122,7 @@ test('the minimum is rounded down and the maximum up, so that the average stays 
   const source = fakeSource()
   source.metrics.requests.latency.record(0.4)
   source.metrics.requests.updateLatencyMs.record(0.4)
-  const shown = new Map(monitorEntries(source).map((entry) => [entry.name, entryText(entry)]))
+  const shown = new Map(mntrEntries(source).map((entry) => [entry.name, formatMntrValue(entry)]))
   expect(pick(shown, ['min_', 'avg_', 'max_'], 'latency')).toEqual(['0', '0.4', '1'])
   expect(pick(shown, ['min_', 'avg_', 'max_'], 'updatelatency')).toEqual(['0', '0.4', '1'])
 })
@@ -136,7 +136,7 @@ test('the key of a set is a prefix of the metric name', () => {
     { namespace: 'abc', countLimit: 10, bytesLimit: -1, countUsage: 5, bytesUsage: 22 },
     { namespace: 'abc', countLimit: 7, bytesLimit: 100, countUsage: 1, bytesUsage: 3 },
   ]
-  const shown = new Map(monitorEntries(source).map((entry) => [entry.name, entryText(entry)]))
+  const shown = new Map(mntrEntries(source).map((entry) => [entry.name, formatMntrValue(entry)]))
   expect(shown.get('max_my_test_write_per_namespace')).toBe('100')
   expect(shown.get('abc_quota_exceeded_error_per_namespace')).toBe('2')
   expect(shown.get('p999_1_ack_latency')).toBe('3')
@@ -156,7 +156,7 @@ test('file descriptors are omitted if the system does not report them', () => {
 test('followers counts the learners that are not observers', () => {
   const source = fakeSource()
   source.readings.leader = leader
-  const shown = new Map(monitorEntries(source).map((entry) => [entry.name, entry.value]))
+  const shown = new Map(mntrEntries(source).map((entry) => [entry.name, entry.value]))
   expect(shown.get('followers')).toBe(2)
   expect(shown.get('learners')).toBe(3)
 })
@@ -164,7 +164,7 @@ test('followers counts the learners that are not observers', () => {
 test('metrics with the scope never stay zero when all fields are set', () => {
   const source = fakeSource()
   for (const metric of METRICS) if (metric.kind === 'summary' && metric.scope !== 'never') metric.read(source.metrics).record(1)
-  const entries = new Map(monitorEntries(source).map(({ name, value }) => [name, value]))
+  const entries = new Map(mntrEntries(source).map(({ name, value }) => [name, value]))
   for (const { kind, name, scope } of METRICS) {
     if (kind === 'summary') expect(entries.get(`cnt_${name}`), name).toBe(scope === 'never' ? 0 : 1)
   }
@@ -191,9 +191,9 @@ test('srst clears latency, packets and sizes of replies and proposals, nothing e
   requests.readLatencyMs.record(5)
   requests.responseSizes.record(6)
   quorum.proposalSizes.record(7)
-  const before = new Map(monitorEntries(source).map(({ name, value }) => [name, value]))
+  const before = new Map(mntrEntries(source).map(({ name, value }) => [name, value]))
   source.metrics.resetServerStats()
-  const changed = monitorEntries(source).filter(({ name, value }) => before.get(name) !== value)
+  const changed = mntrEntries(source).filter(({ name, value }) => before.get(name) !== value)
   expect(Object.fromEntries(changed.map(({ name, value }) => [name, value]))).toEqual({
     avg_latency: 0,
     min_latency: 0,
@@ -209,7 +209,7 @@ test('srst clears latency, packets and sizes of replies and proposals, nothing e
   })
 })
 
-function fakeSource(): MonitorSource & { readings: FakeReadings } {
+function fakeSource(): MntrSource & { readings: FakeReadings } {
   return {
     version: '3.9.5-test',
     mode: 'standalone',
@@ -220,8 +220,8 @@ function fakeSource(): MonitorSource & { readings: FakeReadings } {
   }
 }
 
-function keys(source: MonitorSource): string[] {
-  return monitorEntries(source).map(({ name }) => name)
+function keys(source: MntrSource): string[] {
+  return mntrEntries(source).map(({ name }) => name)
 }
 
 function pick(shown: ReadonlyMap<string, string>, prefixes: readonly string[], name: string): (string | undefined)[] {

@@ -1,7 +1,7 @@
 import { byteAreaOf } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { OVERFLOW_KEY, SET_KEYS_MAX } from '../../../src/telemetry/metrics/keyed-metrics.ts'
+import { METRIC_SET_KEYS_MAX, OVERFLOW_METRIC_KEY } from '../../../src/telemetry/metrics/keyed-metrics.ts'
 import { NamespaceTraffic } from '../../../src/telemetry/metrics/namespace-traffic.ts'
 import { recordTraffic } from './record-traffic.ts'
 
@@ -70,11 +70,11 @@ test('a name may have any characters', () => {
 
 test('beyond the limit, new namespaces are counted together and known ones stay separate', () => {
   const traffic = new NamespaceTraffic()
-  for (let i = 0; i < SET_KEYS_MAX + 10; i++) recordTraffic(traffic, `/n${i}/x`, 1)
+  for (let i = 0; i < METRIC_SET_KEYS_MAX + 10; i++) recordTraffic(traffic, `/n${i}/x`, 1)
   recordTraffic(traffic, '/n3', 1)
   const shown = new Map(rows(traffic).map(([key, count]) => [key, count]))
-  expect(shown.size).toBe(SET_KEYS_MAX + 1)
-  expect(shown.get(OVERFLOW_KEY)).toBe(10)
+  expect(shown.size).toBe(METRIC_SET_KEYS_MAX + 1)
+  expect(shown.get(OVERFLOW_METRIC_KEY)).toBe(10)
   expect(shown.get('n3')).toBe(2)
 })
 
@@ -85,6 +85,6 @@ test('a name of more than 256 bytes counts as other', () => {
   traffic.summaries.get('b'.repeat(257)).record(3)
   expect(rows(traffic)).toEqual([
     ['a'.repeat(256), 1, 1],
-    [OVERFLOW_KEY, 2, 5],
+    [OVERFLOW_METRIC_KEY, 2, 5],
   ])
 })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { doubleText, integerText } from '../../../src/telemetry/metrics/number-format.ts'
+import { formatMetricDouble, formatMetricInteger } from '../../../src/telemetry/metrics/number-format.ts'
 
 test.each([
   [0, '0.0'],
@@ -14,13 +14,13 @@ test.each([
   [2 ** 53, '9007199254740992.0'],
   [123456789012.5, '123456789012.5'],
 ])('the double %d is written %s', (value, text) => {
-  expect(doubleText(value)).toBe(text)
+  expect(formatMetricDouble(value)).toBe(text)
 })
 
 test('a double is printed with a point and without an exponent, rounded to four decimals', () => {
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e25, noNaN: true }), (value) => {
-      const text = doubleText(value)
+      const text = formatMetricDouble(value)
       expect(text).toMatch(/^\d+\.\d+$/)
       if (value < 1e11) expect(text).toMatch(/^\d+\.\d{1,4}$/)
       // Large doubles are further apart than that, so allow for their spacing.
@@ -31,8 +31,8 @@ test('a double is printed with a point and without an exponent, rounded to four 
 })
 
 test('integers of any size are printed without an exponent', () => {
-  expect(integerText(0)).toBe('0')
-  expect(integerText(-1)).toBe('-1')
-  expect(integerText(2.5)).toBe('3')
-  expect(integerText(1e22)).toBe('10000000000000000000000')
+  expect(formatMetricInteger(0)).toBe('0')
+  expect(formatMetricInteger(-1)).toBe('-1')
+  expect(formatMetricInteger(2.5)).toBe('3')
+  expect(formatMetricInteger(1e22)).toBe('10000000000000000000000')
 })

@@ -2,7 +2,7 @@ import { type Logger, silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import type { Clock, TimerHandle, Timers } from '../../../src/runtime/runtime.ts'
 import { PauseDetector } from '../../../src/telemetry/metrics/pause-detector.ts'
-import { PERCENTILE_ROTATION_MS, PercentileWindow } from '../../../src/telemetry/metrics/percentile-window.ts'
+import { PERCENTILE_ROTATION_MS, PercentileRotator } from '../../../src/telemetry/metrics/percentile-rotator.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { Summary } from '../../../src/telemetry/metrics/summary.ts'
 import { recordTraffic } from './record-traffic.ts'
@@ -71,7 +71,7 @@ test('a stopped detector leaves no timer', () => {
 test('percentiles drop values after two rotations, in single summaries and in sets', () => {
   const timers = new LateTimers()
   const metrics = new ServerMetrics()
-  const window = new PercentileWindow(metrics, timers)
+  const window = new PercentileRotator(metrics, timers)
   window.start()
   metrics.requests.readLatencyMs.record(5)
   recordTraffic(metrics.requests.readTraffic, '/a/b', 7)

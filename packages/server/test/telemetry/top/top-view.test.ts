@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type ClientLoad, ClientTally, type TopReport, TopViewer } from '../../../src/telemetry/top/top-view.ts'
+import { type ClientLoad, ClientLoadTally, type TopReport, TopViewer } from '../../../src/telemetry/top/top-view.ts'
 
 function client(address: string, figures: Partial<ClientLoad>): ClientLoad {
   const nothing = { requests: 0, bytes_in: 0, bytes_out: 0, new_connections: 0, connections: 1, watches: 0 }
@@ -42,7 +42,7 @@ test('growth covers the last minute', () => {
 })
 
 test('among many addresses the tally keeps the client with the most requests, and an idle one with many watches', () => {
-  const tally = new ClientTally()
+  const tally = new ClientLoadTally()
   tally.add(client('watcher', { watches: 9000 }))
   for (let i = 0; i < 20_000; i++) tally.add(client(i % 100 === 0 ? 'noisy' : `quiet-${i}`, { requests: 1 }))
   expect(tally.busiest(1)).toMatchObject([{ address: 'noisy', requests: 200 }, { address: 'watcher' }])

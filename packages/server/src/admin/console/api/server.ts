@@ -1,6 +1,6 @@
 // The log and the configuration of one server.
 
-import type { LogLine } from '../../recent-log.ts'
+import type { LogLine } from '../../recent-log-buffer.ts'
 
 export interface LogReply {
   /** The newest first. */

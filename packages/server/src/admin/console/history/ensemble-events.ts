@@ -8,7 +8,7 @@ import type { EndedSession, EventKind, TimelineReply } from '../api.ts'
 import { findExpiryCause } from './expiry-cause.ts'
 import { clientView } from './history-views.ts'
 
-export interface EventSources {
+export interface TimelineSources {
   readonly past: EnsemblePast
   /** Sorted by time. */
   readonly entries: readonly ServerEntry[]
@@ -26,9 +26,9 @@ interface Draft {
 /** The most events of each type. The limit is per type, so that frequent events such as slow syncs do not displace elections. */
 const EVENTS_MAX = 100
 /** Similar events of several servers or sessions within this time are merged into one. */
-const TOGETHER_MS = 2000
+const MERGE_WINDOW_MS = 2000
 
-export function ensembleEvents(sources: EventSources): Omit<TimelineReply, 'absent'> {
+export function ensembleEvents(sources: TimelineSources): Omit<TimelineReply, 'absent'> {
   const { past, entries, sinceMs } = sources
   const incidents = incidentDrafts(entries)
   const drafts = [
@@ -57,7 +57,7 @@ function draft(kind: EventKind, timeMs: number, server: number | null): Draft {
 
 /** Whether a server's event at `timeMs` should be merged into `event` of other servers. */
 function belongsTo(event: Draft, server: number, timeMs: number): boolean {
-  return timeMs - event.timeMs < TOGETHER_MS && !event.servers.includes(server)
+  return timeMs - event.timeMs < MERGE_WINDOW_MS && !event.servers.includes(server)
 }
 
 /** Maps each problem to its event. Servers that lose and regain a leader at the same time share one event. */
@@ -67,7 +67,7 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
   for (const incident of withoutShutdowns(incidentsFromJournal(entries))) {
     const { server, ...kind } = incident
     const { type, fromMs, toMs } = kind
-    const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < TOGETHER_MS
+    const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < MERGE_WINDOW_MS
     if (type === 'no leader' && leaderless !== null && endsAlike && belongsTo(leaderless.event, server ?? 0, fromMs)) {
       leaderless.event.servers.push(server ?? 0)
       drafts.set(incident, leaderless.event)
@@ -85,7 +85,7 @@ function withoutShutdowns(incidents: readonly ServerTrouble[]): ServerTrouble[] 
   const stops = new Set(incidents.filter(({ type }) => type === 'stopped').map(({ server, fromMs }) => `${server} ${fromMs}`))
   return incidents.filter(
     ({ type, server, fromMs, toMs }) =>
-      type !== 'no leader' || !stops.has(`${server} ${toMs}`) || (toMs ?? 0) - fromMs > TOGETHER_MS,
+      type !== 'no leader' || !stops.has(`${server} ${toMs}`) || (toMs ?? 0) - fromMs > MERGE_WINDOW_MS,
   )
 }
 
@@ -110,7 +110,7 @@ function roleDrafts(entries: readonly ServerEntry[]): Draft[] {
 
 /** Attaches each expired session to the event that caused it. Returns new events for the sessions without a known cause. */
 function attachExpiredSessions(
-  { past, entries, tickTimeMs }: EventSources,
+  { past, entries, tickTimeMs }: TimelineSources,
   incidents: ReadonlyMap<ServerTrouble, Draft>,
 ): Draft[] {
   const drafts: Draft[] = []
@@ -130,7 +130,7 @@ function attachExpiredSessions(
       : 'expired'
     const cause = type === 'expired' ? findExpiryCause({ ...expiry, timeoutMs }, client, surroundings) : null
     const last = drafts.at(-1)
-    const isWithLast = last?.kind.type === type && last.timeMs - timeMs < TOGETHER_MS
+    const isWithLast = last?.kind.type === type && last.timeMs - timeMs < MERGE_WINDOW_MS
     if (cause === null && !isWithLast) drafts.push(draft({ type }, timeMs, null))
     const event = cause === null ? drafts.at(-1) : incidents.get(cause)
     event?.sessions.push({ ...clientView(session, client), timeMs })

@@ -21,7 +21,7 @@ import type { MemberQueryClient } from '../members/member-query-client.ts'
 import { ensembleEvents } from './ensemble-events.ts'
 import { changeView } from './history-views.ts'
 import { queryEnsembleHistory } from './query-ensemble-history.ts'
-import { CHANGES_PER_PAGE, NODE_DATA_BYTES, queryLocalHistory } from './query-local-history.ts'
+import { CHANGES_PER_PAGE, HISTORY_DATA_BYTES_MAX, queryLocalHistory } from './query-local-history.ts'
 
 /** The data bytes sent with each change in a subtree, for which the page shows only one line. */
 const SUBTREE_DATA_BYTES = 256
@@ -37,7 +37,7 @@ export function historyHandlers(deps: ConsoleDeps, members: MemberQueryClient): 
 async function readHistory(deps: ConsoleDeps, members: MemberQueryClient, call: ApiCall): Promise<HistoryReply> {
   const { query } = call
   const isRecursive = query.get('scope') === 'subtree'
-  const limits = { countMax: CHANGES_PER_PAGE, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : NODE_DATA_BYTES }
+  const limits = { countMax: CHANGES_PER_PAGE, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : HISTORY_DATA_BYTES_MAX }
   const request = { path: pathParameter(query), isRecursive, start: startOf(deps, query), ...limits }
   const { page, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))

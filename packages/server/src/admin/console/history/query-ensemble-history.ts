@@ -3,7 +3,7 @@ import type { Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
 import type { MemberQueryClient } from '../members/member-query-client.ts'
-import { type HistoryResultItem, queryLocalHistoryOrFailure, resultItemOf } from './query-local-history.ts'
+import { type HistoryResultItem, historyResultOrThrow, queryLocalHistoryOrFailure } from './query-local-history.ts'
 
 /**
  * Like `queryLocalHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
@@ -25,5 +25,5 @@ export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'st
   const isUnreached = result.some(
     (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
   )
-  return { ...resultItemOf(historyQuery.ask, result), isUnreached }
+  return { ...historyResultOrThrow(historyQuery.ask, result), isUnreached }
 }

@@ -9,7 +9,7 @@ import { requireLogin } from '../tree-access.ts'
 
 export const CHANGES_PER_PAGE = 50
 /** The data bytes sent with each change. That is enough to compare most versions without another call. */
-export const NODE_DATA_BYTES = 4096
+export const HISTORY_DATA_BYTES_MAX = 4096
 
 /** The kinds of query that are answered with a single item. The item's type has the same name as the query. */
 type SingleItemQueryKind = 'page' | 'version' | 'story' | 'journal' | 'ensemble'
@@ -21,7 +21,7 @@ export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
   historyQuery: Question & { readonly ask: Kind },
   readOnlyCall: ReadOnlyCall,
 ): Promise<HistoryResultItem<Kind>> {
-  return resultItemOf(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall))
+  return historyResultOrThrow(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall))
 }
 
 /** Answers a history query from another member, as lines. */
@@ -30,10 +30,13 @@ export async function handleMemberHistoryQuery(deps: ConsoleDeps, readOnlyCall: 
   if (historyQuery.ask !== 'page' && historyQuery.ask !== 'version' && historyQuery.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or an explanation.')
   checkedPath(historyQuery.path)
-  if (historyQuery.ask === 'page' && !(historyQuery.countMax <= CHANGES_PER_PAGE && historyQuery.dataBytesMax <= NODE_DATA_BYTES))
+  if (
+    historyQuery.ask === 'page' &&
+    !(historyQuery.countMax <= CHANGES_PER_PAGE && historyQuery.dataBytesMax <= HISTORY_DATA_BYTES_MAX)
+  )
     throw new Refused(
       'bad request',
-      `A page has at most ${CHANGES_PER_PAGE} changes, with ${NODE_DATA_BYTES} bytes of data each.`,
+      `A page has at most ${CHANGES_PER_PAGE} changes, with ${HISTORY_DATA_BYTES_MAX} bytes of data each.`,
     )
   return (await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall)).map((each) => formatResultLine(withoutHashes(each)))
 }
@@ -69,7 +72,7 @@ export async function queryLocalHistoryOrFailure(
   })
 }
 
-export function resultItemOf<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): HistoryResultItem<Kind> {
+export function historyResultOrThrow<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): HistoryResultItem<Kind> {
   const item = result.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)

@@ -19,8 +19,8 @@ import {
 import type { EditHandlers } from '../edit-handlers.ts'
 import type { MemberQueryClient } from '../members/member-query-client.ts'
 import { Refused } from '../refused-error.ts'
-import { bodyNumber, bodyString, checkedPath } from '../request-body.ts'
-import { findReadable, requireLogin, treeReaderFor } from '../tree-access.ts'
+import { bodyIntegerField, bodyStringField, checkedPath } from '../request-body.ts'
+import { requireLogin, requireReadableNode, treeReaderFor } from '../tree-access.ts'
 import { aclView } from '../tree-reader.ts'
 import { base64Of } from './history-views.ts'
 import { queryEnsembleHistory } from './query-ensemble-history.ts'
@@ -52,10 +52,10 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
-      const path = checkedPath(bodyString(body, 'path'))
-      const zxid = bodyNumber(body, 'zxid')
-      const seenZxid = body['mzxid'] === null ? null : bodyNumber(body, 'mzxid')
-      const location = { path, zxid, part: bodyNumber(body, 'part') }
+      const path = checkedPath(bodyStringField(body, 'path'))
+      const zxid = bodyIntegerField(body, 'zxid')
+      const seenZxid = body['mzxid'] === null ? null : bodyIntegerField(body, 'mzxid')
+      const location = { path, zxid, part: bodyIntegerField(body, 'part') }
       const version = await readVersion(deps, members, call, location, seenZxid === null || !hasSameAcl(deps, location))
       const node = presentNode(deps, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
@@ -135,7 +135,7 @@ async function readVersion(
 function presentNode(deps: ConsoleDeps, call: ApiCall, path: string): NodeReply | null {
   const tree = treeReaderFor(deps, readOnlyCallOf(call))
   requireLogin(tree.access)
-  if (tree.find(path) !== 0) return tree.node(path, findReadable(tree, path), Number.POSITIVE_INFINITY)
+  if (tree.find(path) !== 0) return tree.node(path, requireReadableNode(tree, path), Number.POSITIVE_INFINITY)
   if (tree.find(parentPath(path)) === 0)
     throw new Refused(
       'conflict',

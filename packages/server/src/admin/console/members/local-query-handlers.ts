@@ -4,10 +4,10 @@ import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import type { MemberReplies, SessionOrder } from '../api.ts'
 import { type ConsoleDeps, pathParameter, type ReadOnlyCall } from '../api-call.ts'
 import { handleMemberHistoryQuery, queryLocalHistory } from '../history/query-local-history.ts'
-import { sampleOf } from '../live-feed.ts'
+import { toMetricSample } from '../live-metrics-feed.ts'
 import { Refused } from '../refused-error.ts'
-import { describeSession, findAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
-import { findReadable, requireLogin, treeReaderFor } from '../tree-access.ts'
+import { describeSession, findSessionAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
+import { requireLogin, requireReadableNode, treeReaderFor } from '../tree-access.ts'
 
 export interface MemberQueryReplies extends MemberReplies {
   readonly journal: readonly ServerEntry[]
@@ -25,7 +25,7 @@ export const LOCAL_QUERY_HANDLERS: {
     readOnlyCall: ReadOnlyCall,
   ) => MemberQueryReplies[Name] | Promise<MemberQueryReplies[Name]>
 } = {
-  samples: ({ series }) => Array.from(series.all(), sampleOf),
+  samples: ({ series }) => Array.from(series.all(), toMetricSample),
   restorable: ({ view }) => view.readings.histories ?? [],
   log: ({ log }) => ({ lines: log.lines() }),
   sessions(deps, readOnlyCall) {
@@ -39,11 +39,11 @@ export const LOCAL_QUERY_HANDLERS: {
   session: (deps, readOnlyCall) =>
     describeSession(sessionDeps(deps, readOnlyCall), readOnlyCall.query.get('id') ?? '', () => deps.scheduler.pause()),
   addresses: (deps, readOnlyCall) =>
-    findAddresses(sessionDeps(deps, readOnlyCall), readOnlyCall.query.get('ids')?.split(' ') ?? []),
+    findSessionAddresses(sessionDeps(deps, readOnlyCall), readOnlyCall.query.get('ids')?.split(' ') ?? []),
   watches(deps, readOnlyCall) {
     const tree = treeReaderFor(deps, readOnlyCall)
     const path = pathParameter(readOnlyCall.query)
-    findReadable(tree, path)
+    requireReadableNode(tree, path)
     return tree.watches(path)
   },
   async top(deps, readOnlyCall) {

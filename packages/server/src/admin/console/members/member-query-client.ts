@@ -18,7 +18,7 @@ import type { MemberRpc } from './member-rpc.ts'
  */
 const SURVEY_AGE_MS_MAX = 6000
 /** The queries whose replies depend on ACLs. Credentials are sent only with these. */
-const PERSONAL: ReadonlySet<keyof MemberQueryReplies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
+const ACL_DEPENDENT_QUERIES: ReadonlySet<keyof MemberQueryReplies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
 
 type Result<Name extends keyof MemberQueryReplies> = MemberAnswer<MemberQueryReplies[Name]> | AbsentMember
 
@@ -92,7 +92,7 @@ export class MemberQueryClient {
     if (address === null)
       return absent('closed', 'its admin port cannot be derived from admin.serverPort and the client ports in the server.N lines')
     try {
-      const credentials = PERSONAL.has(name) ? call.consoleSession.credentials : []
+      const credentials = ACL_DEPENDENT_QUERIES.has(name) ? call.consoleSession.credentials : []
       const memberQuery = { name, query: call.query.toString(), credentials, visitorAddress: call.remoteAddress }
       return { server: member.id, reply: await this.link.sendQuery(member.id, address, memberQuery, call.ended) }
     } catch (error) {

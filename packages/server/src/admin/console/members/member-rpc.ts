@@ -14,7 +14,7 @@ import { PasswordThrottle } from '../../password-throttle.ts'
 import type { ConsoleDeps } from '../api-call.ts'
 import { makeSecret } from '../console-access.ts'
 import { Refused } from '../refused-error.ts'
-import { bodyString, readBody } from '../request-body.ts'
+import { bodyStringField, readBody } from '../request-body.ts'
 import { textResponse } from '../responses.ts'
 import { type PortAddress, tcpRequest } from '../tcp-request.ts'
 import type { TokenSigner } from '../token-signer.ts'
@@ -85,7 +85,7 @@ export class MemberRpc {
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const { view, runtime } = this.deps
-    const sealed = bodyString(await readBody(request, QUERY_BYTES_MAX), 'sealed')
+    const sealed = bodyStringField(await readBody(request, QUERY_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.passwordThrottle.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)

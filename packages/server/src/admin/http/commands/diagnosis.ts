@@ -10,15 +10,15 @@ import { sharedLimits } from '../../../config/ensemble-wide-limits.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/system-info.ts'
-import type { Access } from '../../../security/auth/access.ts'
-import { loopbackAtStart } from '../../../security/loopback-check.ts'
-import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
+import type { CallerPermissions } from '../../../security/auth/access-control.ts'
+import { startupLoopbackWarning } from '../../../security/loopback-check.ts'
+import type { RestorableTimeRange } from '../../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 import { fingerprintOf } from '../../member-sync-status.ts'
 import { readinessProblem } from '../../why-not-serving.ts'
 import { type Command, type CommandContext, type CommandFields, commandResponse } from '../command.ts'
-import { Double, type JsonObject, type JsonValue } from '../json-format.ts'
+import { JsonDouble, type JsonObject, type JsonValue } from '../json-format.ts'
 import { securityChecklist } from './security-checklist.ts'
 
 /** The reply lists at most this many sequence counters, highest first. */
@@ -37,7 +37,7 @@ export const diagnosis: Command = {
   answer: async (context, _request, access) => commandResponse('diagnosis', infoOf(context, access, await filesOf(context))),
 }
 
-function infoOf({ config, runtime, view }: CommandContext, access: Access, files: CommandFields): CommandFields {
+function infoOf({ config, runtime, view }: CommandContext, access: CallerPermissions, files: CommandFields): CommandFields {
   return {
     server_id: view.ensemble?.serverId ?? null,
     instance: view.instanceId,
@@ -54,14 +54,14 @@ function infoOf({ config, runtime, view }: CommandContext, access: Access, files
     ...syncOf(view),
     connections: view.readings.aliveConnectionCount,
     connections_max: config.maxCnxns,
-    avg_latency: new Double(view.metrics.requests.latency.averageMs),
+    avg_latency: new JsonDouble(view.metrics.requests.latency.averageMs),
     max_latency: Math.ceil(view.metrics.requests.latency.maxMs),
     purge_interval_hours: config.autopurgePurgeIntervalHours,
     snapshot_compression: config.snapshotCompression,
     client_port: view.clientPort,
     secure_client_port: view.secureClientPort,
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
-    loopback_only: loopbackAtStart.reason,
+    loopback_only: startupLoopbackWarning.reason,
     limits: sharedLimits(config),
     acl_inherit: config.inheritingPaths.join(),
     ...files,
@@ -106,7 +106,7 @@ function syncOf(view: ServerView): CommandFields {
   }
 }
 
-function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): Record<string, JsonValue> {
+function historyFields({ oldestMs, lostFromMs = null, gaps }: RestorableTimeRange): Record<string, JsonValue> {
   return {
     ...(oldestMs !== undefined && { oldest_time: oldestMs, lost_from_time: lostFromMs }),
     gaps: gaps.map(({ afterZxid, lastZxid, fromMs = null, untilMs = null }) => ({
@@ -184,8 +184,8 @@ function syncTimesOf({ log }: ServerMetrics): JsonObject {
   return {
     count: log.syncTimeMs.count,
     slow: log.slowSyncs,
-    max: new Double(log.syncTimeMs.max),
-    recent_p99: Number.isNaN(recent) ? null : new Double(recent),
+    max: new JsonDouble(log.syncTimeMs.max),
+    recent_p99: Number.isNaN(recent) ? null : new JsonDouble(recent),
   }
 }
 

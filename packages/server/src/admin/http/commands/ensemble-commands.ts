@@ -8,9 +8,14 @@ import type { JsonObject, JsonValue } from '../json-format.ts'
 
 const ANY_ADDRESS = '0.0.0.0'
 
-export const isReadOnly: Command = defineCommand('is_read_only', ['isro'], 'whether the server is read-only', ({ view }) => ({
-  read_only: view.servingState === 'read-only',
-}))
+export const isReadOnlyCommand: Command = defineCommand(
+  'is_read_only',
+  ['isro'],
+  'whether the server is read-only',
+  ({ view }) => ({
+    read_only: view.servingState === 'read-only',
+  }),
+)
 
 export const leader: Command = defineCommand('leader', ['lead'], 'id and address of the leader', ({ view }) => {
   const { ensemble } = view

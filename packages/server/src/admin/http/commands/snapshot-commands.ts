@@ -5,7 +5,7 @@ import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { LISTED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
-import type { Access } from '../../../security/auth/access.ts'
+import type { CallerPermissions } from '../../../security/auth/access-control.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 import { RestoreRefusedError } from '../../backup-control.ts'
 import { NOT_SERVING_TEXT } from '../../four-letter-word-definition.ts'
@@ -99,8 +99,8 @@ export const restore: Command = {
     }
     const beganMs = view.monotonicMs()
     try {
-      const isAnew = request.query.get('anew')?.toLowerCase() === 'true'
-      const lastZxid = await data.restore(bodyOf(request, access), { isAnew, ending: closePolicy, skippedEpochs })
+      const isRepeatForced = request.query.get('anew')?.toLowerCase() === 'true'
+      const lastZxid = await data.restore(bodyOf(request, access), { isAnew: isRepeatForced, ending: closePolicy, skippedEpochs })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
       const named = data.describe().pathsWithoutAcl.slice(0, LISTED_PATHS_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.
@@ -126,14 +126,14 @@ export function refuseIfDataStale(name: string, { servingState, ensemble }: Serv
 }
 
 /** The upload has no size limit. */
-function bodyOf(request: HttpRequest, access: Access): AsyncIterable<Uint8Array> {
+function bodyOf(request: HttpRequest, access: CallerPermissions): AsyncIterable<Uint8Array> {
   return whileAllowed(request.body(Number.POSITIVE_INFINITY), access, () => new RestoreRefusedError(403, PERMISSION_REVOKED_TEXT))
 }
 
 /** Checks the caller's permission for each chunk and again at the end, because the client can delay the transfer for any time. */
 async function* whileAllowed(
   chunks: AsyncIterable<Uint8Array>,
-  access: Access,
+  access: CallerPermissions,
   refusal: () => Error,
 ): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {

@@ -2,12 +2,12 @@
 
 import { remoteAddressText } from '@tskeeper/core'
 import { VERSION_TEXT } from '../../../config/version.ts'
-import { monitorEntries } from '../../../telemetry/metrics/mntr-entries.ts'
+import { mntrEntries } from '../../../telemetry/metrics/mntr-entries.ts'
 import type { SizeRange } from '../../../telemetry/metrics/summary.ts'
 import type { ConnectionView, ServerView } from '../../../telemetry/server-view.ts'
 import { opcodeAbbreviation } from '../../opcode-abbreviations.ts'
 import { type Command, type CommandFields, defineCommand, type LazyCommandFields } from '../command.ts'
-import { Double, type JsonValue, LazyJsonArray } from '../json-format.ts'
+import { JsonDouble, type JsonValue, LazyJsonArray } from '../json-format.ts'
 
 export const serverStats: Command = defineCommand(
   'server_stats',
@@ -59,11 +59,11 @@ export const monitor: Command = defineCommand(
   'all metrics, under the names of `mntr` without `zk_`',
   ({ view }) => {
     const { mode, peerState, observerMasterId, metrics, readings } = view
-    const entries = monitorEntries({ version: VERSION_TEXT, mode, peerState, observerMasterId, metrics, readings })
+    const entries = mntrEntries({ version: VERSION_TEXT, mode, peerState, observerMasterId, metrics, readings })
     return Object.fromEntries(
       entries.map(({ name, value, isDouble }) => {
         if (typeof value === 'string') return [name, name === 'observer_master_id' ? Number(value) : value]
-        return [name, isDouble ? new Double(value) : Math.round(value)]
+        return [name, isDouble ? new JsonDouble(value) : Math.round(value)]
       }),
     )
   },
@@ -86,7 +86,7 @@ function statistics(view: ServerView): CommandFields {
       last_processed_zxid: view.lastZxid,
       outstanding_requests: readings.outstandingRequestCount,
       server_state: view.mode,
-      avg_latency: new Double(latency.averageMs),
+      avg_latency: new JsonDouble(latency.averageMs),
       max_latency: Math.ceil(latency.maxMs),
       min_latency: Math.floor(latency.minimumMs),
       num_alive_client_connections: readings.aliveConnectionCount,

@@ -3,7 +3,7 @@ import type { ConnectionHandler, NetworkConnection } from '../../../runtime/netw
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
 
 /** The two possible results of a handshake. */
-export interface HandshakeOutcome {
+export interface ElectionHandshakeCallbacks {
   /** `rest` holds the bytes that followed the handshake. The callee must give the connection a new handler. */
   done(reader: ElectionHandshakeReader, handshake: ElectionHandshake, rest: Uint8Array): void
   /** The handshake failed; the connection is closed. */
@@ -13,12 +13,12 @@ export interface HandshakeOutcome {
 /** Reads the handshake of an accepted connection, which identifies the remote server. Fails after `timeoutMs`. */
 export class ElectionHandshakeReader implements ConnectionHandler {
   readonly connection: NetworkConnection
-  private readonly outcome: HandshakeOutcome
+  private readonly outcome: ElectionHandshakeCallbacks
   private readonly timer: TimerHandle
   private bytes = new Uint8Array(0)
   private isOver = false
 
-  constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, outcome: HandshakeOutcome) {
+  constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, outcome: ElectionHandshakeCallbacks) {
     this.connection = connection
     this.outcome = outcome
     this.timer = timers.after(timeoutMs, () => this.fail(`it did not send a handshake within ${timeoutMs} ms`))

@@ -38,7 +38,7 @@ const CALL_BACK_CONNECTS = 4
 const UNKNOWN_PEERS_MAX = 256
 const PROBLEMS_MAX = 16
 
-export interface ElectionLinksOptions extends LinkSettings {
+export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly serverId: number
   /** The addresses at which other servers can connect to this one. */
   readonly localAddresses: readonly ElectionAddress[]
@@ -56,7 +56,7 @@ export interface ElectionLinksOptions extends LinkSettings {
   readonly lost: (serverId: number) => void
 }
 
-export interface LinkSettings {
+export interface ElectionLinkSettings {
   readonly connectTimeoutMs: number
   /** How long the other side may take for its handshake. */
   readonly handshakeTimeoutMs: number

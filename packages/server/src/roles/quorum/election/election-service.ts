@@ -25,11 +25,11 @@ import {
 import type { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import { ElectionLinks, type LinkSettings } from './election-links.ts'
+import { type ElectionLinkSettings, ElectionLinks } from './election-links.ts'
 import { ElectionListener } from './election-listener.ts'
 
 /** The settings for elections. */
-export interface ElectionSettings extends LinkSettings {
+export interface ElectionSettings extends ElectionLinkSettings {
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
   /** Number of attempts to bind the port; 0: no limit. */

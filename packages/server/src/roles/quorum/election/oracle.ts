@@ -5,7 +5,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 const ALLOWED = '1'
 
 /** Reads the oracle file. In an ensemble of two voters, an external program writes there whether this server may lead alone. */
-export class Oracle {
+export class QuorumOracleFile {
   private readonly path: string
   private readonly disk: Disk
   private readonly logger: Logger

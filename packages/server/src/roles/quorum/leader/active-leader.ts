@@ -24,7 +24,7 @@ import { ContainerReaper } from '../../../writes/container-reaper.ts'
 import type { ForwardedRequests, RequestSender } from '../../../writes/forwarded-requests.ts'
 import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import type { Replication } from '../../../writes/replication.ts'
-import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
+import { logEntryReadLimitBytes, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
@@ -35,7 +35,7 @@ import { ArchiveMonitor } from './archive-monitor.ts'
 import { LeaderDiskCheck } from './leader-disk-check.ts'
 import { makeLeaderTransfer, type OperatorLeaderTransfer } from './leader-transfer.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
-import { LearnerRequests } from './learner-requests.ts'
+import { LearnerRequestHandler } from './learner-requests.ts'
 
 /** The disk probe's timeout, on top of the last sync's duration, if the new quorum needs this disk. It allows for syncs of 2 s. */
 const NEEDED_DISK_MS = 3000
@@ -48,7 +48,7 @@ export class ActiveLeader {
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: ProposingPipeline
   readonly broadcast: LearnerBroadcast
-  readonly requests: LearnerRequests
+  readonly requests: LearnerRequestHandler
   readonly leaderTransfer: OperatorLeaderTransfer
   readonly archives: ArchiveMonitor
   private readonly deps: RoleDeps
@@ -118,7 +118,7 @@ export class ActiveLeader {
       for (const id of deps.heardIds) if (!isArchive(leader.lastSeen.member(id))) yield id
       yield* creatorIds
     })
-    this.requests = new LearnerRequests({
+    this.requests = new LearnerRequestHandler({
       pipeline,
       tracker: stack.tracker,
       clock: runtime.clock,
@@ -254,7 +254,7 @@ export class ActiveLeader {
     const { limits, replica, logger } = this.deps
     const limit = limits.smallest(this.leader)
     if (limit.bytes === this.limit?.bytes && limit.owner === this.limit.owner) return
-    const localBytes = readableBytesMax(this.deps.config)
+    const localBytes = logEntryReadLimitBytes(this.deps.config)
     if (limit.bytes < localBytes)
       logger.warn(
         `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(localBytes)}. ${packetLimitAdvice(limit)}`,

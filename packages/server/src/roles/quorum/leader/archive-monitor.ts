@@ -3,14 +3,14 @@
 
 import { ArchiveLag, isArchive } from '@tskeeper/core'
 import type { ByteReader } from '@tskeeper/protocol/server'
-import type { ArchiveReadings, HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
+import type { ArchiveReadings, RestorableTimeRange } from '../../../telemetry/metrics/metric-readings.ts'
 import { readArchiveReport } from '../link/archive-packets.ts'
 import type { RoleDeps } from '../role.ts'
 
 export class ArchiveMonitor {
   private readonly deps: RoleDeps
   private readonly sinceMs: number
-  private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly history: HistoryReadings }>()
+  private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly history: RestorableTimeRange }>()
 
   constructor(deps: RoleDeps) {
     this.deps = deps

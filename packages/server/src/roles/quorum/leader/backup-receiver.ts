@@ -7,9 +7,9 @@ import type { LiveBackupControl } from '../../../serving/live-backup-control.ts'
 import {
   BackupPacketType,
   readBackupBegin,
+  writeBackupControlPacket,
   writeBackupInstalled,
   writeBackupRefused,
-  writeBackupSignal,
 } from '../link/backup-packets.ts'
 import { packetDataReader } from '../link/leader-transfer-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
@@ -26,7 +26,7 @@ export class BackupReceiver {
   constructor(link: QuorumLink, data: LiveBackupControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
     this.link = link
     const { serverId, ...options } = readBackupBegin(packetDataReader(packet, bytes))
-    writeBackupSignal(link.out, BackupPacketType.ready)
+    writeBackupControlPacket(link.out, BackupPacketType.ready)
     link.flushLater()
     const onInstalled: Parameters<LiveBackupControl['restoreHere']>[1]['onInstalled'] = (installed) => {
       writeBackupInstalled(link.out, installed)

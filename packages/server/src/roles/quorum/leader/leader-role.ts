@@ -23,26 +23,26 @@ import {
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { type TransactionMark } from '@tskeeper/protocol/server'
 import { newClusterId } from '@tskeeper/storage/directory/cluster-id'
-import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
+import { OPEN_ROOT_ACL_WARNING } from '../../../persistence/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { SyncedLearners } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
 import { makeFastHeartbeats } from '../fast-heartbeats.ts'
-import { Heartbeats } from '../heartbeats.ts'
+import { HeartbeatTimer } from '../heartbeat-timer.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/learner-master-packets.ts'
 import { MEMBER_PACKET_LENGTH_MAX, type QuorumLink } from '../link/quorum-link.ts'
 import {
-  type Leadership,
+  type LeaderControls,
   type Role,
   type RoleDeps,
-  reportViolation,
+  reportInvariantViolation,
   SHUTDOWN_REASON,
   storeEpoch,
   storeOrFailServer,
 } from '../role.ts'
+import { beginLearnerSync, recordLearnerSyncsInFlight } from '../sync/learner-sync-sender.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
-import { beginSynchronisation, recordSyncs } from '../sync/sync-sender.ts'
 import { ActiveLeader } from './active-leader.ts'
 import { LearnerConnections } from './learner-connections.ts'
 import { LookingVoterTracker } from './looking-voter-tracker.ts'
@@ -66,7 +66,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** The voters that were refused because of their data, each with the epoch on its disk. */
   private readonly outsiders = new Map<number, number>()
   private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
-  private readonly heartbeats: Heartbeats
+  private readonly heartbeats: HeartbeatTimer
   /** See `Extension`. */
   private readonly unloggedEpoch: number | undefined
 
@@ -97,7 +97,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       },
       this,
     )
-    this.heartbeats = new Heartbeats(deps, this.leader.heartbeatMs, () => {
+    this.heartbeats = new HeartbeatTimer(deps, this.leader.heartbeatMs, () => {
       this.serving?.checkMembers()
       if (this.leader.awaitsApproval && deps.newDiskPermission.isGranted()) this.leader.approveNewDisks()
       this.leader.heartbeat()
@@ -114,7 +114,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   readonly observerMasterId = null
   readonly syncKind = null
-  readonly leadership: Leadership = this
+  readonly leadership: LeaderControls = this
 
   get progress(): Role['progress'] {
     const { phase } = this.leader
@@ -286,7 +286,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
   private checkInvariant(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
-    reportViolation(this.deps, invariant)
+    reportInvariantViolation(this.deps, invariant)
     this.leader.stop()
     this.resign('an invariant does not hold', 0)
     return false
@@ -376,7 +376,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         `Server ${this.leader.sidOf(link)} came with a diverged log, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
-    beginSynchronisation(this.deps, this.leader, link, learner, !this.links.isObserver(link))
+    beginLearnerSync(this.deps, this.leader, link, learner, !this.links.isObserver(link))
   }
 
   proposeNoOp(): void {
@@ -406,7 +406,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   synchronising(kind: LearnerSyncKind, count: number): void {
-    recordSyncs(this.deps.metrics.quorum, kind, count)
+    recordLearnerSyncsInFlight(this.deps.metrics.quorum, kind, count)
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
@@ -454,7 +454,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     clients.applyUnapplied()
     // The previous step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
-    if (replica.lastTransactionZxid === 0 && initialRootAclOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
+    if (replica.lastTransactionZxid === 0 && initialRootAclOf(replica.database) === 'open') logger.info(OPEN_ROOT_ACL_WARNING)
     replica.database.endOverlap(replica.lastTransactionZxid)
     this.deps.metrics.stateObserver?.assume(
       replica.unapplied.zxids.length === 0 && replica.lastZxid < zxid,

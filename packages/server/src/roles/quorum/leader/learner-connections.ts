@@ -5,11 +5,11 @@ import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import { ARCHIVE_REPORT } from '../link/archive-packets.ts'
+import { ARCHIVE_REPORT_PACKET_TYPE } from '../link/archive-packets.ts'
 import { BackupPacketType } from '../link/backup-packets.ts'
 import { LeaderTransferPacketType, packetDataReader, sendTransferRefusal } from '../link/leader-transfer-packets.ts'
-import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
-import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
+import { AckLatencySampler, LinkPacketCounters } from '../link/link-metrics.ts'
+import { QuorumLink, type QuorumLinkHandler } from '../link/quorum-link.ts'
 import { learnerQueueMetricsOf, type Role, type RoleDeps } from '../role.ts'
 import { isLearnerInfoPacket } from '../sync/member-packet-limits.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
@@ -33,7 +33,7 @@ interface LinkState {
    */
   hasAnswered: boolean
   /** Null until the learner is synchronised. */
-  probe: AcknowledgementProbe | null
+  probe: AckLatencySampler | null
   limitProbe: PacketLimitProbe | null
 }
 
@@ -42,7 +42,7 @@ interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
   listening(): void
 }
 
-export class LearnerConnections implements LinkHost {
+export class LearnerConnections implements QuorumLinkHandler {
   private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
   private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
@@ -129,7 +129,7 @@ export class LearnerConnections implements LinkHost {
     const sid = this.leader.sidOf(link)
     link.queue = learnerQueueMetricsOf(this.deps, sid)
     if (linkState?.isObserver === false)
-      linkState.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
+      linkState.probe = new AckLatencySampler(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
   }
 
   proposed(batch: WriteBatch): void {
@@ -163,7 +163,7 @@ export class LearnerConnections implements LinkHost {
     this.links.clear()
   }
 
-  // --- LinkHost --------------------------------------------------------------------------------
+  // --- QuorumLinkHandler --------------------------------------------------------------------------------
 
   linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
     const linkState = this.links.get(link)
@@ -184,14 +184,14 @@ export class LearnerConnections implements LinkHost {
     }
     if (type === QuorumPacketType.observerInfo) {
       linkState.isObserver = true
-      link.traffic = new LinkTraffic(this.deps.runtime.clock.nowMs())
+      link.traffic = new LinkPacketCounters(this.deps.runtime.clock.nowMs())
     }
     if (type === LeaderTransferPacketType.move && this.leader.isInBroadcast(link)) {
       const data = packetDataReader(packet, bytes)
       this.role.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendTransferRefusal(link, reason))
       return
     }
-    if (type === ARCHIVE_REPORT && link.learnerId !== null && this.leader.isInBroadcast(link)) {
+    if (type === ARCHIVE_REPORT_PACKET_TYPE && link.learnerId !== null && this.leader.isInBroadcast(link)) {
       this.role.serving?.archives.reported(link.learnerId, zxid, packetDataReader(packet, bytes))
       return
     }

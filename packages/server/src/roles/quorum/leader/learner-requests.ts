@@ -29,7 +29,7 @@ const CONFIRMATION_SIZE = 17
 const WAIT_SIZE = 8
 const NO_IDENTITIES: readonly Identity[] = []
 
-export interface LearnerRequestsDeps {
+export interface LearnerRequestHandlerDeps {
   readonly pipeline: ProposingPipeline
   readonly tracker: SessionTracker<ClientConnection>
   readonly clock: Clock
@@ -49,8 +49,8 @@ export interface LearnerRequestsDeps {
   readonly onTouched: () => void
 }
 
-export class LearnerRequests {
-  private readonly deps: LearnerRequestsDeps
+export class LearnerRequestHandler {
+  private readonly deps: LearnerRequestHandlerDeps
   /** Reused for each forwarded write. */
   private readonly forwarded = new RequestCursor()
   /** Reads the data of the current packet. In a REQUEST, the data ends with the request's record. */
@@ -61,7 +61,7 @@ export class LearnerRequests {
   /** For each learner that asks for leases: the waiting sessions that it has not been told of. */
   private readonly untoldWaits = new Map<QuorumLink, Set<bigint>>()
 
-  constructor(deps: LearnerRequestsDeps) {
+  constructor(deps: LearnerRequestHandlerDeps) {
     this.deps = deps
   }
 

@@ -5,7 +5,7 @@ import type { Clock } from '../../../runtime/runtime.ts'
  * A voter may keep looking briefly because it missed the end of the election. After this time, it is assumed to want another
  * leader.
  */
-const DISLOYALTY_MS = 500
+const LOOKING_GRACE_MS = 500
 
 /**
  * Tracks the voters that keep looking for a leader while the elected one waits for a quorum. They are unlikely to join. So the
@@ -25,7 +25,7 @@ export class LookingVoterTracker {
   private readonly ids = new Set<number>()
 
   constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0, backoff = 1) {
-    this.disloyaltyMs = DISLOYALTY_MS * backoff
+    this.disloyaltyMs = LOOKING_GRACE_MS * backoff
     this.clock = clock
     this.epochWaitMs = epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs
     this.sinceMs = clock.monotonicMs()

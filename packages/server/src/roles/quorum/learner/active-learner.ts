@@ -10,17 +10,17 @@ import { LearnerPipeline, type PacketFlowControl } from '../../../writes/learner
 import { LEASE_PROBE_SESSION_ID, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService } from '../sync/observer-master-service.ts'
-import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
+import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
 export class ActiveLearner {
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: LearnerPipeline
   readonly flow: LinkFlow
   readonly touched: TouchedSessions = new TouchedSessions()
-  private readonly deps: LearnerMasterConnectorDeps
+  private readonly deps: LearnerRoleDeps
   private readonly times: LearnerLatencyMetrics
 
-  constructor(deps: LearnerMasterConnectorDeps, learner: Learner, link: QuorumLink) {
+  constructor(deps: LearnerRoleDeps, learner: Learner, link: QuorumLink) {
     const { config, runtime, metrics, replica, isObserver } = deps
     this.deps = deps
     this.times = new LearnerLatencyMetrics(metrics, runtime.clock)

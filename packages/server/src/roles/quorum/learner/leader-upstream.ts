@@ -4,9 +4,9 @@ import type { LeaderTerm, Session, SessionIdleTime, SessionRevalidation } from '
 import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
-import type { ConnectAttempt } from '../../../requests/connect-queue.ts'
+import type { PendingConnectRequest } from '../../../requests/connect-queue.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
-import type { SessionAuthority } from '../../../requests/session-service.ts'
+import type { LeaderSessionApi } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
 import type { NewSessionInfo } from '../../../writes/write-path.ts'
 import { sendTransferRequest } from '../link/leader-transfer-packets.ts'
@@ -14,8 +14,8 @@ import {
   LEASE_PROBE_SESSION_ID,
   TouchedSessions,
   WAITING_SESSIONS_MARKER,
-  writeIntRequest,
-  writeRequest,
+  writeForwardedRequest,
+  writeRequestWithIntBody,
   writeRevalidation,
   writeSessionReport,
   writeSyncRequest,
@@ -24,20 +24,20 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService, ObserverUpstream } from '../sync/observer-master-service.ts'
 import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { ActiveLearner } from './active-learner.ts'
-import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
+import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
 /** Batches the reports, because connect requests arrive one per turn, and a socket write for each would slow down accepting them. */
 const WAITING_REPORT_DELAY_MS = 20
 
 /** A live view of the learner's state. */
-export interface UpstreamLearner {
+export interface LearnerRoleState {
   readonly link: QuorumLink | null
   readonly serving: ActiveLearner | null
   /** Null unless this server is an observer master. */
   readonly observers: ObserverMasterService | null
 }
 
-export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGrantor, ObserverUpstream {
+export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGrantor, ObserverUpstream {
   /** The longest request that the leader accepts, in bytes of a packet's data. */
   requestBytesMax: number
   areSyncsConfirmed = false
@@ -53,15 +53,15 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   private isReportDelayed = false
   /** The callback for the leader's refusal of the last `moveLeader`. */
   private refuseMove: ((reason: string) => void) | null = null
-  private readonly learner: UpstreamLearner
-  private readonly deps: LearnerMasterConnectorDeps
+  private readonly learner: LearnerRoleState
+  private readonly deps: LearnerRoleDeps
   /**
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
   private readonly pendingRevalidations = new Map<bigint, (((revalidation: SessionRevalidation) => void) | null)[]>()
 
-  constructor(deps: LearnerMasterConnectorDeps, learner: UpstreamLearner) {
+  constructor(deps: LearnerRoleDeps, learner: LearnerRoleState) {
     this.deps = deps
     this.learner = learner
     this.requestBytesMax = deps.config.silentReadableBytes
@@ -125,12 +125,12 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
       this.reportSessions()
     }
     const out = this.beginRequest()
-    if (out !== null) writeRequest(out, sessionId, xid, op, record, identities)
+    if (out !== null) writeForwardedRequest(out, sessionId, xid, op, record, identities)
   }
 
   submitCloseSession(connection: ClientConnection | null, sessionId: bigint, xid: number): void {
     const out = this.beginRequest()
-    if (out !== null) writeRequest(out, sessionId, xid, Op.closeSession, null, connection?.identities ?? null)
+    if (out !== null) writeForwardedRequest(out, sessionId, xid, Op.closeSession, null, connection?.identities ?? null)
   }
 
   /** Returns the buffer for one request, which is sent at the end of the turn. Returns null if the link is closed. */
@@ -147,7 +147,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: NewSessionInfo): void {
     const out = this.beginRequest()
-    if (out !== null) writeIntRequest(out, id, Op.createSession, createdTimeoutMs)
+    if (out !== null) writeRequestWithIntBody(out, id, Op.createSession, createdTimeoutMs)
   }
 
   sendSync(sessionId: bigint): void {
@@ -155,7 +155,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     if (out !== null) writeSyncRequest(out, sessionId)
   }
 
-  // --- SessionAuthority ------------------------------------------------------------------------
+  // --- LeaderSessionApi ------------------------------------------------------------------------
 
   revalidate(sessionId: bigint, timeoutMs: number): void {
     const link = this.openLink()
@@ -195,7 +195,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.learner.serving?.touched.add(sessionId, timeoutMs)
   }
 
-  reportWaiting(attempts: readonly ConnectAttempt[]): void {
+  reportWaiting(attempts: readonly PendingConnectRequest[]): void {
     const link = this.openLink()
     if (link === null) return
     const { sessions } = this.deps.replica.database

@@ -8,10 +8,10 @@ import {
   type TransactionMark,
 } from '@tskeeper/protocol/server'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { readableBytesMax } from '../../../writes/transaction-limits.ts'
+import { logEntryReadLimitBytes } from '../../../writes/transaction-limits.ts'
 import { writeAckEpoch, writeLearnerInfo } from '../link/learner-packets.ts'
 import { type QuorumLink } from '../link/quorum-link.ts'
-import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
+import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
 type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 
@@ -20,7 +20,7 @@ export class LearnerHistoryReporter {
   /** The state of this server's root node before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
   readonly joining: LeaderJoinAttempt
-  private readonly deps: LearnerMasterConnectorDeps
+  private readonly deps: LearnerRoleDeps
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare histories. */
@@ -30,7 +30,7 @@ export class LearnerHistoryReporter {
   private comparison: Comparison | null = null
   private onCompared: (() => void) | null = null
 
-  constructor(deps: LearnerMasterConnectorDeps) {
+  constructor(deps: LearnerRoleDeps) {
     this.joining = { leaderId: deps.leaderId, currentEpoch: deps.epochs.current }
     this.deps = deps
     this.firstRoot = initialRootAclOf(deps.replica.database)
@@ -40,7 +40,7 @@ export class LearnerHistoryReporter {
     const { isObserver, serverId, membership, config, clients } = this.deps
     const reported = this.deps.policy.introduce(zxid, membership.committed.version)
     const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
-    writeLearnerInfo(out, isObserver, reported.zxid, serverId, reported.version, readableBytesMax(config), flags)
+    writeLearnerInfo(out, isObserver, reported.zxid, serverId, reported.version, logEntryReadLimitBytes(config), flags)
   }
 
   /** `extension` is null for an Apache leader. */

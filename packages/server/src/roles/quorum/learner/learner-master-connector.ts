@@ -3,7 +3,7 @@
 import type { Member, MemberAddress } from '@tskeeper/core'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
-import { LeaderConnection } from '../link/leader-connection.ts'
+import { LeaderConnector } from '../link/leader-connector.ts'
 import type { RoleDeps } from '../role.ts'
 
 /**
@@ -18,12 +18,12 @@ const LEADER_PAUSE_COUNT = 8
 const EARLY_ENDS_MAX = 6
 const FIRST_EARLY_PAUSE_MS = 5
 
-export interface LearnerMasterConnectorDeps extends RoleDeps {
+export interface LearnerRoleDeps extends RoleDeps {
   readonly leaderId: number
   readonly isObserver: boolean
 }
 
-type SearchDeps = Pick<LearnerMasterConnectorDeps, 'config' | 'runtime' | 'logger' | 'membership' | 'leaderId' | 'isObserver'>
+type SearchDeps = Pick<LearnerRoleDeps, 'config' | 'runtime' | 'logger' | 'membership' | 'leaderId' | 'isObserver'>
 
 /** For each search, `LearnerMasterConnector` calls either `found` or `failed`. */
 export interface LearnerMasterCallbacks {
@@ -38,7 +38,7 @@ export class LearnerMasterConnector {
   /** The name of the role, for logs. */
   private readonly name: string
   private readonly outcome: LearnerMasterCallbacks
-  private connecting: LeaderConnection | null = null
+  private connecting: LeaderConnector | null = null
   /** The timer of a delay before connecting. */
   private pause: TimerHandle | null = null
   private earlyEnds = 0
@@ -93,7 +93,7 @@ export class LearnerMasterConnector {
     logger.info(`${this.name}: connecting to server ${target.id}`)
     const limitMs = config.tickTimeMs * (config.quorum.connectToLearnerMasterLimit || config.initLimit)
     const pauses = { longestMs: config.quorum.leaderConnectDelayMs, count: pauseCount }
-    this.connecting = new LeaderConnection(runtime, addresses, limitMs, pauses, (error, connection) => {
+    this.connecting = new LeaderConnector(runtime, addresses, limitMs, pauses, (error, connection) => {
       this.connecting = null
       if (connection === null) failed(error?.message ?? 'no connection')
       else {

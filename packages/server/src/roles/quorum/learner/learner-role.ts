@@ -10,24 +10,24 @@ import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, wri
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { SyncedLearners } from '../../../telemetry/server-view.ts'
-import { Heartbeats } from '../heartbeats.ts'
+import { HeartbeatTimer } from '../heartbeat-timer.ts'
 import { LeaderTransferPacketType, packetDataReader } from '../link/leader-transfer-packets.ts'
 import { isFastHeartbeat, reportsLearnerSilent } from '../link/learner-master-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueueMetrics } from '../link/link-metrics.ts'
-import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
+import { QuorumLink, type QuorumLinkHandler } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
-import { type Role, reportViolation, SHUTDOWN_REASON, storeEpoch, storeOrFailServer } from '../role.ts'
+import { type Role, reportInvariantViolation, SHUTDOWN_REASON, storeEpoch, storeOrFailServer } from '../role.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
 import { ObserverMasterService } from '../sync/observer-master-service.ts'
 import { ActiveLearner } from './active-learner.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
-import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
+import { LeaderUpstream, type LearnerRoleState } from './leader-upstream.ts'
 import { LearnerHistoryReporter } from './learner-history-reporter.ts'
-import { LearnerMasterConnector, type LearnerMasterConnectorDeps } from './learner-master-connector.ts'
+import { LearnerMasterConnector, type LearnerRoleDeps } from './learner-master-connector.ts'
 import { ProposedConfigs } from './proposed-configs.ts'
-import { findUnknownTxnType, unknownTxnTypeError } from './transaction-types.ts'
 import { installSnapshot, syncAndReloadData } from './tree-replacement.ts'
+import { findUnknownTxnType, unknownTxnTypeError } from './unknown-transaction-check.ts'
 
 /** The phases of the role, in their order. `serving` exists from the first transaction of the synchronisation. */
 type Phase =
@@ -45,20 +45,20 @@ type Phase =
   | { readonly name: 'serving'; readonly serving: ActiveLearner; observers: ObserverMasterService | null }
   | { readonly name: 'over'; readonly serving: ActiveLearner | null; readonly hasJoined: boolean }
 
-export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLearner {
+export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, LearnerRoleState {
   readonly configs: ProposedConfigs
   /** The link to the leader or observer master; null until it is connected. */
   link: QuorumLink | null = null
   syncKind: LearnerSyncKind = 'diff'
   private phase: Phase = { name: 'connecting', serving: null }
-  private readonly deps: LearnerMasterConnectorDeps
+  private readonly deps: LearnerRoleDeps
   private readonly name: string
   private readonly learner: Learner
   private readonly search: LearnerMasterConnector
   private readonly introduction: LearnerHistoryReporter
   private readonly upstream: LeaderUpstream
   private readonly liveness: LeaderLivenessCheck
-  private readonly heartbeats: Heartbeats
+  private readonly heartbeats: HeartbeatTimer
   /** When the connection was established, in monotonic milliseconds. */
   private connectedMs = 0
   /** The last heartbeat at which this server did not read from its leader, in monotonic milliseconds. */
@@ -68,7 +68,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** The leader's cluster ID; 0 unless it was in LEADERINFO. */
   private leaderClusterId = 0
 
-  constructor(deps: LearnerMasterConnectorDeps) {
+  constructor(deps: LearnerRoleDeps) {
     this.deps = deps
     this.name = deps.isObserver ? 'OBSERVING' : 'FOLLOWING'
     const { config, epochs, replica } = deps
@@ -109,7 +109,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       },
       this,
     )
-    this.heartbeats = new Heartbeats(deps, this.learner.heartbeatMs, () => {
+    this.heartbeats = new HeartbeatTimer(deps, this.learner.heartbeatMs, () => {
       if (this.serving?.flow.isPaused !== true) this.learner.heartbeat()
       else this.deafAtMs = deps.runtime.clock.monotonicMs()
       this.observers?.heartbeat()
@@ -233,7 +233,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.link?.close()
   }
 
-  // --- LinkHost --------------------------------------------------------------------------------
+  // --- QuorumLinkHandler --------------------------------------------------------------------------------
 
   linkPacket(_link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
     if (this.upstream.limitProbe?.take(packet, view) === true) return
@@ -333,7 +333,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
   private checkInvariant(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
-    reportViolation(this.deps, invariant)
+    reportInvariantViolation(this.deps, invariant)
     this.learner.stop()
     return !this.isRefused('an invariant does not hold')
   }

@@ -3,27 +3,23 @@
 import { type Database, initialRootAclOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { FirstRoot } from '@tskeeper/protocol/server'
-import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
+import { OPEN_ROOT_ACL_WARNING } from '../../../persistence/replica.ts'
 import { storeOrFailServer } from '../role.ts'
 import type { ActiveLearner } from './active-learner.ts'
-import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
+import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
-export function installSnapshot(deps: LearnerMasterConnectorDeps, database: Database, formerRoot: FirstRoot | undefined): void {
+export function installSnapshot(deps: LearnerRoleDeps, database: Database, formerRoot: FirstRoot | undefined): void {
   // The snapshot is fuzzy: it contains parts of transactions that this server has yet to receive. Digests cannot match before
   // those are applied.
   database.compareDigestsFrom(Number.POSITIVE_INFINITY)
   storeOrFailServer(deps, () => deps.replica.replaceDatabase(database))
   deps.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
   if (formerRoot === 'closed' && initialRootAclOf(database) === 'open')
-    deps.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
+    deps.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ACL_WARNING}`)
 }
 
 /** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
-export function syncAndReloadData(
-  deps: LearnerMasterConnectorDeps,
-  serving: ActiveLearner | null,
-  isDatabaseBroken: boolean,
-): void {
+export function syncAndReloadData(deps: LearnerRoleDeps, serving: ActiveLearner | null, isDatabaseBroken: boolean): void {
   const { replica } = deps
   const finish = isDatabaseBroken || replica.isUnloaded ? (): void => reload(deps) : deps.onEnded
   if (serving === null) finish()
@@ -34,7 +30,7 @@ export function syncAndReloadData(
     })
 }
 
-function reload({ replica, onEnded, onFailure }: LearnerMasterConnectorDeps): void {
+function reload({ replica, onEnded, onFailure }: LearnerRoleDeps): void {
   replica.reload().then(
     () => {
       replica.dropOrphanedEphemerals()

@@ -8,13 +8,17 @@ import {
   endDataPacket,
   type QuorumPacketType,
 } from '@tskeeper/protocol/server'
-import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
+import type { RestorableTimeRange } from '../../../telemetry/metrics/metric-readings.ts'
 
-export const ARCHIVE_REPORT = 0x64_01
+export const ARCHIVE_REPORT_PACKET_TYPE = 0x64_01
 
 /** `syncedZxid` is the last transaction on the archive's disk. */
-export function writeArchiveReport(out: ByteWriter, syncedZxid: number, { oldestMs, lostFromMs, gaps }: HistoryReadings): void {
-  const start = beginDataPacket(out, ARCHIVE_REPORT as QuorumPacketType, syncedZxid)
+export function writeArchiveReport(
+  out: ByteWriter,
+  syncedZxid: number,
+  { oldestMs, lostFromMs, gaps }: RestorableTimeRange,
+): void {
+  const start = beginDataPacket(out, ARCHIVE_REPORT_PACKET_TYPE as QuorumPacketType, syncedZxid)
   out.writeInt(gaps.length)
   for (const { afterZxid, lastZxid } of gaps) {
     out.writeNumber(afterZxid)
@@ -27,7 +31,7 @@ export function writeArchiveReport(out: ByteWriter, syncedZxid: number, { oldest
   endDataPacket(out, start)
 }
 
-export function readArchiveReport(data: ByteReader): HistoryReadings {
+export function readArchiveReport(data: ByteReader): RestorableTimeRange {
   const gaps: HistoryGap[] = []
   for (let left = data.readInt(); left > 0; left--) gaps.push({ afterZxid: data.readNumber(), lastZxid: data.readNumber() })
   if (data.remaining() === 0) return { gaps }

@@ -14,7 +14,7 @@ import { SESSION_CLOSE_POLICIES } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
 import { type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
-import type { InstalledBackup } from '../../../serving/live-backup-control.ts'
+import type { RestoreZxids } from '../../../serving/live-backup-control.ts'
 
 export const BackupPacketType = {
   begin: 0x62_01,
@@ -25,12 +25,12 @@ export const BackupPacketType = {
   refused: 0x62_06,
 } as const
 
-export interface BackupBegin extends RestoreOptions {
+export interface BackupBeginPacket extends RestoreOptions {
   /** The member that received the backup from the operator. */
   readonly serverId: number
 }
 
-export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, skippedEpochs = 0 }: BackupBegin): void {
+export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, skippedEpochs = 0 }: BackupBeginPacket): void {
   const start = begin(out, BackupPacketType.begin)
   out.writeNumber(serverId)
   out.writeBoolean(isAnew)
@@ -40,7 +40,7 @@ export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, sk
 }
 
 /** Releases before 0.5.0 neither send nor read `ending`, and those before 0.6.0 `skippedEpochs`. */
-export function readBackupBegin(input: ByteReader): BackupBegin {
+export function readBackupBegin(input: ByteReader): BackupBeginPacket {
   const [serverId, isAnew] = [input.readNumber(), input.readBoolean()]
   const optional = (): number => (input.remaining() > 0 ? input.readInt() : 0)
   return { serverId, isAnew, ending: SESSION_CLOSE_POLICIES[optional()] ?? 'changed', skippedEpochs: optional() || undefined }
@@ -53,18 +53,21 @@ export function writeBackupChunk(out: ByteWriter, bytes: Uint8Array): void {
 }
 
 /** Writes `end` or `ready`, which have no data. */
-export function writeBackupSignal(out: ByteWriter, type: typeof BackupPacketType.end | typeof BackupPacketType.ready): void {
+export function writeBackupControlPacket(
+  out: ByteWriter,
+  type: typeof BackupPacketType.end | typeof BackupPacketType.ready,
+): void {
   endDataPacket(out, begin(out, type))
 }
 
-export function writeBackupInstalled(out: ByteWriter, { backupZxid, restoredAt }: InstalledBackup): void {
+export function writeBackupInstalled(out: ByteWriter, { backupZxid, restoredAt }: RestoreZxids): void {
   const start = begin(out, BackupPacketType.installed)
   out.writeNumber(backupZxid)
   out.writeNumber(restoredAt)
   endDataPacket(out, start)
 }
 
-export function readBackupInstalled(input: ByteReader): InstalledBackup {
+export function readBackupInstalled(input: ByteReader): RestoreZxids {
   return { backupZxid: input.readNumber(), restoredAt: input.readNumber() }
 }
 

@@ -70,7 +70,7 @@ export function isWaitingSessionsReport(report: ByteReader): boolean {
 }
 
 /** Writes a client's request. The remaining bytes of `input` are its record; `input` is null if it has none. */
-export function writeRequest(
+export function writeForwardedRequest(
   out: ByteWriter,
   sessionId: bigint,
   xid: number,
@@ -85,7 +85,7 @@ export function writeRequest(
 }
 
 /** Writes a request from the learner itself, whose record is a single int. */
-export function writeIntRequest(out: ByteWriter, sessionId: bigint, op: number, value: number): void {
+export function writeRequestWithIntBody(out: ByteWriter, sessionId: bigint, op: number, value: number): void {
   const start = beginRequest(out, sessionId, 0, op)
   out.writeInt(value)
   endDataPacket(out, start)

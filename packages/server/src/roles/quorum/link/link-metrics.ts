@@ -5,7 +5,7 @@ import type { Clock } from '../../../runtime/runtime.ts'
 import type { Summary } from '../../../telemetry/metrics/summary.ts'
 
 /** Counts the packets on the link to an observer, for the admin commands. Links to followers have no counters, to keep writes cheap. */
-export class LinkTraffic {
+export class LinkPacketCounters {
   /** Milliseconds since 1970. */
   readonly establishedAtMs: number
   packetsReceived = 0
@@ -93,7 +93,7 @@ export class LinkQueueMetrics {
  * Measures a learner's acknowledgement latency by sampling one proposal at a time. So the cost does not depend on the number of
  * outstanding proposals, and the result shows how far a slow learner lags.
  */
-export class AcknowledgementProbe {
+export class AckLatencySampler {
   /** The latest sample; 0 before the first. */
   lastMs = 0
   private readonly clock: Clock

@@ -1,7 +1,7 @@
 // One end of the connection between a learner and its leader. It splits the incoming bytes into packets, and sends packets in as
 // few writes as possible.
 //
-// The link's owner, its `LinkHost`, reads packets in place in the socket's chunk. Only an incomplete packet is copied. Outgoing
+// The link's owner, its `QuorumLinkHandler`, reads packets in place in the socket's chunk. Only an incomplete packet is copied. Outgoing
 // packets are sent at the end of the turn, or of the incoming chunk that caused them. While a snapshot is being streamed, later
 // packets wait.
 //
@@ -13,10 +13,10 @@ import { addressText, NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
-import type { LinkQueueMetrics, LinkTraffic } from './link-metrics.ts'
+import type { LinkPacketCounters, LinkQueueMetrics } from './link-metrics.ts'
 
 /** The owner of a link, which receives its events. */
-export interface LinkHost {
+export interface QuorumLinkHandler {
   /**
    * A complete packet, described by `packet`; its bytes are valid only during the call. The host may call `hold`, `readRaw` or `close` on
    * the link.
@@ -36,7 +36,7 @@ export interface LinkHost {
 export type PacketFilter = (packet: QuorumPacketSpan, view: DataView) => boolean
 
 /** Writes the next chunk of a stream, which may be empty. Returns true for the last chunk. */
-export type StreamPump = (out: ByteWriter) => boolean
+export type ChunkProducer = (out: ByteWriter) => boolean
 
 /** The size of the largest buffer that is kept for reuse. */
 const RETAINED_BYTES_MAX = 4 * 1024 * 1024
@@ -67,12 +67,12 @@ export class QuorumLink implements ConnectionHandler {
   /** The id of the learner at the other end, once it has introduced itself to a leader. */
   learnerId: number | null = null
   /** Counts the packets of an observer; null for all other links. */
-  traffic: LinkTraffic | null = null
+  traffic: LinkPacketCounters | null = null
   /** Null unless the waiting time of outgoing packets is measured. */
   queue: LinkQueueMetrics | null = null
   /** Set on a link to a learner, whose backlog must fit into this server's memory. */
   window: CommittedWindow | null = null
-  private readonly host: LinkHost
+  private readonly host: QuorumLinkHandler
   private readonly timers: Timers
   private lengthMax: number
   /** The output backlog, in bytes, that is allowed however small the committed window is. */
@@ -84,7 +84,7 @@ export class QuorumLink implements ConnectionHandler {
   private sent: ByteWriter | null = null
   private spare: ByteWriter | null = new ByteWriter(OUTPUT_BYTES_MIN)
   /** The stream that must be sent before `out`. `streamed` buffers its current chunk. */
-  private pump: StreamPump | null = null
+  private pump: ChunkProducer | null = null
   private onStreamAbort: (() => void) | null = null
   private streamed: ByteWriter | null = null
   private chunksPerTurn = 1
@@ -114,7 +114,7 @@ export class QuorumLink implements ConnectionHandler {
   /** `lengthMax` limits the data of the first incoming packet, and `waitingBytesMax` limits the output buffer. */
   constructor(
     connection: NetworkConnection,
-    host: LinkHost,
+    host: QuorumLinkHandler,
     timers: Timers,
     lengthMax: number,
     waitingBytesMax: number = Math.max(WAITING_BYTES_MAX, 2 * lengthMax),
@@ -301,7 +301,7 @@ export class QuorumLink implements ConnectionHandler {
    * Streams the chunks of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes
    * before the end.
    */
-  stream(pump: StreamPump, onAbort: () => void, chunksPerTurn = 1): void {
+  stream(pump: ChunkProducer, onAbort: () => void, chunksPerTurn = 1): void {
     if (!this.isOpen) {
       onAbort()
       return

@@ -6,14 +6,14 @@ import type { Database, SnapshotSource, SnapshotTarget } from '@tskeeper/core'
 import { DecodeError, SNAPSHOT_SIGNATURE, utf8Bytes } from '@tskeeper/protocol/server'
 import { SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { writeSessionsAndAcls } from '@tskeeper/storage/snapshot/snapshot-writer'
-import type { StreamPump } from './quorum-link.ts'
+import type { ChunkProducer } from './quorum-link.ts'
 
 /** Bytes of the tree in one chunk. */
 const CHUNK_BYTES = 128 * 1024
 const SIGNATURE_SIZE = 4 + SNAPSHOT_SIGNATURE.length
 
 /** Writes the snapshot chunk by chunk. Calls `onChunk` for each, and `onEnd` after the last. */
-export function snapshotPump(source: SnapshotSource, onChunk: () => void, onEnd: () => void): StreamPump {
+export function createSnapshotChunkProducer(source: SnapshotSource, onChunk: () => void, onEnd: () => void): ChunkProducer {
   let isBegun = false
   return (out) => {
     if (!isBegun) writeSessionsAndAcls(out, source)

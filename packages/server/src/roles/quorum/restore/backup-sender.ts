@@ -6,16 +6,16 @@ import { ByteReader, ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper
 import { type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
 import { type ConnectionHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import type { InstalledBackup } from '../../../serving/live-backup-control.ts'
+import type { RestoreZxids } from '../../../serving/live-backup-control.ts'
 import {
   BackupPacketType,
   readBackupInstalled,
   readBackupRefused,
   writeBackupBegin,
   writeBackupChunk,
-  writeBackupSignal,
+  writeBackupControlPacket,
 } from '../link/backup-packets.ts'
-import { LeaderConnection } from '../link/leader-connection.ts'
+import { LeaderConnector } from '../link/leader-connector.ts'
 
 const CONNECT_LIMIT_MS = 5000
 const CONNECT_PAUSES = { longestMs: 100, count: 3 }
@@ -40,7 +40,7 @@ export interface SendBackupOptions {
 }
 
 /** Settles when the leader has installed the backup. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
-export async function sendBackup(sending: SendBackupOptions): Promise<InstalledBackup> {
+export async function sendBackup(sending: SendBackupOptions): Promise<RestoreZxids> {
   const { runtime, leaderId, isFollowed, serverId, options, chunks, packetLengthMax } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
@@ -59,7 +59,7 @@ export async function sendBackup(sending: SendBackupOptions): Promise<InstalledB
       }
       if (sender.isOver) break
     }
-    if (!sender.isOver) sender.write((out) => writeBackupSignal(out, BackupPacketType.end))
+    if (!sender.isOver) sender.write((out) => writeBackupControlPacket(out, BackupPacketType.end))
     const installed = await sender.outcome
     if (installed === null) throw leaderLost(leaderId)
     return installed
@@ -87,7 +87,7 @@ function connect({ runtime, addresses, leaderId }: SendBackupOptions): Promise<N
       if (connection !== null) resolve(connection)
       else reject(new RestoreRefusedError(503, `the leader, server ${leaderId}, cannot be reached: ${error?.message}`))
     }
-    void new LeaderConnection(runtime, addresses, CONNECT_LIMIT_MS, CONNECT_PAUSES, done)
+    void new LeaderConnector(runtime, addresses, CONNECT_LIMIT_MS, CONNECT_PAUSES, done)
   })
 }
 
@@ -109,7 +109,7 @@ class BackupSender implements ConnectionHandler {
   /** Resolves to false if the connection ends before the leader has accepted the backup. */
   readonly isReady: Promise<boolean>
   /** Resolves to null if the connection ends without an answer. */
-  readonly outcome: Promise<InstalledBackup | null>
+  readonly outcome: Promise<RestoreZxids | null>
   /** True once there is a result, so that no more data needs to be sent. */
   isOver = false
   private readonly connection: NetworkConnection
@@ -118,7 +118,7 @@ class BackupSender implements ConnectionHandler {
   private isWritable = true
   private onWritable: () => void = () => {}
   private settleReady: (isReady: boolean) => void = () => {}
-  private settle: (outcome: InstalledBackup | null) => void = () => {}
+  private settle: (outcome: RestoreZxids | null) => void = () => {}
   private fail: (error: Error) => void = () => {}
 
   constructor(connection: NetworkConnection) {

@@ -29,13 +29,13 @@ import { epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { checkSpaceToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
-import { snapshotSteps } from '../../../persistence/snapshot-service.ts'
+import { writeSnapshotInSteps } from '../../../persistence/snapshot-service.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
-import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
+import { Scheduler, TaskPriority, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-backup-control.ts'
 import type { EpochStore } from '../epoch-store.ts'
 import type { MemberDeps } from '../member-deps.ts'
-import { type Leadership, type Role, runOrFailServer } from '../role.ts'
+import { type LeaderControls, type Role, runOrFailServer } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
@@ -58,7 +58,7 @@ const NO_SPACE = 'the disk of the leader has no space for the backup in addition
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
-export interface RestoreHost extends Omit<MemberDeps, 'endpoints'> {
+export interface EnsembleRestoreDeps extends Omit<MemberDeps, 'endpoints'> {
   readonly epochs: EpochStore
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number
@@ -75,7 +75,7 @@ export interface RestoreHost extends Omit<MemberDeps, 'endpoints'> {
 interface PendingRestore {
   readonly database: Database
   readonly backupZxid: number
-  readonly role: Leadership
+  readonly role: LeaderControls
   /** The writer of the restored snapshot. Null until `endRestoredSessions` has finished. */
   writer: SnapshotWriter | null
   /** Releases the held writes if the snapshot takes too long. */
@@ -96,12 +96,12 @@ interface Expectation {
 }
 
 export class EnsembleRestore implements RestoreTarget {
-  private readonly member: RestoreHost
+  private readonly member: EnsembleRestoreDeps
   private pendingRestore: PendingRestore | null = null
   private readonly expectations = new Set<Expectation>()
   private isStopped = false
 
-  constructor(member: RestoreHost) {
+  constructor(member: EnsembleRestoreDeps) {
     this.member = member
   }
 
@@ -170,7 +170,7 @@ export class EnsembleRestore implements RestoreTarget {
         reject,
       }
       this.pendingRestore = pendingRestore
-      Scheduler.of(runtime).run(this.write(pendingRestore, request.ending), Priority.LOW)
+      Scheduler.of(runtime).run(this.write(pendingRestore, request.ending), TaskPriority.LOW)
     })
   }
 
@@ -200,7 +200,7 @@ export class EnsembleRestore implements RestoreTarget {
     }
     const options = { ...replica.snapshots.writerOptions(database), publish, keepsReserve: true, isUrgent: true }
     pendingRestore.writer = new SnapshotWriter(options, written)
-    yield* snapshotSteps(pendingRestore.writer)
+    yield* writeSnapshotInSteps(pendingRestore.writer)
   }
 
   /** Replaces the data once a quorum has recently answered the leader. Without a quorum, no ensemble would serve the new data. */

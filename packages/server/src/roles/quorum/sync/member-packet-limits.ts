@@ -7,7 +7,7 @@
 import type { LeaderConfigs } from '@tskeeper/core'
 import { ByteReader, QuorumPacketType, readLearnerInfoData } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../../config/server-config.ts'
-import { readableBytesMax } from '../../../writes/transaction-limits.ts'
+import { logEntryReadLimitBytes } from '../../../writes/transaction-limits.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { PacketLimitProbe, type PacketLimitProbeDeps } from './packet-limit-probe.ts'
 
@@ -67,7 +67,7 @@ export class MemberPacketLimits {
 
   constructor(config: LimitSettings) {
     this.localLimit = {
-      bytes: readableBytesMax(config),
+      bytes: logEntryReadLimitBytes(config),
       owner: 'this server',
       isAnnounced: true,
       hasLeases: true,

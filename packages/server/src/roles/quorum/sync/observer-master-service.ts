@@ -33,12 +33,12 @@ import {
   writeUpToDate,
 } from '../link/learner-master-packets.ts'
 import { isWaitingSessionsReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
-import { LinkTraffic } from '../link/link-metrics.ts'
-import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
+import { LinkPacketCounters } from '../link/link-metrics.ts'
+import { QuorumLink, type QuorumLinkHandler } from '../link/quorum-link.ts'
 import { learnerQueueMetricsOf, type RoleDeps } from '../role.ts'
+import { beginLearnerSync, recordLearnerSyncsInFlight } from './learner-sync-sender.ts'
 import { isLearnerInfoPacket } from './member-packet-limits.ts'
 import type { ObserverLink } from './observer-link.ts'
-import { beginSynchronisation, recordSyncs } from './sync-sender.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
 const TOUCH_SIZE = 12
@@ -67,7 +67,7 @@ export interface ObserverUpstream {
   movedAway(sessionId: bigint): void
 }
 
-export class ObserverMasterService implements LinkHost, ObserverMasterEffects<QuorumLink> {
+export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterEffects<QuorumLink> {
   readonly localHistory: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly upstream: ObserverUpstream
@@ -110,7 +110,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
   private accept(connection: NetworkConnection): void {
     const { config, runtime } = this.deps
     const link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
-    link.traffic = new LinkTraffic(runtime.clock.nowMs())
+    link.traffic = new LinkPacketCounters(runtime.clock.nowMs())
     this.links.add(link)
     this.master.linkOpened(link)
   }
@@ -167,7 +167,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
     this.links.clear()
   }
 
-  // --- LinkHost --------------------------------------------------------------------------------
+  // --- QuorumLinkHandler --------------------------------------------------------------------------------
 
   linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
     const { type, zxid, dataStart, dataLength, end } = packet
@@ -275,11 +275,11 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
   }
 
   synchronise(link: QuorumLink, learner: LearnerHistory): void {
-    beginSynchronisation(this.deps, this.master, link, learner, false)
+    beginLearnerSync(this.deps, this.master, link, learner, false)
   }
 
   synchronising(kind: LearnerSyncKind, count: number): void {
-    recordSyncs(this.deps.metrics.quorum, kind, count)
+    recordLearnerSyncsInFlight(this.deps.metrics.quorum, kind, count)
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {

@@ -1,14 +1,14 @@
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../../protocol/test/basics/manual-runtime.ts'
-import { AcknowledgementProbe, LinkTraffic } from '../../../../src/roles/quorum/link/link-metrics.ts'
+import { AckLatencySampler, LinkPacketCounters } from '../../../../src/roles/quorum/link/link-metrics.ts'
 import { Summary } from '../../../../src/telemetry/metrics/summary.ts'
 
 test('only sent packets are counted, and packets without a zxid do not change the last zxid', () => {
   const out = new ByteWriter()
   writeDataPacket(out, QuorumPacketType.inform, 0x100000007, new Uint8Array(3000), 0, 3000)
   writeBarePacket(out, QuorumPacketType.sync, 0)
-  const traffic = new LinkTraffic(5)
+  const traffic = new LinkPacketCounters(5)
   expect([traffic.count(out), traffic.packetsSent, traffic.lastZxid]).toEqual([2, 0, -1])
   traffic.sent(out)
   expect([traffic.packetsSent, traffic.lastZxid]).toEqual([2, 0x100000007])
@@ -22,7 +22,7 @@ test('only sent packets are counted, and packets without a zxid do not change th
 test('acknowledgement latency is sampled for one proposal at a time', () => {
   const clock = new ManualClock()
   const latencyMs = new Summary()
-  const probe = new AcknowledgementProbe(clock, latencyMs)
+  const probe = new AckLatencySampler(clock, latencyMs)
   const propose = (zxid: number): void => probe.proposed(zxid, clock.monotonicMs())
   propose(5)
   clock.advance(10)

@@ -6,14 +6,14 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../../protocol/test/basics/manual-runtime.ts'
 import { LinkQueueMetrics } from '../../../../src/roles/quorum/link/link-metrics.ts'
-import { type LinkHost, QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
+import { QuorumLink, type QuorumLinkHandler } from '../../../../src/roles/quorum/link/quorum-link.ts'
 import { Summary } from '../../../../src/telemetry/metrics/summary.ts'
 import { InMemoryRuntime, MemoryConnection } from '../in-memory-runtime.ts'
 
 const LENGTH_MAX = 100_000
 
 /** Records each packet as "type zxid: length of the data, sum of its bytes". */
-class RecordingHost implements LinkHost {
+class RecordingHost implements QuorumLinkHandler {
   readonly packets: string[] = []
   readonly reasons: string[] = []
   chunkCount = 0
@@ -61,7 +61,7 @@ function streamOf(dataLengths: readonly number[]): { bytes: Uint8Array; packets:
 const WAITING_MAX = 1000
 
 /** A link whose remote side does not read. At most `WAITING_MAX` bytes may be buffered. */
-function linkToSleeper(host: LinkHost): {
+function linkToSleeper(host: QuorumLinkHandler): {
   readonly link: QuorumLink
   readonly connection: MemoryConnection
   readonly world: InMemoryRuntime
@@ -77,7 +77,7 @@ function writeBytes(link: QuorumLink, length: number): void {
   link.flush()
 }
 
-function linkTo(host: LinkHost): QuorumLink {
+function linkTo(host: QuorumLinkHandler): QuorumLink {
   const world = new InMemoryRuntime()
   return new QuorumLink(new MemoryConnection(world, 1), host, world.time, LENGTH_MAX)
 }

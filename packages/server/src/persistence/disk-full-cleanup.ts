@@ -1,0 +1,73 @@
+// Frees space on a full disk. The history that `history.retain` has kept goes first, and then the quarantine folders.
+
+import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/history-switch'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
+import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
+import { freeSpace, removableBytes } from '@tskeeper/storage/directory/quarantine-removal'
+import { DiskError } from '@tskeeper/storage/disk/disk'
+import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
+import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
+import type { ServerConfig } from '../config/server-config.ts'
+
+export function registerDiskFullCleanup(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
+  const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
+  for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
+    store.disk.whenFull?.(base, () => isOwn() && (deleteRetainedHistory(config, store) || freeSpace(store, base)))
+}
+
+/** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
+export function deleteRetainedHistory(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
+  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
+  const retainCount = config.autopurgeSnapRetainCount
+  // A snapshot is deleted together with its logs, so that the remaining history can still be restored.
+  const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
+    const [, base, ...later] = snapshots
+    if (base === undefined) return new Set()
+    return new Set([base, ...later, ...selectLogFiles(logs.concat(nextLog ?? []), base.zxid + 1)].map(({ path }) => path))
+  }
+  const { removed } = purge({ disk, ...directories, retainCount, logger, spare })
+  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
+  return removed.length > 0
+}
+
+/**
+ * Whether a leader's snapshot may fit on the disk. A full disk triggers the deletion of quarantined data, which must not happen for a
+ * snapshot that would not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before
+ * `retainedZxid`.
+ */
+export function freeSpaceForSnapshot(
+  config: ServerConfig,
+  store: HistoryStore,
+  bytes: number,
+  retainedZxid: number | null,
+): boolean {
+  const { disk, directories } = store
+  const lackingBytes = (): number => bytes - disk.freeBytes(directories.snapshotDirectory)
+  try {
+    if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
+    while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
+    const quarantinedBytes = removableBytes(store, directories.dataDir)
+    if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
+    // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
+    return (
+      lackingBytes() <= quarantinedBytes || (quarantinedBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
+    )
+  } catch (error) {
+    // Ignore disk errors here: writing the snapshot will report them.
+    if (error instanceof DiskError) return true
+    throw error
+  }
+}
+
+/** Deletes older snapshots to free `bytes`. Deletes nothing if that would not free enough. */
+function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, retainedZxid: number, bytes: number): void {
+  const older = listHistoryFiles({ disk, directories }).snapshots.filter(({ zxid }) => zxid < retainedZxid)
+  if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return
+  let left = bytes
+  for (const { path } of older) {
+    if (left <= 0) return
+    left -= disk.size(path)
+    logger.warn(`The disk is full. Removing ${path}, to free space for the leader's snapshot`)
+    disk.remove(path)
+  }
+}

@@ -1,0 +1,162 @@
+// Resolves the members' host names. A name is looked up for each connection and listener, because a member may return with
+// another address. But an election must not depend on DNS, which may have failed together with the leader. So the last good
+// answer is used if a lookup fails or is slow.
+//
+// A lookup cannot be cancelled, and occupies a thread of the pool that also syncs the disk. libuv gives lookups at most half of
+// these threads and queues the rest. At most one lookup for each name is pending, so that this queue stays short while a name
+// server hangs.
+
+import type { Logger } from '@tskeeper/protocol/basics'
+import type {
+  ConnectionAttempt,
+  ConnectionHandler,
+  ConnectOptions,
+  Listener,
+  ListenOptions,
+  LookUp,
+  Network,
+  NetworkConnection,
+} from '../../../runtime/network.ts'
+import type { Runtime } from '../../../runtime/runtime.ts'
+
+/** After this time, the last good answer is used instead of waiting for the lookup. */
+const LOOKUP_TIMEOUT_MS = 200
+const RETRY_MS = 1000
+/** The most names to cache. Servers outside the configuration can announce arbitrary names. */
+const NAMES_MAX = 1024
+
+type LookupCallback = Parameters<LookUp>[1]
+
+/** `lookUp` is passed separately, because `network` may be a wrapper around the network that provides it. */
+type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & { readonly lookUp: LookUp | undefined }
+
+interface Name {
+  /** The last good answer; empty if there was none. */
+  addresses: readonly string[]
+  lookup: 'none' | 'pending' | 'overdue'
+  /** True once a failed lookup has been logged, until a lookup succeeds. */
+  isFailing: boolean
+  readonly waiting: Set<LookupCallback>
+}
+
+/** A network for the links between members. */
+export class DnsCachingNetwork implements Network {
+  private readonly runtime: AddressRuntime
+  private readonly logger: Logger
+  private readonly names = new Map<string, Name>()
+
+  constructor(runtime: AddressRuntime, logger: Logger) {
+    this.runtime = runtime
+    this.logger = logger
+  }
+
+  /** Looks up a name in advance, to fill the cache. */
+  learn(host: string): void {
+    this.resolve(host, () => {})()
+  }
+
+  /** Resolves when the name has an address. */
+  known(host: string): Promise<void> {
+    return new Promise((resolve) => {
+      const attempt = (): void => {
+        this.resolve(host, (error) => (error === null ? resolve() : this.runtime.timers.after(RETRY_MS, attempt)))
+      }
+      attempt()
+    })
+  }
+
+  listen(
+    options: ListenOptions,
+    accept: (connection: NetworkConnection) => void,
+    ready: (error: Error | null, port: number) => void,
+  ): Listener {
+    const { network, timers } = this.runtime
+    let listener: Listener | null = null
+    const cancel = this.resolve(options.host, (error, addresses) => {
+      if (error === null) listener = network.listen({ ...options, addresses }, accept, ready)
+      else ready(error, 0)
+    })
+    return {
+      get port() {
+        return listener?.port ?? 0
+      },
+      close: (done) => {
+        cancel()
+        if (listener === null) timers.soon(done)
+        else listener.close(done)
+      },
+    }
+  }
+
+  connect(
+    options: ConnectOptions,
+    handler: ConnectionHandler,
+    ready: (error: Error | null, connection: NetworkConnection | null) => void,
+  ): ConnectionAttempt {
+    const { network, timers, clock } = this.runtime
+    const beganMs = clock.monotonicMs()
+    let attempt: ConnectionAttempt | null = null
+    const timeout = timers.after(options.timeoutMs, () => {
+      cancel()
+      ready(new Error(`no address for ${options.host} within ${options.timeoutMs} ms`), null)
+    })
+    const cancel = this.resolve(options.host, (error, addresses) => {
+      timeout.cancel()
+      const timeoutMs = Math.max(options.timeoutMs - Math.floor(clock.monotonicMs() - beganMs), 1)
+      if (error === null) attempt = network.connect({ ...options, timeoutMs, addresses }, handler, ready)
+      else ready(error, null)
+    })
+    return {
+      cancel: () => {
+        timeout.cancel()
+        cancel()
+        attempt?.cancel()
+      },
+    }
+  }
+
+  /** Calls `callback` once. An error is always reported asynchronously. Returns a function that cancels the call. */
+  private resolve(host: string, callback: LookupCallback): () => void {
+    const { lookUp } = this.runtime
+    const name = this.names.get(host) ?? { addresses: [], lookup: 'none', isFailing: false, waiting: new Set() }
+    const isFull = this.names.size === NAMES_MAX && !this.names.has(host)
+    if (lookUp === undefined || host === '' || isFull || (name.lookup === 'overdue' && name.addresses.length > 0)) {
+      callback(null, name.addresses)
+      return () => {}
+    }
+    this.names.set(host, name)
+    name.waiting.add(callback)
+    if (name.lookup === 'none') this.startLookup(lookUp, host, name)
+    return () => name.waiting.delete(callback)
+  }
+
+  private startLookup(lookUp: LookUp, host: string, name: Name): void {
+    name.lookup = 'pending'
+    const timeoutTimer = this.runtime.timers.after(LOOKUP_TIMEOUT_MS, () => {
+      name.lookup = 'overdue'
+      if (name.addresses.length > 0) this.fallBack(host, name, new Error(`no answer within ${LOOKUP_TIMEOUT_MS} ms`))
+    })
+    lookUp(host, (error, addresses) => {
+      timeoutTimer.cancel()
+      name.lookup = 'none'
+      if (error === null) {
+        name.addresses = addresses
+        name.isFailing = false
+        notifyWaiters(name, null)
+      } else if (name.addresses.length > 0) this.fallBack(host, name, error)
+      else notifyWaiters(name, error)
+    })
+  }
+
+  private fallBack(host: string, name: Name, error: Error): void {
+    if (!name.isFailing)
+      this.logger.warn(`Cannot look up ${host} (${error.message}): this server keeps using ${name.addresses.join(', ')}`)
+    name.isFailing = true
+    notifyWaiters(name, null)
+  }
+}
+
+/** Iterates over a copy, because a callback may cancel other callbacks or begin the next lookup. */
+function notifyWaiters({ waiting, addresses }: Name, error: Error | null): void {
+  for (const callback of [...waiting]) if (waiting.delete(callback)) callback(error, addresses)
+}
