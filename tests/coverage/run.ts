@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, relative, sep } from 'node:path'
-import { checkNumbers, parseOptions } from '../../packages/simulator/src/cli/command-options.ts'
+import { parseOptions, validateNumberOptions } from '../../packages/simulator/src/cli/command-options.ts'
 import { REASONS } from './reasons.ts'
 
 const require = createRequire(import.meta.url)
@@ -43,7 +43,7 @@ const options = parseOptions({
     help: { type: 'boolean' },
   },
 })
-checkNumbers(options, { seeds: 1, schedules: 1 })
+validateNumberOptions(options, { seeds: 1, schedules: 1 })
 if (options.help === true) console.log(USAGE)
 else report(measure())
 

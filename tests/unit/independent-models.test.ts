@@ -10,7 +10,7 @@ import { repositoryFiles } from '../support/repository-files.ts'
 const MODELS = [
   'packages/core/test/tree/tree-model.ts',
   'packages/core/test/txn/model-server.ts',
-  'packages/simulator/src/consensus/history.ts',
+  'packages/simulator/src/consensus/storage-model.ts',
   'packages/simulator/src/consensus/safety-checker.ts',
   'packages/simulator/src/invariants/',
   'packages/simulator/src/race/race-checker.ts',
@@ -28,7 +28,7 @@ const HARMLESS = [
   /^([A-Z][A-Z_\d]+|\w*(Op|Mode|Type|Code|Field|Filter|State)|Perm|Xid)$/,
   // Codecs, and the parts of zxids, paths and errors.
   /^((read|write)[A-Z]\w*|Byte(Reader|Writer)|LogCursor|hexText|epochOf|counterOf|isEpochStart|parentPath|isZooKeeperError)$/,
-  // `tool-verdict-monitor.ts` checks its verdicts.
+  // `cli-diagnosis-checker.ts` checks its verdicts.
   /^SyncJudge$/,
 ]
 

@@ -1,4 +1,4 @@
-import { type Scenario, scenarioWith } from '@tskeeper/simulator'
+import { type Scenario, scenarioWithFeatures } from '@tskeeper/simulator'
 import { PlaybackController } from '../src/page/playback-controller.ts'
 
 /** A player at a link, and the link that it has written last. */
@@ -23,7 +23,7 @@ export async function playLesson(id: string, seed = 1) {
 
 /** A scenario that fails, because its servers close connections although it demands that they keep them. */
 export function failingScenario(): Scenario {
-  const scenario = scenarioWith(4, 'five-voters', 'reads', 'mixed')
+  const scenario = scenarioWithFeatures(4, 'five-voters', 'reads', 'mixed')
   const faults = [{ kind: 'partition', servers: [1, 2], isOneWay: false, atMs: 1000, durationMs: 8000 } as const]
   return { ...scenario, faults, mustKeepConnections: true, calmMs: 9000 }
 }

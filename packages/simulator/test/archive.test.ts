@@ -4,7 +4,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { expect, test } from 'vitest'
-import { dataCommandsOf } from '../src/run/backups.ts'
+import { backupCommandsOf } from '../src/run/backup-operator.ts'
 import { DATA_DIRECTORY, serverAddress } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
@@ -94,13 +94,13 @@ class Site {
     await this.onLeader((data) => data.restore(stream(), options))
   }
 
-  private async onLeader<T>(run: (data: ReturnType<typeof dataCommandsOf>) => Promise<T>): Promise<T> {
+  private async onLeader<T>(run: (data: ReturnType<typeof backupCommandsOf>) => Promise<T>): Promise<T> {
     const { machine, server } = this.leader ?? {}
     if (machine === undefined || server == null) throw new Error('there is no leader')
     let result: Promise<T> | null = null
     let isDone = false
     machine.deliver(machine.incarnation, () => {
-      result = run(dataCommandsOf(server)).finally(() => {
+      result = run(backupCommandsOf(server)).finally(() => {
         isDone = true
       })
     })

@@ -2,7 +2,7 @@
 
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { expect, test, vi } from 'vitest'
-import { Stream } from '../src/world/virtual-network.ts'
+import { VirtualSocket } from '../src/world/virtual-network.ts'
 import { create, type RawClient } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
@@ -20,7 +20,7 @@ async function costOf(trio: ThreeVoterEnsemble, work: () => Promise<void>) {
   const spies = (method: 'beginCall' | 'beginSync') => trio.nodes.map(({ disk }) => vi.spyOn(disk.disk, method))
   const [calls, syncs] = [spies('beginCall'), spies('beginSync')]
   const durableWrites = vi.spyOn(MemoryFile.prototype, 'writeDurably')
-  const socketWrites = vi.spyOn(Stream.prototype, 'write')
+  const socketWrites = vi.spyOn(VirtualSocket.prototype, 'write')
   await work()
   const count = (...all: { mock: { calls: unknown[] } }[]) => all.reduce((sum, { mock }) => sum + mock.calls.length, 0)
   // The simulator splits a durable write into a call and a sync.

@@ -2,13 +2,13 @@
 
 import type { RunningServer } from '@tskeeper/server'
 import { expect, test } from 'vitest'
-import { dataCommandsOf } from '../src/run/backups.ts'
+import { backupCommandsOf } from '../src/run/backup-operator.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 test('a leader with leaderServes=no reports a restore only when a quorum has the restored data', async () => {
   const trio = await ThreeVoterEnsemble.start({ leaderServes: 'no' })
   await trio.openSession(trio.followerIds[0])
-  const data = dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const data = backupCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   let epochsAtReport = 0
   const restoring = data.takeSnapshot().then(async (backup) => {
     await data.restore(backup.read(), { isAnew: true, ending: 'changed' })

@@ -6,7 +6,7 @@ import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { describe, expect, test } from 'vitest'
 import { simulate } from '../src/run/simulation.ts'
 import { burstScenario } from '../src/scenario/large-data-scenarios.ts'
-import { SteadySession } from '../src/workload/burst-workload.ts'
+import { LatencyCheckedSession } from '../src/workload/burst-workload.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { createVirtualServers } from './virtual-servers.ts'
@@ -27,9 +27,9 @@ async function startEnsemble(count: number) {
   const deps = { network, machine: clientMachine, sessionTimeoutMs: TIMEOUT_MS, onViolation }
   const until = async (isDone: () => boolean): Promise<void> =>
     expect(await world.runUntil(world.nowMs + 60_000, isDone)).toBe(true)
-  const open = async ({ id }: ServerNode): Promise<SteadySession> => {
+  const open = async ({ id }: ServerNode): Promise<LatencyCheckedSession> => {
     let isOpen = false
-    const session = new SteadySession(deps, id, () => {
+    const session = new LatencyCheckedSession(deps, id, () => {
       isOpen = true
     })
     await until(() => isOpen)
@@ -44,7 +44,7 @@ async function startEnsemble(count: number) {
     open,
     member: (mode: string) => nodes.find(({ server }) => server?.mode === mode) as ServerNode,
     elections: () => log.filter((line) => line.includes('LOOKING')),
-    async write(session: SteadySession, path: string, bytes: number): Promise<void> {
+    async write(session: LatencyCheckedSession, path: string, bytes: number): Promise<void> {
       let doneCount = 0
       session.create(path, bytes, () => doneCount++)
       await until(() => doneCount > 0)

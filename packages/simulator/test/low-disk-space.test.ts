@@ -2,7 +2,7 @@
 
 import type { RunningServer } from '@tskeeper/server'
 import { expect, test } from 'vitest'
-import { dataCommandsOf } from '../src/run/backups.ts'
+import { backupCommandsOf } from '../src/run/backup-operator.ts'
 import { simulate } from '../src/run/simulation.ts'
 import { fullDiskScenario } from '../src/scenario/large-data-scenarios.ts'
 import { create } from './raw-client.ts'
@@ -27,7 +27,7 @@ function leaveSpace(trio: ThreeVoterEnsemble, ids: readonly number[], bytes: num
 
 /** Restores a new backup, after which the followers need the leader's snapshot. */
 async function restore(trio: ThreeVoterEnsemble): Promise<string> {
-  const data = dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const data = backupCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   const outcomes: string[] = []
   data
     .takeSnapshot()

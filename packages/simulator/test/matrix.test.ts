@@ -1,30 +1,30 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { cellsOfPass, MATRIX_CELLS, planCell } from '../src/matrix/cells.ts'
+import { MATRIX_CELLS, planMatrixCell, sampleMatrixCells } from '../src/matrix/cells.ts'
 import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
-import { ACCEPTED_FAILURES, FORMER_FAILURES } from '../src/matrix/known-failures.ts'
-import { judgeResult, summarise } from '../src/matrix/report.ts'
+import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../src/matrix/known-failures.ts'
+import { classifyCellResult, summariseMatrixResults } from '../src/matrix/report.ts'
 import { runCell } from '../src/matrix/run-cell.ts'
 import { MUTANTS } from '../src/mutants/mutants.ts'
 import { Machine } from '../src/world/machine.ts'
 import { World } from '../src/world/world.ts'
 
 test('a pass has every event and every ordered pair of events', () => {
-  const names = cellsOfPass(5).flatMap(({ name, isStandalone }) => (isStandalone ? [] : [name.replaceAll(/@\w+/g, '')]))
+  const names = sampleMatrixCells(5).flatMap(({ name, isStandalone }) => (isStandalone ? [] : [name.replaceAll(/@\w+/g, '')]))
   const events = Object.keys(MATRIX_EVENTS)
   expect([...new Set(names)].sort()).toEqual([...events, ...events.flatMap((a) => events.map((b) => `${a}+${b}`))].sort())
 })
 
 test('a sample is the beginning of the pass with its seed', () => {
-  const sample = cellsOfPass(5, 100)
+  const sample = sampleMatrixCells(5, 100)
   expect(sample.filter(({ steps }) => steps.length === 2)).toHaveLength(100)
-  expect(sample).toEqual(cellsOfPass(5).slice(0, sample.length))
-  expect(sample).not.toEqual(cellsOfPass(6, 100))
+  expect(sample).toEqual(sampleMatrixCells(5).slice(0, sample.length))
+  expect(sample).not.toEqual(sampleMatrixCells(6, 100))
 })
 
 test('seeds vary the roles, the disks and the offset', () => {
   const cell = MATRIX_CELLS.get('remove@follower+kill@leader') ?? expect.unreachable()
-  const drawn = Array.from({ length: 60 }, (_, seed) => planCell(cell, seed).variant.split(', ')).flat()
+  const drawn = Array.from({ length: 60 }, (_, seed) => planMatrixCell(cell, seed).variant.split(', ')).flat()
   expect(drawn).toEqual(
     expect.arrayContaining([
       'leader 1',
@@ -38,11 +38,11 @@ test('seeds vary the roles, the disks and the offset', () => {
   )
 })
 
-test.each(FORMER_FAILURES)('$cell fails with the bug $mutant', async (run) => {
+test.each(REGRESSION_CELLS)('$cell fails with the bug $mutant', async (run) => {
   const remove = (MUTANTS.find(({ name }) => name === run.mutant) ?? expect.unreachable()).plant()
   const result = await runCell(run).finally(remove)
   expect(result.violations).not.toEqual({})
-  expect(judgeResult(result).status).toBe('failed')
+  expect(classifyCellResult(result).status).toBe('failed')
 })
 
 test.each([
@@ -53,7 +53,7 @@ test.each([
 ])('%s is no pass, because its second event has no effect', async (cell) => {
   const result = await runCell({ cell, seed: 1 })
   expect(result.ineffective).toEqual([cell.split('+')[1]])
-  expect(summarise([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
+  expect(summariseMatrixResults([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
 })
 
 test.each(ACCEPTED_FAILURES)(
@@ -62,14 +62,14 @@ test.each(ACCEPTED_FAILURES)(
     expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)
     expect(cells.filter((cell) => !MATRIX_CELLS.has(cell))).toEqual([])
     const result = await runCell(example)
-    expect(judgeResult(result).status).toBe('accepted')
+    expect(classifyCellResult(result).status).toBe('accepted')
     const changes = [
       { violations: {} },
       { violations: { ...result.violations, agreement: 'a write is lost' } },
       { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
       { cell: 'kill@leader+no-dns' },
     ]
-    for (const change of changes) expect(judgeResult({ ...result, ...change }).status).toBe('failed')
+    for (const change of changes) expect(classifyCellResult({ ...result, ...change }).status).toBe('failed')
   },
 )
 

@@ -5,7 +5,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { type ByteWriter, Op } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { expect, test } from 'vitest'
-import { SteadySession } from '../src/workload/burst-workload.ts'
+import { LatencyCheckedSession } from '../src/workload/burst-workload.ts'
 import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
@@ -58,7 +58,7 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
     const deps = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation }
     const address = serverAddress(leader.id)
     const writer = new RawConnection(deps, { address, session: NO_SESSION, lastZxidSeen: 0, onResponse: done, onLost: () => {} })
-    const creator = new SteadySession(deps, leader.id, done)
+    const creator = new LatencyCheckedSession(deps, leader.id, done)
     await until(() => doneCount === 2)
     await world.runUntil(world.nowMs + 100)
     late.killProcess()

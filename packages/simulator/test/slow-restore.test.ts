@@ -3,7 +3,7 @@
 import { FastHeartbeats } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
-import { dataCommandsOf } from '../src/run/backups.ts'
+import { backupCommandsOf } from '../src/run/backup-operator.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
@@ -39,11 +39,11 @@ function blockInSyncs({ machine, disk: { disk } }: ServerNode, syncMs: number): 
 /** The backup lacks the last node. */
 async function startSite() {
   const trio = await ThreeVoterEnsemble.start(DEFAULTS)
-  const command = <T>({ machine, server }: ServerNode, run: (data: ReturnType<typeof dataCommandsOf>) => Promise<T>) => {
+  const command = <T>({ machine, server }: ServerNode, run: (data: ReturnType<typeof backupCommandsOf>) => Promise<T>) => {
     const call: { outcome?: T | string } = {}
     machine.deliver(machine.incarnation, () => {
       if (server === null) throw new Error('the server is down')
-      run(dataCommandsOf(server)).then(
+      run(backupCommandsOf(server)).then(
         (outcome) => (call.outcome = outcome),
         (error: Error) => (call.outcome = error.message),
       )

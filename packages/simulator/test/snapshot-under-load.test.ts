@@ -6,7 +6,7 @@ import type { Logger, RunningServer } from '@tskeeper/server'
 import { QuorumLink } from '@tskeeper/server/internals'
 import { afterEach, expect, test, vi } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
-import { dataCommandsOf } from '../src/run/backups.ts'
+import { backupCommandsOf } from '../src/run/backup-operator.ts'
 import type { Machine } from '../src/world/machine.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode, serverAddress } from '../src/world/server-node.ts'
@@ -195,7 +195,7 @@ async function* upload(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
 }
 
 test('after the restore of a backup from a later epoch, a slow follower gets the nodes whose ACL changes during its snapshot', async () => {
-  const dataOf = (trio: ThreeVoterEnsemble) => dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const dataOf = (trio: ThreeVoterEnsemble) => backupCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   const source = await ThreeVoterEnsemble.start()
   const firstLeaderId = source.leaderId
   source.node(firstLeaderId).crash()

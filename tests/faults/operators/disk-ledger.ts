@@ -1,6 +1,6 @@
 // Tracks what is on each member's disk, so that a disk is replaced only if no write can be lost. The rule is the simulator's.
 
-import { isInEveryQuorum, reachedByQuorum, subsetsOf } from '../../../packages/simulator/src/invariants/quorum.ts'
+import { highestReachedByQuorum, isInEveryQuorum, subsetsOf } from '../../../packages/simulator/src/invariants/quorum.ts'
 import { delay } from '../suite.ts'
 import { type DiskFacts, NO_FACTS, readDiskFacts, type Site } from './site.ts'
 
@@ -79,7 +79,7 @@ export class DiskLedger {
     const required = { ...NO_FACTS }
     for (const field of FIELDS) {
       const values = [...disks.values()].map((disk) => disk[field])
-      required[field] = reachedByQuorum(values, null)
+      required[field] = highestReachedByQuorum(values, null)
     }
     required.lastZxid = Math.max(required.lastZxid, this.#acknowledgedZxid())
     for (const { id, source, worth } of changes)

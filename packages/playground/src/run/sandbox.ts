@@ -1,7 +1,7 @@
 // An ensemble that a visitor controls. A run is a function of its setup, its seed and its actions, so going back in time is a replay.
 
 import { silentLogger } from '@tskeeper/server'
-import { type Machine, ServerNode, serverLine, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
+import { type Machine, ServerNode, serverConfigLine, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
 import { PlaygroundRun, VIRTUAL_TIME_MAX_MS } from './playground-run.ts'
 import { type CommandExecution, SandboxClient } from './sandbox-client.ts'
 import type { DisplayedServerRole, ServerInspector } from './server-inspector.ts'
@@ -77,7 +77,7 @@ export class Sandbox extends PlaygroundRun {
     const ids = Array.from({ length: setup.voters + setup.observers }, (_, index) => index + 1)
     const settings = { tickTime: '500', initLimit: '10', syncLimit: '5', 'admin.enableServer': 'false', preAllocSize: '16' }
     const properties = new Map(Object.entries(settings))
-    for (const id of ids) properties.set(`server.${id}`, serverLine(id, id > setup.voters ? 'observer' : 'participant'))
+    for (const id of ids) properties.set(`server.${id}`, serverConfigLine(id, id > setup.voters ? 'observer' : 'participant'))
     const common = { properties, systemProperties: new Map(), hasConfigFile: false, hasId: true, logger: silentLogger }
     const nodes = ids.map((id) => new ServerNode(network.world, network, { ...common, id }))
     super(network, nodes, new Transcript(true))

@@ -16,7 +16,7 @@ export function parseOptions<T extends ParseArgsConfig>(config: T): ReturnType<t
 }
 
 /** Refuses options that are not numbers, or are below their minimum in `least`. */
-export function checkNumbers(
+export function validateNumberOptions(
   values: Readonly<Record<string, string | boolean | undefined>>,
   least: Readonly<Record<string, number>>,
 ): void {
@@ -27,7 +27,10 @@ export function checkNumbers(
   }
 }
 
-export function checkIntegers(values: Readonly<Record<string, string | boolean | undefined>>, names: readonly string[]): void {
+export function validateIntegerOptions(
+  values: Readonly<Record<string, string | boolean | undefined>>,
+  names: readonly string[],
+): void {
   for (const name of names)
     if (!Number.isSafeInteger(Number(values[name] ?? 0)))
       exitWithUsageError(`--${name} ${values[name]}: a whole number is expected`)

@@ -1,15 +1,22 @@
 // The options of `npm run sim` that switch features of the generator on or off.
 
 import { SeededRandom } from '@tskeeper/core'
-import { DISK_CHANGES } from '../scenario/fault-features.ts'
+import { DISK_TAMPERING_FAULTS } from '../scenario/fault-features.ts'
 import { FEATURE_EXCLUSIONS } from '../scenario/feature-exclusions.ts'
-import { FEATURES, type FeatureOverrides } from '../scenario/generator.ts'
+import { type FeatureOverrides, SCENARIO_FEATURE_NAMES } from '../scenario/generator.ts'
 
 /** The features that `--extras` decides on. */
 export const EXTRA_FEATURES: readonly string[] =
   'masters window limits logins audit closing idle-leader snapshots stranded handovers memory abandoned budget narrow'.split(' ')
 const EXTRA_RATE = 0.25
-const OPERATOR_STEPS = [...Object.keys(DISK_CHANGES), 'restore', 'forgotten-logs', 'outdated-logs', 'taken-port', 'growth']
+const OPERATOR_STEPS = [
+  ...Object.keys(DISK_TAMPERING_FAULTS),
+  'restore',
+  'forgotten-logs',
+  'outdated-logs',
+  'taken-port',
+  'growth',
+]
 
 const VALUES = ['with', 'without', 'changes', 'extras'] as const
 const FLAGS = ['operators', 'retries', 'keeper', 'roaming', 'leases'] as const
@@ -40,7 +47,7 @@ export function featureOverridesOf(seed: number, options: FeatureFlags): Feature
     ],
     without:
       options.without === 'all'
-        ? FEATURES
+        ? SCENARIO_FEATURE_NAMES
         : [...listOf(options.without), ...(options.extras === undefined ? [] : EXTRA_FEATURES)],
     ...(options.changes !== undefined && { changeCount }),
   }
@@ -51,8 +58,8 @@ export function validateFeatureNames(options: FeatureFlags): string | null {
   if (options.extras !== 'any' && listOf(options.extras).some((name) => name !== 'none' && !EXTRA_FEATURES.includes(name)))
     return `--extras ${options.extras}: any, none or some of ${EXTRA_FEATURES.join(', ')} are expected`
   for (const option of options.without === 'all' ? (['with'] as const) : (['with', 'without'] as const)) {
-    const unknown = listOf(options[option]).find((name) => !FEATURES.includes(name))
-    if (unknown !== undefined) return `--${option} ${unknown}: some of ${FEATURES.join(', ')} are expected`
+    const unknown = listOf(options[option]).find((name) => !SCENARIO_FEATURE_NAMES.includes(name))
+    if (unknown !== undefined) return `--${option} ${unknown}: some of ${SCENARIO_FEATURE_NAMES.join(', ')} are expected`
   }
   return null
 }

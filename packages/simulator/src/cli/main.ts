@@ -4,13 +4,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { Violation } from '../invariants/violation.ts'
-import { raceThreads } from '../race/thread-race.ts'
+import { runThreadRace } from '../race/thread-race.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'
 import { simulate } from '../run/simulation.ts'
-import { FEATURES, scenarioOfSeed } from '../scenario/generator.ts'
+import { SCENARIO_FEATURE_NAMES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
-import { shrink } from '../scenario/shrink.ts'
-import { checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
+import { shrinkScenario } from '../scenario/shrink.ts'
+import { exitWithUsageError, parseOptions, validateNumberOptions } from './command-options.ts'
 import {
   EXTRA_FEATURES,
   featureConflictsIn,
@@ -18,8 +18,8 @@ import {
   toCommandArguments,
   validateFeatureNames,
 } from './feature-flags.ts'
-import { runSeries, serveSeries } from './seed-series.ts'
-import { summaryOf } from './summary.ts'
+import { formatRunSummary } from './run-summary.ts'
+import { runSeedSeries, runSeedWorker } from './seed-series.ts'
 
 const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --seed N --shrink [--output FILE]     searches for a shorter scenario with the same failure
@@ -42,7 +42,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --disasters COUNT [--from N]          loses and restores COUNT ensembles under running programs, with seeds from N (1)
              --storms COUNT [--from N]             runs COUNT storms of impatient clients on slow disks, with seeds from N (1)
 
-features: ${FEATURES.join(', ')}`
+features: ${SCENARIO_FEATURE_NAMES.join(', ')}`
 
 /** The maximum number of runs while shrinking a scenario. */
 const SHRINK_RUNS_MAX = 600
@@ -78,7 +78,7 @@ const options = parseOptions({
   },
 })
 
-checkNumbers(options, { seed: 0, seeds: 1, races: 1, disasters: 1, storms: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
+validateNumberOptions(options, { seed: 0, seeds: 1, races: 1, disasters: 1, storms: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
 const complaint = validateFeatureNames(options)
 if (complaint !== null) exitWithUsageError(complaint)
 if (!options.worker) for (const conflict of featureConflictsIn(options)) console.error(`warning: ${conflict}`)
@@ -95,7 +95,7 @@ if (options.worker || options.seeds !== undefined || options.minutes !== undefin
 process.exitCode = await run()
 
 async function run(): Promise<number> {
-  if (options.worker) serveSeries(scenarioOf)
+  if (options.worker) runSeedWorker(scenarioOf)
   else if (options.help) console.log(HELP)
   else if (options.races !== undefined) return runRaces(Number(options.from ?? 1), Number(options.races))
   else if (options.disasters !== undefined) return runDisasters(Number(options.from ?? 1), Number(options.disasters))
@@ -132,7 +132,7 @@ function freshSeed(): number {
 async function runOne(scenario: Scenario): Promise<number> {
   const outcome = await simulate(scenario, { isTranscriptKept: options.transcript || options.logs, areLogsKept: options.logs })
   for (const line of outcome.transcript) console.log(line)
-  console.log(summaryOf(outcome))
+  console.log(formatRunSummary(outcome))
   return outcome.failure === null ? 0 : 1
 }
 
@@ -164,7 +164,7 @@ async function runStorms(from: number, count: number): Promise<number> {
 async function runRaces(from: number, count: number): Promise<number> {
   let readCount = 0
   for (let seed = from; seed < from + count; seed++) {
-    const { failure, threadReadCount } = await raceThreads(seed)
+    const { failure, threadReadCount } = await runThreadRace(seed)
     readCount += threadReadCount
     if (failure === null) continue
     console.log(`${failure.stack}\nrepeat it with: npm run sim -- --races 1 --from ${seed}`)
@@ -178,7 +178,7 @@ async function runMany(from: number, count: number, limitMs: number): Promise<nu
   const beganMs = performance.now()
   let reportedMs = beganMs
   const words = toCommandArguments(options)
-  const { done, commits, epochs, virtualMs, interrupted, unknown, failed } = await runSeries({
+  const { done, commits, epochs, virtualMs, interrupted, unknown, failed } = await runSeedSeries({
     from,
     count,
     scenarioOf,
@@ -218,7 +218,7 @@ async function runShrinker(scenario: Scenario): Promise<number> {
     return 0
   }
   const isSame = async (candidate: Scenario): Promise<boolean> => kindOf((await simulate(candidate)).failure) === kindOf(failure)
-  const shortest = await shrink(scenario, isSame, SHRINK_RUNS_MAX)
+  const shortest = await shrinkScenario(scenario, isSame, SHRINK_RUNS_MAX)
   await writeScenario(shortest)
   return runOne(shortest)
 }

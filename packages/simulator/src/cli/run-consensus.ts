@@ -2,7 +2,7 @@
 
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
-import { checkIntegers, checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
+import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
 
 const USAGE = `usage: sim:consensus [options]
 
@@ -19,8 +19,8 @@ const flag = { type: 'boolean' } as const
 const options = parseOptions({
   options: { seed: text, seeds: text, minutes: text, from: text, voters: text, plant: text, mutants: flag, help: flag },
 })
-checkNumbers(options, { seed: 0, seeds: 1, minutes: 0, from: 0, voters: 1 })
-checkIntegers(options, ['seed', 'seeds', 'from', 'voters'])
+validateNumberOptions(options, { seed: 0, seeds: 1, minutes: 0, from: 0, voters: 1 })
+validateIntegerOptions(options, ['seed', 'seeds', 'from', 'voters'])
 const voterCount = options.voters === undefined ? undefined : Number(options.voters)
 
 if (options.help === true) console.log(USAGE)

@@ -4,12 +4,12 @@ import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { asError } from '@tskeeper/protocol/basics'
-import { cellsOfPass, MATRIX_CELLS } from '../matrix/cells.ts'
-import { ACCEPTED_FAILURES, FORMER_FAILURES } from '../matrix/known-failures.ts'
-import { describeResult, judgeResult, summarise } from '../matrix/report.ts'
-import { type CellResult, type CellRun, runCell } from '../matrix/run-cell.ts'
-import { checkIntegers, checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
-import { serveTasks, withWorkers } from './workers.ts'
+import { MATRIX_CELLS, sampleMatrixCells } from '../matrix/cells.ts'
+import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../matrix/known-failures.ts'
+import { classifyCellResult, describeCellResult, summariseMatrixResults } from '../matrix/report.ts'
+import { type CellResult, type MatrixCellAndSeed, runCell } from '../matrix/run-cell.ts'
+import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
+import { serveWorkerTasks, withWorkers } from './workers.ts'
 
 const USAGE = `usage: sim:matrix [options]
 
@@ -39,18 +39,18 @@ const options = parseOptions({
     worker: flag,
   },
 })
-checkNumbers(options, { seed: 0, pairs: 0, jobs: 1 })
-checkIntegers(options, ['seed', 'pairs', 'jobs'])
+validateNumberOptions(options, { seed: 0, pairs: 0, jobs: 1 })
+validateIntegerOptions(options, ['seed', 'pairs', 'jobs'])
 const seed = Number(options.seed ?? 1)
 // Disable stack traces unless a single cell runs. They are not printed, and clients of a dead member create thousands of errors.
 if (options.cell === undefined) Error.stackTraceLimit = 0
 
 if (options.help === true) console.log(USAGE)
-else if (options.worker === true) serveTasks(runCell)
+else if (options.worker === true) serveWorkerTasks(runCell)
 else if (options.list === true) console.log([...new Set(selectRuns().map(({ cell }) => cell))].join('\n'))
 else {
   const results = options.cell === undefined ? await runPass(selectRuns()) : [await runOne(options.cell)]
-  const statuses = results.map((result) => judgeResult(result).status)
+  const statuses = results.map((result) => classifyCellResult(result).status)
   process.exitCode = statuses.includes('failed') || statuses.every((status) => status === 'untested') ? 1 : 0
 }
 
@@ -62,22 +62,22 @@ async function runOne(cell: string): Promise<CellResult> {
   const result = await runCell({ cell, seed }, ({ transcript, failure }) =>
     console.log([...transcript, failure?.stack ?? ''].join('\n')),
   )
-  console.log(describeResult(result))
+  console.log(describeCellResult(result))
   return result
 }
 
-function keyOf(run: CellRun): string {
+function keyOf(run: MatrixCellAndSeed): string {
   return `${run.cell} ${run.seed}`
 }
 
-function selectRuns(): CellRun[] {
+function selectRuns(): MatrixCellAndSeed[] {
   const [, shard = 0, shardCount = 0] = /^(\d+)\/(\d+)$/.exec(options.shard ?? '1/1')?.map(Number) ?? []
   if (shard < 1 || shard > shardCount)
     exitWithUsageError(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
   const runs = [
-    ...FORMER_FAILURES,
+    ...REGRESSION_CELLS,
     ...ACCEPTED_FAILURES.map(({ example }) => example),
-    ...cellsOfPass(seed, Number(options.pairs ?? MATRIX_CELLS.size)).map(({ name }) => ({ cell: name, seed })),
+    ...sampleMatrixCells(seed, Number(options.pairs ?? MATRIX_CELLS.size)).map(({ name }) => ({ cell: name, seed })),
   ]
   const selected = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
     .filter(({ cell }) => cell.includes(options.only ?? ''))
@@ -87,13 +87,13 @@ function selectRuns(): CellRun[] {
     : exitWithUsageError(`${process.argv.slice(2).join(' ')}: this selects none of the cells in --list`)
 }
 
-async function runPass(runs: readonly CellRun[]): Promise<CellResult[]> {
+async function runPass(runs: readonly MatrixCellAndSeed[]): Promise<CellResult[]> {
   const path = options.results
   const earlier = new Map((path === undefined ? [] : openResults(path)).map((result) => [keyOf(result), result]))
   const results: CellResult[] = []
   const add = (result: CellResult): void => {
     results.push(result)
-    if (['failed', 'accepted'].includes(judgeResult(result).status)) console.log(describeResult(result))
+    if (['failed', 'accepted'].includes(classifyCellResult(result).status)) console.log(describeCellResult(result))
   }
   for (const result of runs.flatMap((run) => earlier.get(keyOf(run)) ?? [])) add(result)
   if (results.length > 0) console.log(`${results.length} results are from ${path}`)
@@ -111,7 +111,7 @@ async function runPass(runs: readonly CellRun[]): Promise<CellResult[]> {
       }
     },
   )
-  console.log(`seed ${seed}, ${Math.round(process.uptime())} s\n${summarise(results)}`)
+  console.log(`seed ${seed}, ${Math.round(process.uptime())} s\n${summariseMatrixResults(results)}`)
   return results
 }
 

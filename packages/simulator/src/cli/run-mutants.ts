@@ -2,9 +2,9 @@
 
 import type { Mutant } from '../mutants/mutant.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
-import { failureOf, seedsFor } from '../mutants/seed-search.ts'
-import { foreignDisks } from '../run/foreign-disks.ts'
-import { checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
+import { runMutantSeed, seedsForMutant } from '../mutants/seed-search.ts'
+import { getForeignClusterDisks } from '../run/foreign-cluster-disks.ts'
+import { exitWithUsageError, parseOptions, validateNumberOptions } from './command-options.ts'
 
 const SEEDS_MAX = 500
 
@@ -24,7 +24,7 @@ if (options.help === true) {
   console.log(USAGE)
   process.exit()
 }
-checkNumbers(options, { seeds: 1 })
+validateNumberOptions(options, { seeds: 1 })
 const seedsMax = Number(options.seeds ?? SEEDS_MAX)
 const known = MUTANTS.map(({ name }) => name)
 const names = options.only?.split(',') ?? known
@@ -44,12 +44,12 @@ process.exitCode = survivors === 0 ? 0 : 1
 
 async function hunt(mutant: Mutant): Promise<boolean> {
   // Create the foreign disks before planting the bug, because they must come from correct servers.
-  await foreignDisks()
+  await getForeignClusterDisks()
   const beganMs = performance.now()
   const remove = mutant.plant()
   try {
-    for (const seed of seedsFor(mutant, seedsMax, options.quick === true)) {
-      const failure = await failureOf(mutant, seed)
+    for (const seed of seedsForMutant(mutant, seedsMax, options.quick === true)) {
+      const failure = await runMutantSeed(mutant, seed)
       if (failure === null) continue
       print(mutant.name, String(seed), beganMs, failure.message)
       return true

@@ -2,8 +2,8 @@
 
 import { simulate } from '../run/simulation.ts'
 import type { Scenario } from '../scenario/scenario.ts'
-import { summaryOf } from './summary.ts'
-import { type Runner, serveTasks, type WorkerOptions, withWorkers } from './workers.ts'
+import { formatRunSummary } from './run-summary.ts'
+import { serveWorkerTasks, type WorkerOptions, type WorkerTaskRunner, withWorkers } from './workers.ts'
 
 /** The number of seeds in a batch: about a second of work. */
 const SEEDS_PER_BATCH = 20
@@ -16,7 +16,7 @@ export interface SeedBatchOutcome {
   readonly commits: number
   readonly epochs: number
   readonly virtualMs: number
-  /** See `CallCounts`. */
+  /** See `InterruptedCallCounts`. */
   readonly interrupted: number
   readonly unknown: number
   /** The first run that failed; null for none. */
@@ -33,7 +33,7 @@ export async function runSeedBatch(
   for (let seed = from; seed < from + count && sum.failed === null; seed++) {
     const outcome = await simulate(scenarioOf(seed))
     const { committedCount: commits, epochCount: epochs, virtualMs, calls } = outcome
-    const failed = outcome.failure === null ? null : { seed, summary: summaryOf(outcome) }
+    const failed = outcome.failure === null ? null : { seed, summary: formatRunSummary(outcome) }
     add(sum, { from: seed, done: 1, commits, epochs, virtualMs, ...calls, failed })
   }
   return sum
@@ -48,7 +48,7 @@ interface Batch {
   readonly count: number
 }
 
-export interface SeriesOptions extends WorkerOptions {
+export interface SeedSeriesOptions extends WorkerOptions {
   readonly from: number
   readonly count: number
   /** Called before each group of seeds; false ends the series. */
@@ -58,11 +58,11 @@ export interface SeriesOptions extends WorkerOptions {
 }
 
 /** Runs all seeds, or up to a failure. If several fail at the same time, it reports the first one. */
-export async function runSeries(options: SeriesOptions): Promise<SeedBatchOutcome> {
+export async function runSeedSeries(options: SeedSeriesOptions): Promise<SeedBatchOutcome> {
   const { from, scenarioOf } = options
   const sum = emptyRow(from)
   let next = from
-  const work = async (run: Runner<Batch, SeedBatchOutcome>): Promise<void> => {
+  const work = async (run: WorkerTaskRunner<Batch, SeedBatchOutcome>): Promise<void> => {
     while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
       const first = next
       next = Math.min(first + SEEDS_PER_BATCH, from + options.count)
@@ -85,6 +85,6 @@ function add(sum: { -readonly [K in keyof SeedBatchOutcome]: SeedBatchOutcome[K]
 }
 
 /** Runs seeds for the parent process until the parent exits. */
-export function serveSeries(scenarioOf: (seed: number) => Scenario): void {
-  serveTasks(({ from, count }: Batch) => runSeedBatch(from, count, scenarioOf))
+export function runSeedWorker(scenarioOf: (seed: number) => Scenario): void {
+  serveWorkerTasks(({ from, count }: Batch) => runSeedBatch(from, count, scenarioOf))
 }

@@ -2,20 +2,20 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 
-export type Runner<Task, Result> = (task: Task) => Promise<Result>
+export type WorkerTaskRunner<Task, Result> = (task: Task) => Promise<Result>
 
 export interface WorkerOptions {
   /** The number of parallel processes; 1 uses this process. */
   readonly jobs: number
-  /** A program that calls `serveTasks`. */
+  /** A program that calls `serveWorkerTasks`. */
   readonly program: { readonly path: string; readonly arguments: readonly string[] }
 }
 
 /** Calls `work` once for each process, with a function that runs a task there. */
 export async function withWorkers<Task extends object, Result>(
   { jobs, program }: WorkerOptions,
-  runHere: Runner<Task, Result>,
-  work: (run: Runner<Task, Result>) => Promise<void>,
+  runHere: WorkerTaskRunner<Task, Result>,
+  work: (run: WorkerTaskRunner<Task, Result>) => Promise<void>,
 ): Promise<void> {
   if (jobs <= 1) return work(runHere)
   const children = Array.from({ length: jobs }, () => fork(program.path, [...program.arguments]))
@@ -40,6 +40,6 @@ function runIn<Result>(child: ChildProcess, task: object): Promise<Result> {
 }
 
 /** Runs tasks for the parent process until the parent exits. */
-export function serveTasks<Task, Result>(run: Runner<Task, Result>): void {
+export function serveWorkerTasks<Task, Result>(run: WorkerTaskRunner<Task, Result>): void {
   process.on('message', (task) => void run(task as Task).then((result) => process.connected && process.send?.(result)))
 }

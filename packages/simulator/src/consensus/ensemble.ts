@@ -8,12 +8,12 @@ import { Machine } from '../world/machine.ts'
 import { machineClock, machineRandom, machineTimers } from '../world/machine-runtime.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { Disk, EMPTY_HISTORY, type Transaction, Transactions } from './history.ts'
-import { Member, type MemberMachine } from './member.ts'
+import { type MemberMachine, SimulatedMemberProcess } from './member.ts'
 import { check, SafetyChecker } from './safety-checker.ts'
-import { addressOf, type Settings } from './settings.ts'
-import type { CoveragePoint, EventName, ScheduleContext, SyncFailure } from './shared-context.ts'
+import type { ConsensusEventName, CoveragePoint, LearnerSyncFailureMode, ScheduleContext } from './schedule-context.ts'
+import { hostNameOfServer, type ScheduleSettings } from './settings.ts'
 import type { Packet } from './simulated-link.ts'
+import { EMPTY_HISTORY, ModelDisk, type Transaction, TransactionRegistry } from './storage-model.ts'
 
 /** A `Runtime` must have a disk, although the parts that run here use none. */
 const NO_FILES = new MemoryDisk()
@@ -23,39 +23,39 @@ const KILLED = new Error('the process was killed')
 const EVENTS_MAX = 1_000_000
 const PROPOSALS_MAX = 12
 /** The longest time after which a service manager restarts a server. */
-export const RESTART_MS = 3000
+export const RESTART_DELAY_MS_MAX = 3000
 
 /** A machine replacement in progress: see `machine-replacement.ts`. */
-export interface RunningReplacement {
-  readonly successor: Server
+export interface MachineReplacementInProgress {
+  readonly successor: ConsensusServer
   /** Whether the member list has the new machine, which may then start. */
   readonly isListed: boolean
   recordIn(tree: Transaction, id: number): Replacement
   /** Called at each event of a present member. */
-  memberActs(server: Server): void
+  memberActs(server: ConsensusServer): void
 }
 
-export class Ensemble implements ScheduleContext {
-  readonly settings: Settings
+export class ConsensusEnsemble implements ScheduleContext {
+  readonly settings: ScheduleSettings
   readonly random: SeededRandom
   readonly world: World
   readonly network: VirtualNetwork
-  readonly servers: readonly Server[]
+  readonly servers: readonly ConsensusServer[]
   readonly ledger: SafetyChecker = new SafetyChecker()
-  readonly transactions: Transactions = new Transactions()
+  readonly transactions: TransactionRegistry = new TransactionRegistry()
   readonly batches: Packet[][] = []
-  readonly reached: Set<CoveragePoint | EventName> = new Set()
+  readonly reached: Set<CoveragePoint | ConsensusEventName> = new Set()
   /** Null unless the schedule keeps a transcript. */
   readonly trace: ((text: string) => void) | null
   /** A schedule replaces at most one machine. */
-  replacement: RunningReplacement | null = null
-  onEvent: (event: EventName, server: Server) => void = () => {}
+  replacement: MachineReplacementInProgress | null = null
+  onEvent: (event: ConsensusEventName, server: ConsensusServer) => void = () => {}
   /** Once true, a leader drops any reconfiguration that its pause has delayed: the healthy servers may be no quorum of the new members. */
   isQuorumChosen = false
   /** Whether `mislead` injects stale votes. */
   hasStaleVotes: boolean
 
-  constructor(settings: Settings, random: SeededRandom, print: ((line: string) => void) | null = null) {
+  constructor(settings: ScheduleSettings, random: SeededRandom, print: ((line: string) => void) | null = null) {
     this.settings = settings
     this.random = random
     this.hasStaleVotes = settings.features.has('stale-vote')
@@ -64,7 +64,7 @@ export class Ensemble implements ScheduleContext {
     this.network = new VirtualNetwork(this.world)
     this.network.weather.splitRate = 0
     this.network.weather.latencyMaxMs = settings.latencyMs
-    this.servers = [...settings.members.membership.members.keys()].map((id) => new Server(this, id))
+    this.servers = [...settings.members.membership.members.keys()].map((id) => new ConsensusServer(this, id))
     for (const { id, machine, disk } of this.servers) {
       this.network.addMachine(machine)
       this.ledger.mounted(id, disk)
@@ -72,8 +72,8 @@ export class Ensemble implements ScheduleContext {
   }
 
   /** The running leader of the latest epoch. */
-  get leader(): Server | null {
-    let newest: Server | null = null
+  get leader(): ConsensusServer | null {
+    let newest: ConsensusServer | null = null
     for (const server of this.servers)
       if (server.acceptsWrites && server.disk.currentEpoch > (newest?.disk.currentEpoch ?? 0)) newest = server
     return newest
@@ -126,7 +126,7 @@ export class Ensemble implements ScheduleContext {
       this.world.after(random.next() * 2 * settings.chunkMs, () => this.write())
   }
 
-  happened(event: EventName, server: Server): void {
+  happened(event: ConsensusEventName, server: ConsensusServer): void {
     const { disk } = server
     this.reached.add(event)
     this.replacement?.memberActs(server)
@@ -151,7 +151,7 @@ export class Ensemble implements ScheduleContext {
    * Tells a member with a replaced disk that all voters follow a leader whose epoch is outdated. Real votes can say so in several
    * ways, each of which needs too many steps for a random schedule.
    */
-  private mislead(server: Server): void {
+  private mislead(server: ConsensusServer): void {
     const newest = Math.max(...this.servers.map(({ disk }) => disk.acceptedEpoch))
     const stale = this.servers.find(
       ({ member, disk }) => member?.leading && disk.last !== EMPTY_HISTORY && disk.acceptedEpoch < newest,
@@ -166,7 +166,7 @@ export class Ensemble implements ScheduleContext {
     })
   }
 
-  private checkVotes(winner: Server): void {
+  private checkVotes(winner: ConsensusServer): void {
     check(winner.committed.weightOf(winner.id) > 0, 'election', 'a server without weight must not win')
     const isEmpty = winner.disk.currentEpoch === 0 && winner.disk.last === EMPTY_HISTORY && !winner.disk.isApproved
     check(!isEmpty || !winner.disk.isEmptied, 'new disk', 'a server that knows that its data are gone must not win')
@@ -188,27 +188,27 @@ export class Ensemble implements ScheduleContext {
   }
 }
 
-export class Server implements MemberMachine {
+export class ConsensusServer implements MemberMachine {
   readonly id: number
   machine: Machine
   readonly logger: Logger
-  disk: Disk = new Disk()
+  disk: ModelDisk = new ModelDisk()
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   diskBusyUntilMs = 0
-  syncFailure: SyncFailure | null = null
-  member: Member | null = null
+  syncFailure: LearnerSyncFailureMode | null = null
+  member: SimulatedMemberProcess | null = null
   startedAtMs = 0
   /** When the server first served with its present disk. */
   servedAtMs: number = Number.POSITIVE_INFINITY
-  private readonly ensemble: Ensemble
-  private onEvent: (event: EventName) => void
+  private readonly ensemble: ConsensusEnsemble
+  private onEvent: (event: ConsensusEventName) => void
 
-  constructor(ensemble: Ensemble, id: number) {
+  constructor(ensemble: ConsensusEnsemble, id: number) {
     const { trace, settings } = ensemble
     this.ensemble = ensemble
     this.id = id
-    this.machine = new Machine(ensemble.world, addressOf(id), addressOf(id))
+    this.machine = new Machine(ensemble.world, hostNameOfServer(id), hostNameOfServer(id))
     const log = (text: string): void => trace?.(`${id}   ${text}`)
     this.logger = trace === null ? silentLogger : { ...silentLogger, info: log, warn: log }
     this.committed = settings.members
@@ -221,7 +221,7 @@ export class Server implements MemberMachine {
   }
 
   /** Schedules an action on the server's event loop. Does nothing if the server is down. */
-  act(action: (member: Member) => void): void {
+  act(action: (member: SimulatedMemberProcess) => void): void {
     const { member } = this
     if (member !== null) this.machine.after(0, () => action(member))
   }
@@ -233,7 +233,7 @@ export class Server implements MemberMachine {
       if (machine.isUp || (ensemble.replacement?.successor === this && !ensemble.replacement.isListed)) return
       machine.boot()
       this.startedAtMs = ensemble.world.nowMs
-      this.member = new Member(this, ensemble, {
+      this.member = new SimulatedMemberProcess(this, ensemble, {
         clock: machineClock(machine),
         timers: machineTimers(machine),
         random: machineRandom(machine),
@@ -252,11 +252,11 @@ export class Server implements MemberMachine {
 
   exit(): never {
     this.crash()
-    this.ensemble.world.after(this.ensemble.random.below(RESTART_MS), () => this.start())
+    this.ensemble.world.after(this.ensemble.random.below(RESTART_DELAY_MS_MAX), () => this.start())
     throw KILLED
   }
 
-  mount(disk: Disk): void {
+  mount(disk: ModelDisk): void {
     this.crash()
     this.disk = disk
     this.servedAtMs = Number.POSITIVE_INFINITY
@@ -264,17 +264,17 @@ export class Server implements MemberMachine {
   }
 
   /** Moves this server to a new machine. Returns the old one with its files, which is no member of the ensemble. */
-  leaveMachine(address: string, onEvent: (event: EventName) => void): Server {
+  leaveMachine(address: string, onEvent: (event: ConsensusEventName) => void): ConsensusServer {
     const { ensemble, machine, disk, committed, lastSeen } = this
     this.crash()
     this.machine = new Machine(ensemble.world, address, address)
     ensemble.network.addMachine(this.machine)
-    const old = Object.assign(new Server(ensemble, this.id), { machine, disk, committed, lastSeen })
+    const old = Object.assign(new ConsensusServer(ensemble, this.id), { machine, disk, committed, lastSeen })
     old.onEvent = onEvent
     return old
   }
 
-  recordEvent(event: EventName): void {
+  recordEvent(event: ConsensusEventName): void {
     this.onEvent(event)
     if (!this.machine.isUp) throw KILLED
   }

@@ -1,26 +1,26 @@
 // Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A random series of faults rarely hits this
 // case, and the ensemble may take minutes to recover from one.
 
-import type { Ensemble, Server } from './ensemble.ts'
+import type { ConsensusEnsemble, ConsensusServer } from './ensemble.ts'
 import { expectCommit, fastCommitLimitMs, LIVENESS_TIMEOUT_MS } from './healing-phase.ts'
-import { type Feature, QUORUM_PORT } from './settings.ts'
-import type { EventName } from './shared-context.ts'
+import type { ConsensusEventName } from './schedule-context.ts'
+import { QUORUM_PORT, type ScheduleFeature } from './settings.ts'
 
 /** Features that rule out fault pairs, because with them a majority of the initial voters need not be a quorum. */
-const EXCLUDED: readonly Feature[] = ['groups', 'reconfiguration', 'replacement']
+const EXCLUDED: readonly ScheduleFeature[] = ['groups', 'reconfiguration', 'replacement']
 const SETTLE_MS = 5000
 
 /** `follower` is one of `followers`. Without `follower` or `leader`, the running voters are a bare quorum. */
 interface Targets {
-  readonly ensemble: Ensemble
-  readonly leader: Server
-  readonly follower: Server
-  readonly followers: readonly Server[]
+  readonly ensemble: ConsensusEnsemble
+  readonly leader: ConsensusServer
+  readonly follower: ConsensusServer
+  readonly followers: readonly ConsensusServer[]
 }
 
 const PAIRS = [resetAfterMissedRound, restartUnderMuteLeader, isolateLeaderOfCopiedDisk]
 
-export function injectFaultPair(ensemble: Ensemble): void {
+export function injectFaultPair(ensemble: ConsensusEnsemble): void {
   const { random, servers, settings, leader, ledger } = ensemble
   const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
   if (leader === null || followers.length < 2 || ledger.isVoid || settings.config.quorum.leaderSilenceLimitMs === 0) return
@@ -70,7 +70,7 @@ function restartUnderMuteLeader({ ensemble, leader, follower }: Targets): void {
  * that one.
  */
 function isolateLeaderOfCopiedDisk({ ensemble, leader, follower, followers }: Targets): void {
-  const setLinks = (change: 'cut' | 'mend', others: readonly Server[]): void => {
+  const setLinks = (change: 'cut' | 'mend', others: readonly ConsensusServer[]): void => {
     for (const { machine } of others) {
       ensemble.network[change](leader.machine.address, machine.address)
       ensemble.network[change](machine.address, leader.machine.address)
@@ -85,7 +85,7 @@ function isolateLeaderOfCopiedDisk({ ensemble, leader, follower, followers }: Ta
   setLinks('mend', intact)
 }
 
-function runUntil(ensemble: Ensemble, event: EventName, subject?: Server, act?: () => void): void {
+function runUntil(ensemble: ConsensusEnsemble, event: ConsensusEventName, subject?: ConsensusServer, act?: () => void): void {
   let hasHappened = false
   ensemble.onEvent = (name, server) => {
     if (hasHappened || name !== event || server !== (subject ?? server)) return

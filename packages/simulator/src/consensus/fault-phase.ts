@@ -1,36 +1,38 @@
 // The fault phase of a schedule, as a series of steps. Each waits for an event or a deadline, and then injects a fault. A fault lasts until
 // about a deadline, or for some steps, so that it spans whatever the ensemble does in between.
 
-import type { Ensemble, Server } from './ensemble.ts'
-import { FAULTS } from './faults.ts'
-import type { Disk } from './history.ts'
+import type { ConsensusEnsemble, ConsensusServer } from './ensemble.ts'
+import { FAULT_INJECTORS } from './faults.ts'
+import { type ConsensusEventName, FAILOVER_STEP_EVENTS } from './schedule-context.ts'
 import { DISK_FAULTS, type FaultName } from './settings.ts'
-import { type EventName, JOIN_EVENTS } from './shared-context.ts'
+import type { ModelDisk } from './storage-model.ts'
 
 /** How long a fault lasts. The caller ends an `open` one. */
 type Span = 'moment' | 'deadline' | 'steps' | 'open'
 
 const SPANS: readonly Span[] = ['moment', 'moment', 'deadline', 'steps', 'steps']
 
-interface Lasting {
+interface ActiveFault {
   readonly name: FaultName
-  readonly server: Server
+  readonly server: ConsensusServer
   readonly undo: () => void
   readonly lastStep: number
 }
 
 export class FaultPhase {
-  private readonly ensemble: Ensemble
-  private readonly lasting = new Set<Lasting>()
-  private readonly backups: Disk[] = []
-  private readonly events: readonly EventName[]
+  private readonly ensemble: ConsensusEnsemble
+  private readonly lasting = new Set<ActiveFault>()
+  private readonly backups: ModelDisk[] = []
+  private readonly events: readonly ConsensusEventName[]
   private step = 0
   private isOver = false
 
-  constructor(ensemble: Ensemble) {
+  constructor(ensemble: ConsensusEnsemble) {
     const { random, settings } = ensemble
-    const changes: EventName[] = settings.features.has('reconfiguration') ? ['learns of a change', 'activates a change'] : []
-    const all = [...JOIN_EVENTS, ...changes, ...changes]
+    const changes: ConsensusEventName[] = settings.features.has('reconfiguration')
+      ? ['learns of a change', 'activates a change']
+      : []
+    const all = [...FAILOVER_STEP_EVENTS, ...changes, ...changes]
     this.ensemble = ensemble
     this.events = Array.from({ length: random.between(1, 4) }, () => random.pick(all))
   }
@@ -53,17 +55,17 @@ export class FaultPhase {
   }
 
   /** Ends the faults of these servers. The others stay. */
-  heal(servers: readonly Server[]): void {
+  heal(servers: readonly ConsensusServer[]): void {
     for (const fault of this.lasting) if (servers.includes(fault.server)) this.end(fault)
   }
 
   /** Partially partitions some of these servers. They can then win an election, but perhaps not lead. */
-  cutOff(servers: readonly Server[]): void {
+  cutOff(servers: readonly ConsensusServer[]): void {
     for (const server of servers) if (this.ensemble.random.isLikely(0.3)) this.inflict('cut', server, 'open')
   }
 
   /** Injects momentary faults into these servers: one now, and perhaps one during the recovery. */
-  jolt(servers: readonly Server[]): void {
+  jolt(servers: readonly ConsensusServer[]): void {
     const { ensemble, backups } = this
     const { random } = ensemble
     const strike = (): void => {
@@ -71,10 +73,10 @@ export class FaultPhase {
       const server = random.pick(servers)
       const other = random.pick(servers.filter((each) => each !== server))
       ensemble.trace?.(`FAULT ${name} of ${server.id} (and ${other.id}), for an instant`)
-      FAULTS[name]({ ensemble, server, other, backups })?.()
+      FAULT_INJECTORS[name]({ ensemble, server, other, backups })?.()
     }
     strike()
-    if (random.isLikely(0.5)) this.at(random.pick(JOIN_EVENTS), 500, strike)
+    if (random.isLikely(0.5)) this.at(random.pick(FAILOVER_STEP_EVENTS), 500, strike)
   }
 
   private takeStep(): void {
@@ -96,7 +98,7 @@ export class FaultPhase {
   }
 
   /** Disturbs the ensemble so that the event can occur. An idle ensemble has no events. */
-  private provoke(event: EventName): void {
+  private provoke(event: ConsensusEventName): void {
     const { leader } = this.ensemble
     if (leader === null) return
     if (event.endsWith('a change')) this.inflict('reconfiguration', leader)
@@ -104,18 +106,18 @@ export class FaultPhase {
     else leader.act((member) => member.end('the schedule needs an election'))
   }
 
-  private strikeAt(event: EventName, limitMs: number = this.timeoutMs()): void {
+  private strikeAt(event: ConsensusEventName, limitMs: number = this.timeoutMs()): void {
     const { random, servers } = this.ensemble
     // If the event does not occur, heal one server, because the faults so far may have left no quorum.
     if (!this.at(event, limitMs, (subject) => this.strike(subject))) this.heal([random.pick(servers)])
   }
 
   /** Calls `act` during the next `event`, or just after it. Returns false if none occurs within `limitMs`. */
-  private at(event: EventName, limitMs: number, act: (subject: Server | null) => void): boolean {
+  private at(event: ConsensusEventName, limitMs: number, act: (subject: ConsensusServer | null) => void): boolean {
     const { ensemble } = this
     const { random, settings } = ensemble
     const isLate = random.isLikely(0.3)
-    let subject: Server | null = null
+    let subject: ConsensusServer | null = null
     ensemble.onEvent = (name, server) => {
       if (name !== event || subject !== null) return
       subject = server
@@ -131,7 +133,7 @@ export class FaultPhase {
     return hasHappened
   }
 
-  private strike(subject: Server | null): void {
+  private strike(subject: ConsensusServer | null): void {
     const { random, servers, settings } = this.ensemble
     this.inflict(random.pick(settings.faults), subject !== null && random.isLikely(0.5) ? subject : random.pick(servers))
     if (random.isLikely(0.2)) this.strike(null)
@@ -147,7 +149,7 @@ export class FaultPhase {
     const { random, settings } = ensemble
     let staying = ensemble.servers.filter(({ id }) => settings.members.voters.has(id))
     const count = (staying.length - 1) >> 1
-    const takeOut = (subject: Server | null): Lasting[] =>
+    const takeOut = (subject: ConsensusServer | null): ActiveFault[] =>
       Array.from({ length: count }).flatMap(() => {
         const involved = staying.filter((server) => server === subject || server.member?.leading)
         const leaving = random.pick(involved.length > 0 && random.isLikely(0.8) ? involved : staying)
@@ -157,14 +159,14 @@ export class FaultPhase {
           for (const { machine } of staying) ensemble.network.reset(leaving.machine.address, machine.address)
         return fault ?? []
       })
-    let first: Lasting[] = []
+    let first: ActiveFault[] = []
     const event = random.pick(this.events)
     this.provoke(event)
-    const freeze = (subject: Server | null): void => {
+    const freeze = (subject: ConsensusServer | null): void => {
       first = takeOut(subject)
     }
     if (!this.at(event, this.timeoutMs(), freeze)) return
-    this.at(random.pick(['serves', 'serves', random.pick(JOIN_EVENTS)]), this.timeoutMs(), () => ensemble.burst())
+    this.at(random.pick(['serves', 'serves', random.pick(FAILOVER_STEP_EVENTS)]), this.timeoutMs(), () => ensemble.burst())
     ensemble.run(this.momentMs())
     const second = takeOut(null)
     const ofDisks = DISK_FAULTS.filter((name) => settings.features.has(name))
@@ -175,12 +177,12 @@ export class FaultPhase {
     ensemble.run(this.timeoutMs(), () => ensemble.ledger.doubtful.size === 0)
   }
 
-  private inflict(name: FaultName, server: Server, span: Span = this.ensemble.random.pick(SPANS)): Lasting | null {
+  private inflict(name: FaultName, server: ConsensusServer, span: Span = this.ensemble.random.pick(SPANS)): ActiveFault | null {
     const { ensemble, backups } = this
     const { random } = ensemble
     const other = random.pick(ensemble.servers.filter((each) => each !== server))
     ensemble.trace?.(`FAULT ${name} of ${server.id} (and ${other.id})`)
-    const undo = FAULTS[name]({ ensemble, server, other, backups })
+    const undo = FAULT_INJECTORS[name]({ ensemble, server, other, backups })
     if (undo === null) return null
     const fault = { name, server, undo, lastStep: span === 'steps' ? this.step + random.pick([1, 1, 2, 3]) : -1 }
     this.lasting.add(fault)
@@ -189,13 +191,13 @@ export class FaultPhase {
     return fault
   }
 
-  private endAfter(delayMs: number, fault: Lasting): void {
+  private endAfter(delayMs: number, fault: ActiveFault): void {
     this.ensemble.world.after(delayMs, () => {
       if (!this.isOver) this.end(fault)
     })
   }
 
-  private end(fault: Lasting): void {
+  private end(fault: ActiveFault): void {
     if (!this.lasting.delete(fault)) return
     this.ensemble.trace?.(`END of the ${fault.name} of ${fault.server.id}`)
     fault.undo()

@@ -3,30 +3,30 @@
 import type { QuorumVerifier } from '@tskeeper/core'
 import { epochStart } from '@tskeeper/protocol/basics'
 import { isQuorumOf } from '../invariants/quorum.ts'
-import type { Ensemble, Server } from './ensemble.ts'
-import { Disk } from './history.ts'
+import type { ConsensusEnsemble, ConsensusServer } from './ensemble.ts'
 import { MachineReplacement } from './machine-replacement.ts'
-import { ELECTION_PORT, type FaultName, membersOf, QUORUM_PORT } from './settings.ts'
+import { ELECTION_PORT, type FaultName, QUORUM_PORT, quorumVerifierFromIds } from './settings.ts'
+import { ModelDisk } from './storage-model.ts'
 
 export type UndoFault = (() => void) | null
 
-export interface InjectFault {
-  readonly ensemble: Ensemble
-  readonly server: Server
+export interface FaultTargets {
+  readonly ensemble: ConsensusEnsemble
+  readonly server: ConsensusServer
   /** Another server, for faults between two. */
-  readonly other: Server
+  readonly other: ConsensusServer
   /** Copies of the members' disks from earlier moments. */
-  readonly backups: readonly Disk[]
+  readonly backups: readonly ModelDisk[]
 }
 
-export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFault>> = {
+export const FAULT_INJECTORS: Readonly<Record<FaultName, (strike: FaultTargets) => UndoFault>> = {
   crash({ server }) {
     server.crash()
     return () => server.start()
   },
   // A crash in which the peers get no TCP reset.
   'power-cut'(strike) {
-    const mend = FAULTS.isolation(strike)
+    const mend = FAULT_INJECTORS.isolation(strike)
     strike.server.crash()
     return () => {
       mend?.()
@@ -86,7 +86,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     ensemble.leader?.act(({ leading }) => {
       if (!leading?.acceptsWrites || voters.length === 0 || ensemble.isQuorumChosen) return
       const { leader } = leading
-      const next = membersOf(voters, observers, [`version=${(leader.lastProposed + 1).toString(16)}`])
+      const next = quorumVerifierFromIds(voters, observers, [`version=${(leader.lastProposed + 1).toString(16)}`])
       if (leader.lastSeen.version !== leader.committed.version || !leader.isQuorumSynced(next)) return
       if (!isDiskLossTolerated(ensemble.ledger.doubtful, [next])) return
       ensemble.trace?.(`the next voters are ${voters.join()}, the observers ${observers.join() || 'none'}`)
@@ -120,7 +120,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
       ensemble.replacement = new MachineReplacement(ensemble, server)
     return null
   },
-  'lost-disk': (strike) => replaceDisk(strike, new Disk()),
+  'lost-disk': (strike) => replaceDisk(strike, new ModelDisk()),
   // Mounts a copy of another member's disk. Old copies of a server's own disk are undetectable, and outside the guarantees.
   'copied-disk'(strike) {
     const copies = strike.backups.filter(({ ownerId }) => ownerId !== null && ownerId !== strike.server.id)
@@ -136,7 +136,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     const isExact = random.isLikely(0.6)
     disk.loseLog(count, isExact ? 0 : random.below(count), isExact)
     // Any number of disks may be incomplete, if each knows exactly what it has lost.
-    const isKnown = ({ id, disk: { loss, ownerId } }: Server): boolean =>
+    const isKnown = ({ id, disk: { loss, ownerId } }: ConsensusServer): boolean =>
       !ledger.doubtful.has(id) || (loss?.claim?.isExact === true && ownerId === id)
     return replaceDisk(strike, disk, isExact && ensemble.replacement === null && servers.every(isKnown))
   },
@@ -147,7 +147,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
   },
   'foreign-disk'(strike) {
     const { random, transactions, settings, ledger } = strike.ensemble
-    const disk = new Disk()
+    const disk = new ModelDisk()
     disk.currentEpoch = random.between(1, strike.server.disk.acceptedEpoch + 3)
     disk.acceptedEpoch = disk.currentEpoch + random.pick([0, 0, 3])
     disk.clusterId = 1 + random.next32()
@@ -161,13 +161,13 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
 }
 
 /** Cuts the links between `server` and `others`, in one direction or both. */
-function cut({ network, random }: Ensemble, server: Server, others: readonly Server[]): UndoFault {
-  const way = random.pick(['out', 'in', 'both', 'both'])
+function cut({ network, random }: ConsensusEnsemble, server: ConsensusServer, others: readonly ConsensusServer[]): UndoFault {
+  const direction = random.pick(['out', 'in', 'both', 'both'])
   const own = server.machine.address
   const pairs: [string, string][] = []
   for (const { machine } of others) {
-    if (way !== 'in') pairs.push([own, machine.address])
-    if (way !== 'out') pairs.push([machine.address, own])
+    if (direction !== 'in') pairs.push([own, machine.address])
+    if (direction !== 'out') pairs.push([machine.address, own])
   }
   for (const pair of pairs) network.cut(...pair)
   return () => {
@@ -180,7 +180,7 @@ export function isDiskLossTolerated(lost: ReadonlySet<number>, quorums: readonly
   return quorums.every(({ membership, voters }) => isQuorumOf(membership, new Set([...voters].filter((id) => !lost.has(id)))))
 }
 
-function replaceDisk({ ensemble, server }: InjectFault, disk: Disk, isHarmless = false): UndoFault {
+function replaceDisk({ ensemble, server }: FaultTargets, disk: ModelDisk, isHarmless = false): UndoFault {
   const { ledger, settings } = ensemble
   if (!isHarmless && !isDiskLossTolerated(new Set([...ledger.doubtful, server.id]), ensemble.quorums)) {
     if (!settings.features.has('disaster')) return null

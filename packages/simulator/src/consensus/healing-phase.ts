@@ -1,27 +1,27 @@
 // The end of a schedule. First a quorum becomes healthy while the faults of all other servers stay, and it must commit a write, also
 // quickly after one more short fault. Then all faults end, and every member must serve the same history.
 
-import { type Ensemble, RESTART_MS, type Server } from './ensemble.ts'
+import { type ConsensusEnsemble, type ConsensusServer, RESTART_DELAY_MS_MAX } from './ensemble.ts'
 import type { FaultPhase } from './fault-phase.ts'
 import { isDiskLossTolerated } from './faults.ts'
-import { Disk, historyContains, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
-import type { Settings } from './settings.ts'
+import type { ScheduleSettings } from './settings.ts'
+import { historyContains, ModelDisk, type Transaction } from './storage-model.ts'
 
 /** The time limit of the guarantee "quick elections". */
 const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
 export const LIVENESS_TIMEOUT_MS = 120_000
 
-export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
+export function healQuorum(ensemble: ConsensusEnsemble, faultPhase: FaultPhase): void {
   const { servers, network, settings, ledger } = ensemble
   const healthy = drawQuorum(ensemble)
   if (healthy === null) return
   ensemble.isQuorumChosen = true
   ensemble.trace?.(`HEALTHY are ${healthy.map(({ id }) => id).join()}`)
-  storm.heal(healthy)
+  faultPhase.heal(healthy)
   const needsApproval = healthy.some(({ id }) => ledger.doubtful.has(id))
-  storm.cutOff(servers.filter((server) => !healthy.includes(server)))
+  faultPhase.cutOff(servers.filter((server) => !healthy.includes(server)))
   const crashShare = ensemble.random.pick([0, 0.5, 1])
   // Without early failover, the voters do not agree to exclude a winner that votes but cannot lead.
   const hasEarlyFailover = settings.config.quorum.leaderSilenceLimitMs > 0
@@ -44,19 +44,19 @@ export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
   // A member whose disk does not count towards a quorum can elect a rival, which then waits until the leader notices its silent links.
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
-  storm.jolt(healthy)
+  faultPhase.jolt(healthy)
   const limitMs = fastCommitLimitMs(settings) + (hasDoubtful ? minSessionTimeoutMs / 2 : 0)
   // A link may be silent for `initLimit` during a synchronisation.
-  const isSyncingLearner = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
+  const isSyncingLearner = ({ member }: ConsensusServer): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
   expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isSyncingLearner) ? initLimit * tickTimeMs : 0))
 }
 
-export function fastCommitLimitMs({ syncMs, chunkMs }: Settings): number {
+export function fastCommitLimitMs({ syncMs, chunkMs }: ScheduleSettings): number {
   return QUICK_MS + 20 * (syncMs + chunkMs)
 }
 
 /** Fails unless a write commits within `limitMs`. At that point, `moreMs` may grant extra time. */
-export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
+export function expectCommit(ensemble: ConsensusEnsemble, limitMs: number, moreMs = (): number => 0): void {
   const commitsWithin = (ms: number): boolean =>
     runWithWrites(ensemble, ms, (write) => historyContains(ensemble.ledger.committed, write))
   check(
@@ -70,8 +70,8 @@ export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): n
  * Picks a small set of servers that is a quorum in every configuration; null if every quorum is allowed to wait. It includes new disks only
  * if an operator may approve them.
  */
-function drawQuorum({ servers, ledger, quorums, random, settings: { features } }: Ensemble): Server[] | null {
-  const isQuorum = (some: readonly Server[]): boolean =>
+function drawQuorum({ servers, ledger, quorums, random, settings: { features } }: ConsensusEnsemble): ConsensusServer[] | null {
+  const isQuorum = (some: readonly ConsensusServer[]): boolean =>
     quorums.every((quorum) => ledger.isQuorum(quorum, new Set(some.map(({ id }) => id))))
   const mayApprove = features.has('disaster') && !features.has('foreign-disk')
   let chosen = servers.filter(({ id }) => mayApprove || !ledger.doubtful.has(id))
@@ -84,10 +84,10 @@ function drawQuorum({ servers, ledger, quorums, random, settings: { features } }
   return chosen
 }
 
-export function healAll(ensemble: Ensemble, storm: FaultPhase): void {
+export function healAllServers(ensemble: ConsensusEnsemble, faultPhase: FaultPhase): void {
   const { servers, ledger, settings } = ensemble
   ensemble.trace?.('HEALTHY are all')
-  storm.heal(servers)
+  faultPhase.heal(servers)
   for (const server of servers) server.start()
   const isEverywhere = (write: Transaction): boolean => {
     const members = ensemble.leader?.committed.membership.members
@@ -112,7 +112,7 @@ export function healAll(ensemble: Ensemble, storm: FaultPhase): void {
  * In a healthy ensemble, so many followers cannot finish synchronising that the quorum needs all other voters. One of these gets an empty
  * disk, earlier or later. All voters are linked and can store an epoch, so they must commit.
  */
-export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
+export function replaceDiskWhileFollowerStuck(ensemble: ConsensusEnsemble): void {
   const { random, servers, settings, leader, ledger } = ensemble
   const { initLimit, tickTimeMs } = settings.config
   const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
@@ -127,7 +127,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
   }
   // Commit a write that the stuck followers miss, so that none of them can become the leader.
   expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
-  const steps = [() => emptied.mount(new Disk()), () => emptied.start()]
+  const steps = [() => emptied.mount(new ModelDisk()), () => emptied.start()]
   for (const server of stuck) steps.splice(random.between(0, steps.length), 0, () => server.start())
   for (const step of steps) {
     ensemble.run(random.next() * random.pick([0, 300, 5000, 2 * initLimit * tickTimeMs]))
@@ -142,28 +142,28 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
   }
   // A hung synchronisation that began before the empty disk connected ends only at `initLimit`, and the disk may miss one election.
   const hungMs = failure === 'hangs' ? 2 * (initLimit + 1) * tickTimeMs : 0
-  expectCommit(ensemble, 2 * (QUICK_MS + RESTART_MS) + hungMs)
+  expectCommit(ensemble, 2 * (QUICK_MS + RESTART_DELAY_MS_MAX) + hungMs)
 }
 
 /** Whether the intact disks form no quorum, and none of them has all the transactions that the incomplete disks have lost. */
-function isLossFinal({ servers, ledger, quorums }: Ensemble): boolean {
+function isLossFinal({ servers, ledger, quorums }: ConsensusEnsemble): boolean {
   const claims = servers.flatMap(({ disk }) => (disk.isApproved ? [] : (disk.loss?.claim ?? [])))
   if (claims.length === 0 || ledger.isVoid) return claims.length > 0
-  const hasAll = ({ id, disk: { loss, currentEpoch, last } }: Server): boolean =>
+  const hasAll = ({ id, disk: { loss, currentEpoch, last } }: ConsensusServer): boolean =>
     loss === null &&
     quorums.every((quorum) => quorum.voters.has(id) && quorum.weightOf(id) > 0) &&
     claims.every(({ epoch, zxid }) => (currentEpoch - epoch || last.zxid - zxid) >= 0)
   return !isDiskLossTolerated(ledger.doubtful, quorums) && !servers.some(hasAll)
 }
 
-function acceptLosses({ servers, ledger, trace }: Ensemble): void {
+function acceptLosses({ servers, ledger, trace }: ConsensusEnsemble): void {
   trace?.('OPERATOR accepts the losses')
   ledger.isVoid = true
   for (const { disk } of servers) if (disk.loss !== null) disk.isApproved = true
 }
 
 /** Forces a new epoch if an observer has accepted a later one than the leader's. A known limit: leaders do that only for voters. */
-function releaseObservers({ leader, servers }: Ensemble): void {
+function releaseObservers({ leader, servers }: ConsensusEnsemble): void {
   if (leader === null) return
   const promised = Math.max(
     ...servers.filter(({ id }) => leader.committed.observers.has(id)).map(({ disk }) => disk.acceptedEpoch),
@@ -178,7 +178,7 @@ function releaseObservers({ leader, servers }: Ensemble): void {
  * Does what the manual asks of an operator: empties the disks with diverged logs or another cluster's data, and accepts the loss if no data
  * is left.
  */
-function keepOneHistory(ensemble: Ensemble): void {
+function keepOneHistory(ensemble: ConsensusEnsemble): void {
   const { servers, ledger, random } = ensemble
   const { committed } = servers.reduce((best, server) => (server.committed.version > best.committed.version ? server : best))
   const suspects = servers.filter(({ id }) => ledger.isVoid || ledger.doubtful.has(id))
@@ -187,7 +187,7 @@ function keepOneHistory(ensemble: Ensemble): void {
     return mayLead && disk.currentEpoch > 0 && (ledger.isVoid || !ledger.doubtful.has(id))
   })
   if (candidates.length === 0 && !ledger.isVoid) return
-  const kept = ensemble.leader?.disk ?? (candidates.length > 0 ? random.pick(candidates).disk : new Disk())
+  const kept = ensemble.leader?.disk ?? (candidates.length > 0 ? random.pick(candidates).disk : new ModelDisk())
   for (const server of suspects) {
     const { clusterId, currentEpoch, last } = server.disk
     const isSame =
@@ -195,7 +195,7 @@ function keepOneHistory(ensemble: Ensemble): void {
     const isBound = ensemble.leader !== null && server.disk.acceptedEpoch > kept.acceptedEpoch
     if (!isSame || isBound || server.member?.isOutvoted === true) {
       ensemble.trace?.(`OPERATOR empties the disk of ${server.id}`)
-      server.mount(new Disk())
+      server.mount(new ModelDisk())
       server.start()
     }
     if (candidates.length === 0) server.disk.isApproved = true
@@ -203,7 +203,7 @@ function keepOneHistory(ensemble: Ensemble): void {
 }
 
 /** Gives each leader one new write, until `isDone` for one of these writes. */
-function runWithWrites(ensemble: Ensemble, limitMs: number, isDone: (write: Transaction) => boolean): boolean {
+function runWithWrites(ensemble: ConsensusEnsemble, limitMs: number, isDone: (write: Transaction) => boolean): boolean {
   const writes = new Map<object, Transaction>()
   for (let passedMs = 0; passedMs < limitMs; passedMs += 50) {
     for (const server of ensemble.servers)

@@ -15,12 +15,12 @@ import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
 import { HeartbeatTimer, LookingVoterTracker } from '@tskeeper/server/internals'
-import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './safety-checker.ts'
-import { addressOf, QUORUM_PORT } from './settings.ts'
-import type { RoleHost } from './shared-context.ts'
+import type { RoleHost } from './schedule-context.ts'
+import { hostNameOfServer, QUORUM_PORT } from './settings.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
+import { EMPTY_HISTORY, encodeToBytes, historyContains, type Transaction } from './storage-model.ts'
 
 const ABILITIES = { isAnnounced: true, hasLeases: true }
 
@@ -133,7 +133,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
 
   start(): void {
     const { host } = this
-    const options = { host: addressOf(host.id), port: QUORUM_PORT, backlog: -1, keepAlive: false }
+    const options = { host: hostNameOfServer(host.id), port: QUORUM_PORT, backlog: -1, keepAlive: false }
     this.listener = host.runtime.network.listen(
       options,
       (connection) => this.accept(connection),
@@ -282,7 +282,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     wire.send(
       QuorumPacketType.upToDate,
       -1,
-      encode((out) => out.writeNumber(this.localHistory.id)),
+      encodeToBytes((out) => out.writeNumber(this.localHistory.id)),
     )
     this.fastHeartbeats.learnerJoins()
   }
@@ -324,7 +324,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     const { bytes } = this.commitNext()
     this.host.membership.activate(config, designatedLeader, zxid)
-    const named = encode((out) => out.writeNumber(designatedLeader))
+    const named = encodeToBytes((out) => out.writeNumber(designatedLeader))
     for (const wire of this.leader.forwarding) wire.send(QuorumPacketType.commitAndActivate, zxid, named)
     for (const wire of this.leader.observing)
       wire.send(QuorumPacketType.informAndActivate, zxid, Uint8Array.of(...named, ...bytes))

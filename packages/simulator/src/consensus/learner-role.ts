@@ -18,10 +18,10 @@ import {
 } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
 import { HeartbeatTimer, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
-import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
-import type { RoleHost } from './shared-context.ts'
+import type { RoleHost } from './schedule-context.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
+import { EMPTY_HISTORY, encodeToBytes, historyContains, type Transaction } from './storage-model.ts'
 
 export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   readonly configs: ProposedConfigs
@@ -154,7 +154,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     const { id, membership } = this.host
-    const bytes = encode((out) => {
+    const bytes = encodeToBytes((out) => {
       writeLearnerInfo(out, { serverId: id, protocolVersion: 0x10000, configVersion: membership.committed.version })
       writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, hasLeases: true, hasAdoptedEpoch })
     })
@@ -196,7 +196,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
       wantsReplacement: hasRefusedTruncation(this.joining, refusedTruncation),
     })
     const info = { historyId: disk.clusterId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
-    const bytes = encode((out) => {
+    const bytes = encodeToBytes((out) => {
       out.writeInt(promise.currentEpoch)
       writeHistoryFacts(out, { ...promise, ...info, agreement })
     })

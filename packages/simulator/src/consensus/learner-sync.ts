@@ -1,8 +1,8 @@
 import { type Leader, type LearnerHistory, LearnerSync, type LearnerSyncKind, type LearnerSyncSink } from '@tskeeper/core'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
-import { EMPTY_HISTORY, encode, type Transaction } from './history.ts'
-import type { RoleHost } from './shared-context.ts'
+import type { RoleHost } from './schedule-context.ts'
 import type { SimulatedLink } from './simulated-link.ts'
+import { EMPTY_HISTORY, encodeToBytes, type Transaction } from './storage-model.ts'
 
 /** Synchronises one learner in small steps, between which the leader commits, evicts and purges. */
 export class SimulatedLearnerSync implements LearnerSyncSink {
@@ -80,7 +80,7 @@ export class SimulatedLearnerSync implements LearnerSyncSink {
       wire.send(
         QuorumPacketType[kind],
         openingZxid,
-        typeof local === 'number' ? encode((out) => out.writeInt(local)) : EMPTY_HISTORY.bytes,
+        typeof local === 'number' ? encodeToBytes((out) => out.writeInt(local)) : EMPTY_HISTORY.bytes,
       )
     }
     host.recordEvent('begins to feed')

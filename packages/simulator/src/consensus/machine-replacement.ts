@@ -2,31 +2,31 @@
 
 import { makeQuorumVerifier, type Replacement } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
-import type { Ensemble, RunningReplacement, Server } from './ensemble.ts'
-import { Disk, EMPTY_HISTORY, historyContains, type Transaction } from './history.ts'
+import type { ConsensusEnsemble, ConsensusServer, MachineReplacementInProgress } from './ensemble.ts'
 import type { SimulatedLeaderRole } from './leader-role.ts'
+import type { ConsensusEventName } from './schedule-context.ts'
 import { ELECTION_PORT, QUORUM_PORT } from './settings.ts'
-import type { EventName } from './shared-context.ts'
+import { EMPTY_HISTORY, historyContains, ModelDisk, type Transaction } from './storage-model.ts'
 
 const POLL_MS = 50
 
-export class MachineReplacement implements RunningReplacement {
-  readonly successor: Server
+export class MachineReplacement implements MachineReplacementInProgress {
+  readonly successor: ConsensusServer
   isListed = false
-  private readonly old: Server
-  private readonly ensemble: Ensemble
+  private readonly old: ConsensusServer
+  private readonly ensemble: ConsensusEnsemble
   private readonly formerAddresses: readonly string[]
   /** The writes to the znode that records the replacement, oldest first. A failover may have dropped some. */
   private readonly records: (Replacement & { readonly transaction: Transaction })[] = []
   /** Whether a member has had the new member list without the replacement's znode, and so may have sent the list to the old machine. */
   private isListLeaked = false
 
-  constructor(ensemble: Ensemble, server: Server) {
+  constructor(ensemble: ConsensusEnsemble, server: ConsensusServer) {
     this.ensemble = ensemble
     this.successor = server
     this.formerAddresses = [addressText({ host: server.machine.address, port: ELECTION_PORT })]
     this.old = server.leaveMachine(`${server.machine.address}b`, (event) => this.oldMachineActs(event))
-    server.mount(new Disk())
+    server.mount(new ModelDisk())
     this.poll()
   }
 
@@ -35,13 +35,13 @@ export class MachineReplacement implements RunningReplacement {
     return found ?? { formerAddresses: [], zxid: 0 }
   }
 
-  memberActs(server: Server): void {
+  memberActs(server: ConsensusServer): void {
     const { member } = server
     if (member === null || server === this.successor || !this.hasNewList(server)) return
     this.isListLeaked ||= this.recordIn(member.replica.tree, this.successor.id).formerAddresses.length === 0
   }
 
-  private hasNewList({ committed }: Pick<Server, 'committed'>): boolean {
+  private hasNewList({ committed }: Pick<ConsensusServer, 'committed'>): boolean {
     return committed.member(this.successor.id)?.addresses[0]?.host === this.successor.machine.address
   }
 
@@ -73,7 +73,7 @@ export class MachineReplacement implements RunningReplacement {
       this.isListed = true
       successor.committed = makeQuorumVerifier({ ...membership, version: 0 })
       successor.lastSeen = successor.committed
-      successor.mount(Object.assign(new Disk(), { isEmptied: true }))
+      successor.mount(Object.assign(new ModelDisk(), { isEmptied: true }))
       successor.start()
       this.rebootOld()
     } else if (record.zxid === 0 && successor.member?.isServing && successor.member.replica.tree.zxid >= version) write(version)
@@ -89,7 +89,7 @@ export class MachineReplacement implements RunningReplacement {
     })
   }
 
-  private oldMachineActs(event: EventName): void {
+  private oldMachineActs(event: ConsensusEventName): void {
     const { ensemble, old } = this
     const { ledger } = ensemble
     ensemble.trace?.(`the old machine of ${old.id} ${event}`)

@@ -24,39 +24,39 @@ import {
   JoinStatusReporter,
   QuorumPortBindMonitor,
 } from '@tskeeper/server/internals'
-import { type Disk, historyContains, type Transaction } from './history.ts'
 import { SimulatedLeaderRole } from './leader-role.ts'
 import { SimulatedLearnerRole } from './learner-role.ts'
 import { Replica } from './replica.ts'
 import { check } from './safety-checker.ts'
-import { addressOf, ELECTION_PORT } from './settings.ts'
-import type { EventName, RoleHost, ScheduleContext, SyncFailure } from './shared-context.ts'
+import type { ConsensusEventName, LearnerSyncFailureMode, RoleHost, ScheduleContext } from './schedule-context.ts'
+import { ELECTION_PORT, hostNameOfServer } from './settings.ts'
+import { historyContains, type ModelDisk, type Transaction } from './storage-model.ts'
 
 const HUNG_POLL_MS = 500
 
 /** The state of a member that survives a restart of its process. */
 export interface MemberMachine {
   readonly id: number
-  readonly disk: Disk
+  readonly disk: ModelDisk
   readonly logger: Logger
   /** The committed configuration. It is stored apart from the data disk. */
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   /** The disk answers nothing until this time. */
   readonly diskBusyUntilMs: number
-  readonly syncFailure: SyncFailure | null
+  readonly syncFailure: LearnerSyncFailureMode | null
   /** Kills the process, and starts it again after a while. */
   exit(): never
-  recordEvent(event: EventName): void
+  recordEvent(event: ConsensusEventName): void
 }
 
-export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
+export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, MemberEffects {
   readonly id: number
   readonly shared: ScheduleContext
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly disk: Disk
+  readonly disk: ModelDisk
   readonly replica: Replica
   readonly membership: EnsembleMembership
   readonly election: ElectionService
@@ -183,7 +183,7 @@ export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
       bindAttemptsMax: 0,
       authentication: null,
       oracle: this.shared.settings.features.has('oracle') ? oracle : null,
-      formerAddresses: [{ host: addressOf(this.id), port: ELECTION_PORT }],
+      formerAddresses: [{ host: hostNameOfServer(this.id), port: ELECTION_PORT }],
       replacements: this.replacements,
     }
     return new ElectionService(this.id, this.configuration, this.lifecycle.vote, settings, this.runtime, this.logger, {
@@ -203,7 +203,7 @@ export class Member implements RoleHost, MemberRuntimeState, MemberEffects {
     })
   }
 
-  recordEvent(event: EventName): void {
+  recordEvent(event: ConsensusEventName): void {
     this.home.recordEvent(event)
   }
 

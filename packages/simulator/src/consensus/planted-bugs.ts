@@ -16,10 +16,10 @@ import {
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { Ensemble } from './ensemble.ts'
-import { Member } from './member.ts'
+import { ConsensusEnsemble } from './ensemble.ts'
+import { SimulatedMemberProcess } from './member.ts'
 import { SafetyChecker } from './safety-checker.ts'
-import { membersOf } from './settings.ts'
+import { quorumVerifierFromIds } from './settings.ts'
 
 /** Returns a function that removes the bug. */
 type Plant = () => () => void
@@ -43,7 +43,7 @@ const syncBeforeCommit = always(ReplacedDiskFence, 'promised')
  * Plants the bug and also disables commit-before-sync, which would mask it. Disabling that rule alone goes unnoticed without stale votes.
  */
 function unfenced(plant: Plant): Plant {
-  return together(plant, syncBeforeCommit, always(Ensemble, 'mislead'))
+  return together(plant, syncBeforeCommit, always(ConsensusEnsemble, 'mislead'))
 }
 
 function isMinorityQuorum({ voters }: QuorumVerifier, ids: ReadonlySet<number>): boolean {
@@ -52,7 +52,7 @@ function isMinorityQuorum({ voters }: QuorumVerifier, ids: ReadonlySet<number>):
 
 const miscountQuorums: Plant = () =>
   patchMethod(
-    membersOf([1, 2, 3], []).constructor,
+    quorumVerifierFromIds([1, 2, 3], []).constructor,
     'containsQuorum',
     () =>
       function (this: QuorumVerifier, ids: ReadonlySet<number>): boolean {
@@ -137,10 +137,10 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'new-disk-never-forgets': always(DiskVotingPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
     patchMethod(
-      Member,
+      SimulatedMemberProcess,
       'verdict',
       (originalMethod) =>
-        function (this: Member): DiskVerdict {
+        function (this: SimulatedMemberProcess): DiskVerdict {
           const verdict = originalMethod.call(this) as DiskVerdict
           if (verdict.kind !== 'incomplete') return verdict
           return { ...verdict, claim: verdict.claim && { ...verdict.claim, epoch: 0, zxid: 0 } }

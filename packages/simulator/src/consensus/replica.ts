@@ -1,7 +1,7 @@
 import { CommittedWindow, type FingerprintLookupResult, type LocalHistoryView, transactionFingerprint } from '@tskeeper/core'
 import type { TransactionMark } from '@tskeeper/protocol/server'
-import { type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
 import { check, type SafetyChecker } from './safety-checker.ts'
+import { EMPTY_HISTORY, type ModelDisk, type Transaction } from './storage-model.ts'
 
 /** Slightly more than a transaction's size, so that a small window also sends small chunks. */
 const WINDOW_BYTES_PER_ENTRY = 64
@@ -13,10 +13,10 @@ export class Replica implements LocalHistoryView {
   tree: Transaction = EMPTY_HISTORY
   /** The first zxid of the last epoch that this process has led. */
   epochZxid = 0
-  private readonly disk: Disk
+  private readonly disk: ModelDisk
   private readonly ledger: SafetyChecker
 
-  constructor(disk: Disk, windowEntries: number, ledger: SafetyChecker) {
+  constructor(disk: ModelDisk, windowEntries: number, ledger: SafetyChecker) {
     this.ledger = ledger
     this.disk = disk
     this.window = new CommittedWindow(windowEntries, windowEntries * WINDOW_BYTES_PER_ENTRY)

@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isQuorumOf } from '../invariants/quorum.ts'
 import { Violation } from '../invariants/violation.ts'
-import { type Disk, EMPTY_HISTORY, historyContains, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, historyContains, type ModelDisk, type Transaction } from './storage-model.ts'
 
 export function check(isTrue: boolean, invariant: string, message: string): asserts isTrue {
   if (!isTrue) throw new Violation(invariant, message)
@@ -25,7 +25,7 @@ export class SafetyChecker {
   /** The cluster IDs under which leaders have served. */
   readonly clusterIds: Set<number> = new Set()
   /** The disks that each server has had, because an acknowledgement may outlive its disk. */
-  private readonly disks: [number, Disk][] = []
+  private readonly disks: [number, ModelDisk][] = []
   private readonly promisedEpochs = new Set<number>()
 
   /**
@@ -37,17 +37,17 @@ export class SafetyChecker {
     return this.clusterIds.size > 1
   }
 
-  mounted(id: number, disk: Disk): void {
+  mounted(id: number, disk: ModelDisk): void {
     this.disks.push([id, disk])
     this.doubtful.add(id)
   }
 
-  accept(disk: Disk, epoch: number): void {
+  accept(disk: ModelDisk, epoch: number): void {
     check(epoch > disk.acceptedEpoch, 'I2', 'the accepted epoch must increase')
     disk.acceptedEpoch = epoch
   }
 
-  adopt(disk: Disk, epoch: number): void {
+  adopt(disk: ModelDisk, epoch: number): void {
     check(epoch >= disk.currentEpoch, 'I2', 'the current epoch must not decrease')
     check(epoch <= disk.acceptedEpoch, 'I2', 'the current epoch must not exceed the accepted epoch')
     disk.currentEpoch = epoch

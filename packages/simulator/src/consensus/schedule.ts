@@ -2,11 +2,11 @@
 // election links, timers and backoffs. `member.ts`, `leader-role.ts` and `learner-role.ts` take the place of the roles.
 
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
-import { Ensemble } from './ensemble.ts'
+import { ConsensusEnsemble } from './ensemble.ts'
 import { injectFaultPair } from './fault-pairs.ts'
 import { FaultPhase } from './fault-phase.ts'
-import { healAll, healQuorum, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
-import { randomFenceSettings, randomSettings } from './settings.ts'
+import { healAllServers, healQuorum, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
+import { randomReplacedDiskSettings, randomSettings } from './settings.ts'
 
 export interface ScheduleOptions {
   /** By default the seed decides. */
@@ -16,7 +16,7 @@ export interface ScheduleOptions {
 }
 
 export interface ScheduleOutcome {
-  readonly ensemble: Ensemble
+  readonly ensemble: ConsensusEnsemble
   readonly failure: Error | null
 }
 
@@ -24,16 +24,20 @@ export interface ScheduleOutcome {
 export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
-  const ensemble = new Ensemble((isForFence ? randomFenceSettings : randomSettings)(random, voterCount), random, print)
+  const ensemble = new ConsensusEnsemble(
+    (isForFence ? randomReplacedDiskSettings : randomSettings)(random, voterCount),
+    random,
+    print,
+  )
   const { stackTraceLimit } = Error
   // Disable stack traces, because creating them for refused connections would take much of the run time.
   if (print === undefined) Error.stackTraceLimit = 0
   try {
-    const storm = new FaultPhase(ensemble)
+    const faultPhase = new FaultPhase(ensemble)
     ensemble.keepWriting()
-    storm.run()
-    healQuorum(ensemble, storm)
-    healAll(ensemble, storm)
+    faultPhase.run()
+    healQuorum(ensemble, faultPhase)
+    healAllServers(ensemble, faultPhase)
     if (isForFence) replaceDiskWhileFollowerStuck(ensemble)
     else injectFaultPair(ensemble)
     return { ensemble, failure: null }
@@ -44,7 +48,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
   }
 }
 
-export function describeSchedule({ settings: { members, config, features } }: Ensemble): string {
+export function describeSchedule({ settings: { members, config, features } }: ConsensusEnsemble): string {
   const times = `tickTime=${config.tickTimeMs}, leader.silenceLimitMs=${config.quorum.leaderSilenceLimitMs}`
   return `${members.voters.size} voters, ${members.observers.size} observers, ${times}: ${[...features].join(', ')}`
 }

@@ -29,11 +29,11 @@ const OTHER_FAULTS = [
 
 export type FaultName = (typeof DISK_FAULTS)[number] | (typeof OTHER_FAULTS)[number]
 /** With `disaster`, more disks may be lost than the guarantees allow, and operators accept losses. For `shifting-quorums`, see `FaultPhase.shiftQuorums`. */
-export type Feature = FaultName | 'oracle' | 'groups' | 'disaster' | 'shifting-quorums'
+export type ScheduleFeature = FaultName | 'oracle' | 'groups' | 'disaster' | 'shifting-quorums'
 
 interface Exclusion {
-  readonly one: Feature
-  readonly others: readonly Feature[]
+  readonly one: ScheduleFeature
+  readonly others: readonly ScheduleFeature[]
   readonly reason: string
 }
 
@@ -52,8 +52,8 @@ const EXCLUSIONS: readonly Exclusion[] = [
 export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
 
-export interface Settings {
-  readonly features: ReadonlySet<Feature>
+export interface ScheduleSettings {
+  readonly features: ReadonlySet<ScheduleFeature>
   readonly faults: readonly FaultName[]
   readonly members: QuorumVerifier
   readonly config: ServerConfig
@@ -76,10 +76,10 @@ export interface Settings {
 export function randomSettings(
   random: SeededRandom,
   voterCount: number = random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5]),
-): Settings {
+): ScheduleSettings {
   const all = [...DISK_FAULTS, ...OTHER_FAULTS]
   const share = random.pick([0.1, 0.1, 0.2, 0.5])
-  const features = new Set<Feature>([random.pick(all), ...all.filter(() => random.isLikely(share))])
+  const features = new Set<ScheduleFeature>([random.pick(all), ...all.filter(() => random.isLikely(share))])
   if (voterCount === 2 && random.isLikely(0.5)) features.add('oracle')
   if (voterCount >= 4 && random.isLikely(0.2)) features.add('groups')
   if (random.isLikely(0.25)) features.add('disaster')
@@ -95,7 +95,7 @@ export function randomSettings(
   return {
     features,
     faults: faults.length > 0 ? faults : ['crash'],
-    members: membersOf(voters, ids.slice(voterCount), features.has('groups') ? drawGroups(random, voters) : []),
+    members: quorumVerifierFromIds(voters, ids.slice(voterCount), features.has('groups') ? drawGroups(random, voters) : []),
     config: configOf({
       tickTime: random.pick([200, 500, 2000, 2000]),
       minSessionTimeout: random.pick([1000, 4000, 20_000]),
@@ -115,13 +115,20 @@ export function randomSettings(
 }
 
 /** Settings for the rules of `ReplacedDiskFence`, which need too many features at once for `randomSettings`. */
-export function randomFenceSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): Settings {
+export function randomReplacedDiskSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): ScheduleSettings {
   const more = (['reset', 'crash', 'pause', 'delay', 'slow-disk', 'copied-disk'] as const).filter(() => random.isLikely(0.3))
   const faults: FaultName[] = ['lost-disk', 'stale-vote', ...more]
   const settings = randomSettings(random, voterCount)
   const { voters, observers } = settings.members
-  const features = new Set<Feature>([...faults, 'shifting-quorums'])
-  return { ...settings, faults, features, members: membersOf([...voters], [...observers]), favouredId: null, writePauseMs: 500 }
+  const features = new Set<ScheduleFeature>([...faults, 'shifting-quorums'])
+  return {
+    ...settings,
+    faults,
+    features,
+    members: quorumVerifierFromIds([...voters], [...observers]),
+    favouredId: null,
+    writePauseMs: 500,
+  }
 }
 
 function drawGroups(random: SeededRandom, voters: readonly number[]): string[] {
@@ -132,12 +139,16 @@ function drawGroups(random: SeededRandom, voters: readonly number[]): string[] {
   ]
 }
 
-export function addressOf(id: number): string {
+export function hostNameOfServer(id: number): string {
   return `h${id}`
 }
 
-export function membersOf(voters: readonly number[], observers: readonly number[], more: readonly string[] = []): QuorumVerifier {
-  const lineOf = (id: number): string => `server.${id}=${addressOf(id)}:${QUORUM_PORT}:${ELECTION_PORT}`
+export function quorumVerifierFromIds(
+  voters: readonly number[],
+  observers: readonly number[],
+  more: readonly string[] = [],
+): QuorumVerifier {
+  const lineOf = (id: number): string => `server.${id}=${hostNameOfServer(id)}:${QUORUM_PORT}:${ELECTION_PORT}`
   const lines = [...voters.map(lineOf), ...observers.map((id) => `${lineOf(id)}:observer`), ...more]
   return makeQuorumVerifier(parseMembershipText(lines.join('\n'), false))
 }

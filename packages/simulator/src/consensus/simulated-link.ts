@@ -2,7 +2,7 @@
 
 import { QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection, Timers } from '@tskeeper/server'
-import { EMPTY_HISTORY, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, type Transaction } from './storage-model.ts'
 
 /** The packet fields that the server's roles read directly, bypassing the state machines. */
 export interface PacketExtras {

@@ -25,7 +25,7 @@ export interface DisasterClientDeps {
 }
 
 /** A session, and the state that the program believes it has. */
-interface Beliefs {
+interface ExpectedSessionState {
   readonly zk: ZooKeeper
   /** For each ephemeral node with an acknowledged change, whether it exists. */
   readonly claims: Map<string, boolean>
@@ -41,7 +41,7 @@ export class DisasterClient {
   stepCount = 0
   expiryCount = 0
   private readonly deps: DisasterClientDeps
-  private beliefs: Beliefs
+  private beliefs: ExpectedSessionState
   private nameCount = 0
 
   constructor(deps: DisasterClientDeps) {
@@ -51,11 +51,11 @@ export class DisasterClient {
     this.goOn()
   }
 
-  private begin(): Beliefs {
+  private begin(): ExpectedSessionState {
     const { machine, network, connectString } = this.deps
     const runtime = machineClientRuntime(machine, network)
     const zk = new ZooKeeper(connectString, { runtime, sessionTimeoutMs: SESSION_TIMEOUT_MS })
-    const beliefs: Beliefs = { zk, claims: new Map(), shown: new Map() }
+    const beliefs: ExpectedSessionState = { zk, claims: new Map(), shown: new Map() }
     zk.on('state', ({ state }) => {
       if (state !== 'expired') return
       this.expiryCount++
@@ -91,7 +91,7 @@ export class DisasterClient {
     })
   }
 
-  private async step({ zk, claims }: Beliefs): Promise<void> {
+  private async step({ zk, claims }: ExpectedSessionState): Promise<void> {
     const { machine, random, locks } = this.deps
     const name = `${machine.name}-${++this.nameCount}`
     const [held] = [...claims].find(([, exists]) => exists) ?? []

@@ -8,10 +8,10 @@ import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { durableEpochIn } from '../invariants/epoch-durability.ts'
 import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
-import { detachProbe } from '../probe/observer.ts'
-import { type DataCommands, dataCommandsOf, toAsyncChunks } from '../run/backups.ts'
+import { detachProbe } from '../probe/state-observer.ts'
+import { type BackupCommands, backupCommandsOf, toAsyncChunks } from '../run/backup-operator.ts'
 import { Ensemble } from '../run/ensemble.ts'
-import { scenarioWith } from '../scenario/generator.ts'
+import { scenarioWithFeatures } from '../scenario/generator.ts'
 import { Machine } from '../world/machine.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
@@ -63,7 +63,7 @@ class Disaster {
     const random = world.forkRandom()
     this.random = random
     const setting = random.pick([[], [], ['standalone'], ['observer'], ['five-voters'], ['local-sessions']])
-    const scenario = scenarioWith(seed, ...setting)
+    const scenario = scenarioWithFeatures(seed, ...setting)
     const traits = { ...scenario.traits, sessionTimeoutMs: SESSION_TIMEOUT_MS }
     const { nodes, connectString } = new Ensemble(world, this.network, { ...scenario, traits }, () => silentLogger)
     this.nodes = nodes
@@ -207,12 +207,12 @@ class Disaster {
   }
 
   /** Resolves to null if the command fails, or if its server dies. */
-  private async command<T>({ machine, server }: ServerNode, run: (data: DataCommands) => Promise<T>): Promise<T | null> {
+  private async command<T>({ machine, server }: ServerNode, run: (data: BackupCommands) => Promise<T>): Promise<T | null> {
     const { incarnation } = machine
     const outcomes: (T | null)[] = []
     if (server === null) return null
     machine.deliver(incarnation, () => {
-      run(dataCommandsOf(server)).then(
+      run(backupCommandsOf(server)).then(
         (value) => outcomes.push(value),
         () => outcomes.push(null),
       )
@@ -269,7 +269,7 @@ class Disaster {
 }
 
 function isRestored({ server }: ServerNode): boolean {
-  return server !== null && dataCommandsOf(server).describe().restoredAt > 0
+  return server !== null && backupCommandsOf(server).describe().restoredAt > 0
 }
 
 function checkEpoch(node: ServerNode): void {

@@ -4,12 +4,12 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import type { AuditLine } from '../probe/probe.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
-import type { Change, Transaction } from './transaction.ts'
+import type { DecodedNodeChange, Transaction } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const INVARIANT = 'the audit log is true'
 const EPHEMERAL_DELETION = 'ephemeralZNodeDeletionOnSessionCloseOrExpire'
-const KINDS: Readonly<Record<string, Change['kind']>> = {
+const KINDS: Readonly<Record<string, DecodedNodeChange['kind']>> = {
   create: 'create',
   delete: 'delete',
   setData: 'set',
@@ -23,7 +23,7 @@ export class AuditMonitor {
   private readonly history: ReplicatedHistory
   private readonly lastApplied = new Map<string, number>()
   /** The changes that are in some server's audit log. */
-  private readonly audited = new Set<Change>()
+  private readonly audited = new Set<DecodedNodeChange>()
 
   constructor(history: ReplicatedHistory) {
     this.history = history

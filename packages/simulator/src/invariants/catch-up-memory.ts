@@ -2,7 +2,7 @@
 // measuring it. A learner's window also holds each transaction that it has received but not applied.
 
 import { QuorumPacketType } from '@tskeeper/protocol/server'
-import { windowBytesOf } from '../probe/observer.ts'
+import { transactionWindowBytesOf } from '../probe/state-observer.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import { NO_OP_TAP, type VirtualNetwork } from '../world/virtual-network.ts'
 import { Violation } from './violation.ts'
@@ -13,7 +13,11 @@ const WINDOW_SHARE_MAX = 0.2
 const FIRST_CHUNK_BYTES_MAX = 300_000
 
 /** Gives each server its limit, and checks all of them every millisecond. */
-export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[], limits: readonly number[]): void {
+export function enforceCatchUpMemoryLimits(
+  network: VirtualNetwork,
+  nodes: readonly ServerNode[],
+  limits: readonly number[],
+): void {
   const { world, tap } = network
   const check = (what: string, bytes: number, bytesMax: number): void => {
     if (bytes > bytesMax)
@@ -22,10 +26,12 @@ export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[
   for (const [index, node] of nodes.entries()) {
     const { name } = node.machine
     const limitBytes = limits[index] ?? 0
-    node.runtimeExtras = { memory: { read: () => ({ usedBytes: windowBytesOf(name), limitBytes, limitedBy: 'memoryLimit' }) } }
+    node.runtimeExtras = {
+      memory: { read: () => ({ usedBytes: transactionWindowBytesOf(name), limitBytes, limitedBy: 'memoryLimit' }) },
+    }
     const poll = (): void => {
       // While a member serves, the limits for requests bound its uncommitted proposals.
-      check(`the window of ${name}`, windowBytesOf(name, node.server?.mode === null), limitBytes * WINDOW_SHARE_MAX)
+      check(`the window of ${name}`, transactionWindowBytesOf(name, node.server?.mode === null), limitBytes * WINDOW_SHARE_MAX)
       world.after(1, poll)
     }
     world.after(1, poll)

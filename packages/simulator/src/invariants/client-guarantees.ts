@@ -1,7 +1,7 @@
 // Checks the guarantees for clients: it compares each answer with the committed transactions.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { NodeHistory, SeenNode } from './node-history.ts'
+import type { NodeHistory, NodeSeenByClient } from './node-history.ts'
 import { Violation } from './violation.ts'
 
 /** The client's view of one session. */
@@ -31,7 +31,7 @@ export interface ArmedWatch {
 }
 
 /** What the clients knew when a request was sent. */
-export interface RequestBaseline {
+export interface ClientStateAtSend {
   readonly session: SessionView
   /** The newest transaction that the session has seen. */
   readonly lastSeen: number
@@ -62,7 +62,7 @@ export class ClientGuarantees {
     this.nodes = nodes
   }
 
-  beginRequest(session: SessionView, isOrderedWrite: boolean): RequestBaseline {
+  beginRequest(session: SessionView, isOrderedWrite: boolean): ClientStateAtSend {
     return {
       session,
       lastSeen: session.lastSeen,
@@ -72,7 +72,7 @@ export class ClientGuarantees {
   }
 
   /** Checks the answer of a write. `data` is a value that no other write uses. */
-  wrote(baseline: RequestBaseline, data: string, zxid: number): void {
+  wrote(baseline: ClientStateAtSend, data: string, zxid: number): void {
     const { session } = baseline
     const writer = this.nodes.writerOf(data)
     if (writer !== zxid) {
@@ -102,7 +102,7 @@ export class ClientGuarantees {
     return [...this.lasting.values()].filter((write) => write.zxid > zxid)
   }
 
-  private checkOrder({ session, write }: RequestBaseline, zxid: number): void {
+  private checkOrder({ session, write }: ClientStateAtSend, zxid: number): void {
     for (const other of session.answeredWrites) {
       if (other.number < write !== other.zxid < zxid) {
         throw new Violation(
@@ -118,7 +118,7 @@ export class ClientGuarantees {
    * Checks the answer to a delete of a path that no other client deletes. `upTo` is the newest zxid that the session has seen,
    * including this answer.
    */
-  deleted(baseline: RequestBaseline, path: string, upTo: number): void {
+  deleted(baseline: ClientStateAtSend, path: string, upTo: number): void {
     if (!this.nodes.wasDeleted(path, baseline.lastSeen, upTo)) {
       throw new Violation(
         'no acknowledged write is lost',
@@ -133,7 +133,7 @@ export class ClientGuarantees {
    * Checks the reply to a read. `upTo` is the newest zxid that the session has seen by now. For a linearizable read, or one after
    * a sync, `sinceSync` is the newest write that had been acknowledged to any client when that call began.
    */
-  read(baseline: RequestBaseline, path: string, seen: SeenNode | null, upTo: number, sinceSync: number): void {
+  read(baseline: ClientStateAtSend, path: string, seen: NodeSeenByClient | null, upTo: number, sinceSync: number): void {
     const { session, lastSeen } = baseline
     const to = Math.max(upTo, lastSeen)
     this.nodes.checkRead(session.who, path, seen, { from: lastSeen, to }, 'sequential reads')
@@ -144,7 +144,7 @@ export class ClientGuarantees {
   }
 
   /** Checks that a client gets the watch event for a change before it reads the change. */
-  private checkWatches(session: SessionView, path: string, seen: SeenNode | null): void {
+  private checkWatches(session: SessionView, path: string, seen: NodeSeenByClient | null): void {
     for (const watch of session.watches) {
       if (watch.path !== path || watch.hasFired) continue
       // A restored node has an old zxid, so a server treats it as unchanged when the client sets the watch again.

@@ -1,10 +1,10 @@
 // Checks that a member closes a session's connection only for one of the documented reasons. Most of them are facts that the simulator can
-// see for itself. For the others the server must name the reason, and the reason must be true (closing-reasons.ts).
+// see for itself. For the others the server must name the reason, and the reason must be true (close-reason-checker.ts).
 
 import type { Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
-import { CloseReasonChecker, ObservedConnection } from './closing-reasons.ts'
+import { CloseReasonChecker, ObservedConnection } from './close-reason-checker.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'

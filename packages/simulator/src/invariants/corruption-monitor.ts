@@ -2,7 +2,13 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { DIRECTORIES, filesOn, historyFileAt, isDurable, loggedZxids } from './durable-log.ts'
+import {
+  isDurable,
+  listLogsAndSnapshots,
+  loggedZxids,
+  parseLogOrSnapshotPath,
+  SNAPSHOT_AND_LOG_DIRECTORIES,
+} from './durable-log.ts'
 import type { EpochFile } from './epoch-durability.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { latin1Text } from './transaction.ts'
@@ -104,8 +110,8 @@ export class CorruptionMonitor {
 
   /** Whether the last log is corrupted or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
   hasCorruptLastLog(server: string): boolean {
-    const corrupted = [...(this.corrupted.get(server)?.keys() ?? [])].flatMap((path) => historyFileAt(path) ?? [])
-    const logs = [...filesOn(this.diskOf(server)), ...corrupted].filter(({ isLog }) => isLog)
+    const corrupted = [...(this.corrupted.get(server)?.keys() ?? [])].flatMap((path) => parseLogOrSnapshotPath(path) ?? [])
+    const logs = [...listLogsAndSnapshots(this.diskOf(server)), ...corrupted].filter(({ isLog }) => isLog)
     const lastZxid = Math.max(...logs.map(({ zxid }) => zxid))
     return logs.some(({ path, zxid }) => zxid === lastZxid && this.isCorrupt(server, path))
   }
@@ -150,7 +156,7 @@ export class CorruptionMonitor {
   }
 
   private recordsOf(server: string): StoredRecord[] {
-    return DIRECTORIES.flatMap((directory) => {
+    return SNAPSHOT_AND_LOG_DIRECTORIES.flatMap((directory) => {
       const path = `${directory}/diskRecord`
       const bytes = contentOf(this.diskOf(server), path)
       if (bytes?.length !== RECORD_BYTES || bytes.every((byte) => byte === 0) || this.isCorrupt(server, path)) return []
@@ -178,7 +184,7 @@ export class CorruptionMonitor {
   private reachOf(server: string): number {
     const { history } = this
     const disk = this.diskOf(server).clone()
-    const snapshots = filesOn(disk).filter(({ path, isLog }) => !isLog && this.isIntactSnapshot(server, path))
+    const snapshots = listLogsAndSnapshots(disk).filter(({ path, isLog }) => !isLog && this.isIntactSnapshot(server, path))
     const logged = loggedZxids(disk)
     const follow = (at: number, zxid: number): number => (history.transactions.get(zxid)?.previous === at ? zxid : at)
     return Math.max(-1, ...snapshots.map(({ zxid }) => logged.reduce(follow, history.transactionAt(zxid))))
@@ -186,7 +192,7 @@ export class CorruptionMonitor {
 }
 
 function markerPath(name: string): string {
-  return `${DIRECTORIES[0]}/${name}`
+  return `${SNAPSHOT_AND_LOG_DIRECTORIES[0]}/${name}`
 }
 
 function contentOf(disk: MemoryDisk, path: string): Uint8Array | null {

@@ -5,7 +5,7 @@ import { isZooKeeperError, type Stat, type StateChange, type WatchEvent } from '
 import { hexText } from '@tskeeper/protocol/basics'
 import { Violation } from './violation.ts'
 
-export interface Call {
+export interface OrderedClientCall {
   /** The position in the order of the calls. A `set` writes this number. */
   readonly number: number
   readonly kind: 'get' | 'set' | 'setAcl'
@@ -33,11 +33,11 @@ export class DeliveryOrderChecker {
   private readonly areWritesRetried: boolean
   private readonly onViolation: (error: unknown) => void
   private callCount = 0
-  private readonly unsettled = new Set<Call>()
+  private readonly unsettled = new Set<OrderedClientCall>()
   /** The writes whose errors have said that they were not applied. */
   private readonly unapplied = new Set<number>()
   /** For each one-shot watch that has not fired, the mzxid that its read has shown; null before that. */
-  private readonly watches = new Map<Call, bigint | null>()
+  private readonly watches = new Map<OrderedClientCall, bigint | null>()
   /** The position of each `addAuth` in the order of the calls, and that of the last `removeWatches`. */
   private readonly users = new Map<string, number>()
   private lastRemoval = 0
@@ -55,7 +55,7 @@ export class DeliveryOrderChecker {
     this.onViolation = onViolation
   }
 
-  begin(kind: Call['kind'], isChecked: boolean): Call {
+  begin(kind: OrderedClientCall['kind'], isChecked: boolean): OrderedClientCall {
     const period = this.state === 'connected' ? this.period : -1
     const mayGetLaterUsers = this.areWritesRetried || this.fence === 'probing'
     const call = { number: ++this.callCount, kind, isChecked, period, mayGetLaterUsers }
@@ -73,7 +73,7 @@ export class DeliveryOrderChecker {
   }
 
   /** Returns the callback for the one-shot watch of a read. */
-  watchOf(call: Call): (event: WatchEvent) => void {
+  watchOf(call: OrderedClientCall): (event: WatchEvent) => void {
     this.watches.set(call, null)
     return (event) => {
       if (this.unsettled.has(call)) this.fail(`gets an event of the watch of ${nameOf(call)} before its result`)
@@ -98,7 +98,7 @@ export class DeliveryOrderChecker {
     this.eventZxid = 0n
   }
 
-  succeeded(call: Call, { stat: { mzxid }, writer = 0, acl }: Result): void {
+  succeeded(call: OrderedClientCall, { stat: { mzxid }, writer = 0, acl }: Result): void {
     const name = nameOf(call)
     this.settle(call, (earlier) => (earlier.kind === 'get') === (call.kind === 'get'))
     if (this.state !== 'connected') this.fail(`gets the result of ${name} while it is ${this.state}`)
@@ -114,12 +114,12 @@ export class DeliveryOrderChecker {
   }
 
   /** Checks that a result is not older than the last event when the program uses it. A cache would keep it until the next event. */
-  used(call: Call, { mzxid }: Stat): void {
+  used(call: OrderedClientCall, { mzxid }: Stat): void {
     if (mzxid < this.eventZxid && (call.kind === 'get' || !this.mayBeRepeated(call)))
       this.fail(`gets ${hexText(mzxid)} from ${nameOf(call)} after the event of ${hexText(this.eventZxid)}`)
   }
 
-  failed(call: Call, error: unknown): void {
+  failed(call: OrderedClientCall, error: unknown): void {
     if (!isZooKeeperError(error)) return this.onViolation(error)
     if (call.kind === 'set' && !error.mayHaveBeenApplied) this.unapplied.add(call.number)
     if (error.code === 'CONNECTION_LOSS' && this.state === 'connected' && !this.areWritesRetried)
@@ -133,7 +133,7 @@ export class DeliveryOrderChecker {
   }
 
   /** Checks that calls settle in order. A call that `retryWrites` moved to another connection need only follow the `isOrdered` ones. */
-  private settle(call: Call, isOrdered: (earlier: Call) => boolean): void {
+  private settle(call: OrderedClientCall, isOrdered: (earlier: OrderedClientCall) => boolean): void {
     this.unsettled.delete(call)
     for (const other of this.unsettled) {
       if (other.number < call.number && (!this.mayBeRepeated(call) || isOrdered(other)))
@@ -142,7 +142,7 @@ export class DeliveryOrderChecker {
   }
 
   /** Checks that a write has the identities of all earlier `addAuth` calls. A new connection begins with all identities. */
-  private checkUsers(call: Call, acl: string): void {
+  private checkUsers(call: OrderedClientCall, acl: string): void {
     for (const [user, number] of this.users) {
       const isIncluded = acl.includes(`digest:${user}:`)
       if (number < call.number ? !isIncluded : isIncluded && call.period === this.period && !call.mayGetLaterUsers)
@@ -150,7 +150,7 @@ export class DeliveryOrderChecker {
     }
   }
 
-  private mayBeRepeated(call: Call): boolean {
+  private mayBeRepeated(call: OrderedClientCall): boolean {
     return this.areWritesRetried && call.period !== this.period
   }
 
@@ -159,10 +159,10 @@ export class DeliveryOrderChecker {
   }
 }
 
-function isLinearizable({ kind, isChecked }: Call): boolean {
+function isLinearizable({ kind, isChecked }: OrderedClientCall): boolean {
   return kind === 'get' && isChecked
 }
 
-function nameOf({ kind, number }: Call): string {
+function nameOf({ kind, number }: OrderedClientCall): string {
   return `${kind} ${number}`
 }

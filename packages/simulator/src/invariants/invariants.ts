@@ -3,20 +3,20 @@
 import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import type { AuditLine, Backup, Probe, TransactionBytes } from '../probe/probe.ts'
+import type { AuditLine, RestoredBackupState, ServerEventProbe, TransactionBytes } from '../probe/probe.ts'
 import { ReplayMonitor } from '../run/replay-monitor.ts'
-import type { Hierarchy } from '../scenario/base-settings.ts'
-import type { Scenario, ServerEvent } from '../scenario/scenario.ts'
+import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
+import type { FaultTriggerEvent, Scenario } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
 import { AuditMonitor } from './audit-monitor.ts'
-import { ClientTrafficChecker } from './client-connections.ts'
+import { KeeperModel } from './clickhouse-keeper-model.ts'
+import { ClientTrafficChecker } from './client-traffic-checker.ts'
 import { ConnectionRetentionChecker } from './connection-retention.ts'
 import { CorruptionMonitor } from './corruption-monitor.ts'
-import { type DiskChange, DiskLedger } from './disk-ledger.ts'
-import { holdsTransactions, isDurable, isPurgeable, lastDurable } from './durable-log.ts'
+import { type DiskChange, DiskReplacementTracker } from './disk-replacement-tracker.ts'
+import { holdsTransactions, isDurable, isPurgeable, lastDurableZxidOn } from './durable-log.ts'
 import { EpochDurabilityChecker } from './epoch-durability.ts'
-import { KeeperModel } from './keeper-model.ts'
-import { checkBackup } from './model-comparison.ts'
+import { checkBackupAgainstModel } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
 import { ProposalSizeChecker } from './proposal-size.ts'
 import { isQuorum } from './quorum.ts'
@@ -37,7 +37,7 @@ export interface InvariantDeps {
   readonly random: SeededRandom
   /** The voters' names, starting with server 1. */
   readonly voters: readonly string[]
-  readonly hierarchy: Hierarchy | null
+  readonly hierarchy: QuorumGroupsAndWeights | null
   readonly areMembersChanged: boolean
   /** The limits by server, if they differ from the defaults. */
   readonly requestBytesMax: ReadonlyMap<string, number>
@@ -48,16 +48,16 @@ export interface InvariantDeps {
   readonly onViolation: (error: unknown) => void
 }
 
-export class Invariants implements Probe {
+export class Invariants implements ServerEventProbe {
   readonly history: ReplicatedHistory = new ReplicatedHistory()
   readonly nodes: NodeHistory = new NodeHistory()
   readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
   readonly replays: ReplayMonitor = new ReplayMonitor(this.history, this.nodes.model)
   readonly connections: ClientTrafficChecker
-  readonly disks: DiskLedger
+  readonly disks: DiskReplacementTracker
   readonly corruption: CorruptionMonitor
   /** Called for the events that can trigger faults. */
-  onEvent: (event: ServerEvent, server: string) => void = () => {}
+  onEvent: (event: FaultTriggerEvent, server: string) => void = () => {}
   /** Whether the server is an observer with `syncEnabled=false`. */
   isUnlogged: (server: string) => boolean = () => false
   private readonly votes = new VoteMonitor(this.history)
@@ -79,7 +79,7 @@ export class Invariants implements Probe {
     if (deps.scenario.settings?.isAudited === true) this.connections.audit = this.audit
     this.retention.onResuming = (server) => this.onEvent('resumption', server)
     this.readable = new ProposalSizeChecker(deps.requestBytesMax)
-    this.disks = new DiskLedger({ ...deps, history: this.history })
+    this.disks = new DiskReplacementTracker({ ...deps, history: this.history })
     this.corruption = new CorruptionMonitor(this.history, deps.diskOf)
     this.retention.reasons.wasCorrupted = (server) => this.corruption.wasCorrupted(server)
     this.history.onCommitted = (transaction) => {
@@ -95,7 +95,7 @@ export class Invariants implements Probe {
    */
   mayReplace(changes: readonly DiskChange[]): boolean {
     const { lastCommitted } = this.history
-    const lastOfOwn = changes.map(({ server, origin }) => (origin === 'own' ? lastDurable(this.deps.diskOf(server)) : 0))
+    const lastOfOwn = changes.map(({ server, origin }) => (origin === 'own' ? lastDurableZxidOn(this.deps.diskOf(server)) : 0))
     return this.disks.isSafe(
       changes,
       lastOfOwn.filter((zxid) => zxid > lastCommitted),
@@ -107,7 +107,7 @@ export class Invariants implements Probe {
     const { server } = change
     this.epochs.forget(server)
     if (change.origin === 'foreign') this.votes.strangers.add(server)
-    this.disks.replaced(change, Math.max(lastDurable(this.deps.diskOf(server)), this.corruption.heldBy(server)))
+    this.disks.replaced(change, Math.max(lastDurableZxidOn(this.deps.diskOf(server)), this.corruption.heldBy(server)))
     if (change.origin !== 'damaged') this.corruption.diskReplaced(server)
   }
 
@@ -191,10 +191,10 @@ export class Invariants implements Probe {
     })
   }
 
-  restored(server: string, before: number, backup: Backup): void {
+  restored(server: string, before: number, backup: RestoredBackupState): void {
     this.deps.recordEvent(server, `has the data of a backup, at ${hexText(backup.database.lastZxid)}`)
     this.check(() => {
-      checkBackup(this.nodes.model, backup.database, backup.zxid)
+      checkBackupAgainstModel(this.nodes.model, backup.database, backup.zxid)
       this.history.restored(server, before, backup)
     })
   }

@@ -7,7 +7,7 @@ import type { ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { Invariants } from './invariants.ts'
 import { isQuorum, subsetsOf } from './quorum.ts'
-import { votersIn } from './transaction.ts'
+import { voterIdsInReconfig } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const SERVICE_LIMIT_MS = 5000
@@ -163,7 +163,7 @@ export class LivenessMonitor {
     const changes = [...this.invariants.history.transactions.values()].filter(({ type }) => type === Op.reconfig)
     const versions = nodes.map(({ view }) => view?.ensemble?.membership.version ?? 0)
     const oldest = changes.findLast(({ zxid, isCommitted }) => isCommitted && zxid <= Math.min(...versions))?.zxid ?? 0
-    const proposed = changes.map((change) => ({ zxid: change.zxid, voterIds: votersIn(change) }))
+    const proposed = changes.map((change) => ({ zxid: change.zxid, voterIds: voterIdsInReconfig(change) }))
     return [initial, ...proposed].filter(({ zxid }) => zxid >= oldest).map(({ voterIds }) => voterIds)
   }
 

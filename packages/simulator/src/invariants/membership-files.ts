@@ -3,7 +3,7 @@
 
 import { counterOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { CONFIG_DIRECTORY, DATA_DIRECTORY, isForeignDiskError, type ServerNode } from '../world/server-node.ts'
+import { CONFIG_DIRECTORY, DATA_DIRECTORY, isNotInPeerListError, type ServerNode } from '../world/server-node.ts'
 import { Violation } from './violation.ts'
 
 const INVARIANT = 'member lists are durable'
@@ -79,7 +79,7 @@ function readLists(subject: string, node: ServerNode, disk: MemoryDisk): Members
   } catch (error) {
     if (!(error instanceof Error)) throw error
     const reason = error.cause instanceof Error ? error.cause : error
-    if (isForeignDiskError(reason)) return null
+    if (isNotInPeerListError(reason)) return null
     throw new Violation(INVARIANT, `${subject} could not start: ${reason.message}`)
   }
 }

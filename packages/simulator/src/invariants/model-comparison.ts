@@ -5,7 +5,7 @@ import { type Database, NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter, ErrorCode, Op, readMultiHeader, readStat } from '@tskeeper/protocol/server'
 import { aclText, latin1Text, readAclText } from './transaction.ts'
-import { isModelled, type ModelNode, type TreeModel } from './tree-model.ts'
+import { isModelledPath, type ModelNode, type TreeModel } from './tree-model.ts'
 import { Violation } from './violation.ts'
 
 const READ_OPS = [
@@ -19,7 +19,7 @@ const READ_OPS = [
   'getEphemerals',
 ] as const
 /** The reads by their opcodes. */
-export const READ_NAMES: ReadonlyMap<number, string> = new Map(READ_OPS.map((name) => [Op[name], name]))
+export const READ_OP_NAMES: ReadonlyMap<number, string> = new Map(READ_OPS.map((name) => [Op[name], name]))
 
 export const ACL_PROTECTED_PATH = '/guarded'
 const QUOTA_USAGE_PATH = /^\/zookeeper\/quota(\/.+)\/zookeeper_stats$/
@@ -41,7 +41,7 @@ export interface CompletedRead {
  * Checks that the reply matches the model at the zxid in its header. All nodes are readable by everyone, except the one whose
  * ACL `acl-workload.ts` checks.
  */
-export function checkRead(model: TreeModel, read: CompletedRead): void {
+export function checkReadAgainstModel(model: TreeModel, read: CompletedRead): void {
   const { op, request, code, reply } = read
   if (op !== Op.multiRead) {
     checkPart(model, read, op, request.readString() ?? '', code)
@@ -58,9 +58,9 @@ export function checkRead(model: TreeModel, read: CompletedRead): void {
 function checkPart(model: TreeModel, read: CompletedRead, op: number, path: string, code: number): void {
   if (path === ACL_PROTECTED_PATH && code === ErrorCode.NO_AUTH) return
   const actual = code === ErrorCode.OK ? readContent(op, read.reply) : { code }
-  const what = (): string => `${read.server} answers ${READ_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
+  const what = (): string => `${read.server} answers ${READ_OP_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
   const quotaPath = QUOTA_USAGE_PATH.exec(path)?.[1]
-  if (isModelled(path) || op === Op.getEphemerals)
+  if (isModelledPath(path) || op === Op.getEphemerals)
     checkEqual('reads equal the model', what, actual, dueContent(model, read, op, path))
   // The usage of a new quota is empty until the server has counted the nodes.
   else if (quotaPath !== undefined && actual.data)
@@ -113,7 +113,7 @@ export function quotaUsageText(model: TreeModel, path: string, zxid: number): st
 }
 
 /** Checks that the database from a backup equals the model at the backup's zxid, apart from the sessions that the restore ends. */
-export function checkBackup(history: TreeModel, database: Database, zxid: number): void {
+export function checkBackupAgainstModel(history: TreeModel, database: Database, zxid: number): void {
   const model = history.copy(zxid)
   model.restore(database.lastZxid, zxid, database.sessions)
   for (const path of model.paths())

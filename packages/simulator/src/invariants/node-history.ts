@@ -2,11 +2,11 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
-import type { Backup } from '../probe/probe.ts'
+import type { RestoredBackupState } from '../probe/probe.ts'
 import { checkEqual } from './model-comparison.ts'
 import { ReapedNodeChecker } from './reaped-nodes.ts'
-import { type Change, deletion, type Transaction } from './transaction.ts'
-import { isModelled, type ModelNode, TreeModel } from './tree-model.ts'
+import { type DecodedNodeChange, deleteChangeFor, type Transaction } from './transaction.ts'
+import { isModelledPath, type ModelNode, TreeModel } from './tree-model.ts'
 import { Violation } from './violation.ts'
 
 export interface CommittedChange {
@@ -16,14 +16,14 @@ export interface CommittedChange {
 }
 
 /** A node as an answer described it. */
-export interface SeenNode {
+export interface NodeSeenByClient {
   readonly mzxid: number
   readonly version: number
   readonly data: string
 }
 
 /** The range of zxids, inclusive, at which a read may have happened. */
-export interface ReadBounds {
+export interface ReadZxidRange {
   readonly from: number
   readonly to: number
 }
@@ -58,7 +58,7 @@ export class NodeHistory {
   }
 
   /** All nodes and sessions return to their state at the time of the backup. */
-  private restored(zxid: number, backup: Backup): void {
+  private restored(zxid: number, backup: RestoredBackupState): void {
     const { sessions } = backup.database
     this.restoredAt = zxid
     this.changes.push({ zxid, kind: 'restore', path: '/' })
@@ -78,7 +78,7 @@ export class NodeHistory {
     const { sessionId, zxid } = transaction
     if (transaction.cxid === 0 && this.isAlive(sessionId)) this.expiries.set(sessionId, zxid)
     this.sessions.set(sessionId, zxid)
-    for (const path of this.model.ephemerals(sessionId, zxid)) this.changed(transaction, deletion(path))
+    for (const path of this.model.ephemerals(sessionId, zxid)) this.changed(transaction, deleteChangeFor(path))
   }
 
   /** Whether the ensemble has this session open. A local session, which only its server knows, is never here. */
@@ -120,7 +120,7 @@ export class NodeHistory {
    * Throws unless the node had this state at some zxid between `from` and `to`. A stale state is reported as a violation of
    * `invariant`.
    */
-  checkRead(who: string, path: string, seen: SeenNode | null, { from, to }: ReadBounds, invariant: string): void {
+  checkRead(who: string, path: string, seen: NodeSeenByClient | null, { from, to }: ReadZxidRange, invariant: string): void {
     const isSeen = (node: ModelNode | null): boolean =>
       node === null || seen === null
         ? node === seen
@@ -132,10 +132,10 @@ export class NodeHistory {
     throw new Violation('reads are committed', `${what}, which no transaction up to ${hexText(to)} has committed`)
   }
 
-  private changed(transaction: Transaction, change: Change): void {
+  private changed(transaction: Transaction, change: DecodedNodeChange): void {
     const { zxid } = transaction
     const { path, kind, version, data } = change
-    if (!isModelled(path)) return
+    if (!isModelledPath(path)) return
     const before = this.model.at(path)?.stat.version
     if ((before !== undefined) === (kind === 'create'))
       throw new Violation(

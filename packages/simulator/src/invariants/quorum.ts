@@ -2,10 +2,10 @@
 // deliberately independent of the server's code.
 
 import type { Membership } from '@tskeeper/core'
-import type { Hierarchy } from '../scenario/base-settings.ts'
+import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 
 /** Whether these voters are a quorum of `voterCount` voters. */
-export function isQuorum(ids: ReadonlySet<number>, voterCount: number, hierarchy: Hierarchy | null): boolean {
+export function isQuorum(ids: ReadonlySet<number>, voterCount: number, hierarchy: QuorumGroupsAndWeights | null): boolean {
   if (hierarchy === null) return ids.size * 2 > voterCount
   const weightOf = (members: readonly number[]): number => members.reduce((sum, id) => sum + (hierarchy.weights[id - 1] ?? 1), 0)
   const groups = hierarchy.groups.filter((group) => weightOf(group) > 0)
@@ -24,7 +24,7 @@ export function isQuorumOf({ members, hierarchy }: Membership, ids: ReadonlySet<
 }
 
 /** The highest epoch or zxid that a quorum has reached. `values` has that of each voter, starting with server 1. */
-export function reachedByQuorum(values: readonly number[], hierarchy: Hierarchy | null): number {
+export function highestReachedByQuorum(values: readonly number[], hierarchy: QuorumGroupsAndWeights | null): number {
   const idsFrom = (value: number): Set<number> => new Set(values.flatMap((own, index) => (own >= value ? [index + 1] : [])))
   return Math.max(0, ...values.filter((value) => isQuorum(idsFrom(value), values.length, hierarchy)))
 }
@@ -39,7 +39,7 @@ export function isInEveryQuorum(
   voters: readonly number[],
   holders: ReadonlySet<number>,
   newcomers: ReadonlySet<number>,
-  hierarchy: Hierarchy | null,
+  hierarchy: QuorumGroupsAndWeights | null,
 ): boolean {
   const isEnough = (ids: ReadonlySet<number>): boolean => isQuorum(ids, voters.length, hierarchy)
   return subsetsOf(voters.filter((id) => !holders.has(id))).every((quorum) => {

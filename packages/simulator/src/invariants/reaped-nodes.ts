@@ -3,7 +3,7 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
-import type { Change, Transaction } from './transaction.ts'
+import type { DecodedNodeChange, Transaction } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 interface ReapableNode {
@@ -19,7 +19,7 @@ export class ReapedNodeChecker {
   private readonly nodes = new Map<string, ReapableNode>()
 
   /** Adds the next committed change. */
-  changed(transaction: Transaction, { kind, path, ttlMs }: Change): void {
+  changed(transaction: Transaction, { kind, path, ttlMs }: DecodedNodeChange): void {
     if (kind === 'acl') return
     const node = this.nodes.get(path)
     if (kind === 'set') {

@@ -4,8 +4,8 @@
 
 import { counterOf, epochOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
-import type { Backup, TransactionBytes } from '../probe/probe.ts'
-import { readTransaction, type Transaction, votersIn } from './transaction.ts'
+import type { RestoredBackupState, TransactionBytes } from '../probe/probe.ts'
+import { readTransaction, type Transaction, voterIdsInReconfig } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 export class ReplicatedHistory {
@@ -52,7 +52,7 @@ export class ReplicatedHistory {
   votersAt(zxid: number): number[] | null {
     let at = this.transactions.get(zxid)
     while (at !== undefined && at.type !== Op.reconfig) at = this.transactions.get(at.previous)
-    return at === undefined ? null : votersIn(at)
+    return at === undefined ? null : voterIdsInReconfig(at)
   }
 
   isCommitted(zxid: number): boolean {
@@ -109,7 +109,7 @@ export class ReplicatedHistory {
    * Records that a leader at zxid `before` has restored a backup. The restore is treated as an uncommitted transaction that
    * replaces the whole tree.
    */
-  restored(server: string, before: number, backup: Backup): void {
+  restored(server: string, before: number, backup: RestoredBackupState): void {
     const zxid = backup.database.lastZxid
     if (this.transactions.has(zxid))
       throw new Violation(

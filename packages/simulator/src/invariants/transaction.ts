@@ -1,7 +1,7 @@
 // Decodes transactions from the format of the log and of proposals.
 
 import { type Acl, ByteReader, Op, readAcl } from '@tskeeper/protocol/server'
-import type { Backup, TransactionBytes } from '../probe/probe.ts'
+import type { RestoredBackupState, TransactionBytes } from '../probe/probe.ts'
 import { Violation } from './violation.ts'
 
 const EVERYWHERE = [Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.error]
@@ -13,7 +13,7 @@ const TYPES: readonly number[] = [
 ]
 
 /** One change of a node. */
-export interface Change {
+export interface DecodedNodeChange {
   readonly kind: 'create' | 'set' | 'acl' | 'delete'
   readonly path: string
   /** The data as text, after a `create` or a `set`. */
@@ -42,9 +42,9 @@ export interface Transaction {
   readonly cxid: number
   /** The time on the proposer's wall clock. */
   readonly timeMs: number
-  readonly changes: readonly Change[]
+  readonly changes: readonly DecodedNodeChange[]
   /** The new content of the whole tree; null for a normal transaction. */
-  readonly restored: Backup | null
+  readonly restored: RestoredBackupState | null
   isCommitted: boolean
 }
 
@@ -56,7 +56,7 @@ export function readTransaction(from: TransactionBytes, previous: number, propos
   reader.readLong()
   const timeMs = Number(reader.readLong())
   const type = readType(reader, TYPES)
-  const changes: Change[] = []
+  const changes: DecodedNodeChange[] = []
   if (type === Op.multi) readParts(reader, changes)
   else readChange(reader, type, changes)
   return {
@@ -81,7 +81,7 @@ function readType(reader: ByteReader, allowed: readonly number[]): number {
 }
 
 /** The operations of a multi: int count | count times int type, buffer record. A multi with an error changes nothing. */
-function readParts(reader: ByteReader, changes: Change[]): void {
+function readParts(reader: ByteReader, changes: DecodedNodeChange[]): void {
   const count = reader.readInt()
   for (let i = 0; i < count; i++) {
     const type = readType(reader, MULTI_OP_TYPES)
@@ -93,30 +93,36 @@ function readParts(reader: ByteReader, changes: Change[]): void {
   }
 }
 
-function readChange(reader: ByteReader, type: number, changes: Change[]): void {
+function readChange(reader: ByteReader, type: number, changes: DecodedNodeChange[]): void {
   if (type === Op.create || type === Op.create2 || type === Op.createContainer || type === Op.createTTL) {
     const path = reader.readString() ?? ''
     const data = latin1Text(reader.readBuffer())
-    const change: Change = { ...deletion(path), kind: 'create', data, acl: readAclText(reader), ...natureOf(reader, type) }
+    const change: DecodedNodeChange = {
+      ...deleteChangeFor(path),
+      kind: 'create',
+      data,
+      acl: readAclText(reader),
+      ...natureOf(reader, type),
+    }
     const setsCounter = change.ttlMs === null && path.includes('/_tskeeper_counter-')
     changes.push(setsCounter ? { ...change, parentCounter: reader.readInt() } : change)
   } else if (type === Op.setData || type === Op.reconfig) {
     const path = reader.readString() ?? ''
     const data = latin1Text(reader.readBuffer())
-    changes.push({ ...deletion(path), kind: 'set', data, version: reader.readInt() })
+    changes.push({ ...deleteChangeFor(path), kind: 'set', data, version: reader.readInt() })
   } else if (type === Op.setACL) {
-    changes.push({ ...deletion(reader.readString() ?? ''), kind: 'acl', acl: readAclText(reader) })
+    changes.push({ ...deleteChangeFor(reader.readString() ?? ''), kind: 'acl', acl: readAclText(reader) })
   } else if (type === Op.delete || type === Op.deleteContainer) {
-    changes.push(deletion(reader.readString() ?? ''))
+    changes.push(deleteChangeFor(reader.readString() ?? ''))
   }
 }
 
-export function deletion(path: string): Change {
+export function deleteChangeFor(path: string): DecodedNodeChange {
   return { kind: 'delete', path, data: '', acl: '', version: -1, isEphemeral: false, ttlMs: null }
 }
 
 /** Reads the fields of a create after its ACL, which depend on the kind of node. */
-function natureOf(reader: ByteReader, type: number): Pick<Change, 'isEphemeral' | 'ttlMs'> {
+function natureOf(reader: ByteReader, type: number): Pick<DecodedNodeChange, 'isEphemeral' | 'ttlMs'> {
   if (type === Op.createContainer) return { isEphemeral: false, ttlMs: 0 }
   if (type !== Op.createTTL) return { isEphemeral: reader.readBoolean(), ttlMs: null }
   reader.readInt()
@@ -137,6 +143,6 @@ export function latin1Text(bytes: Uint8Array | null): string {
 }
 
 /** The ids of the voters in a reconfiguration. */
-export function votersIn({ bytes }: Transaction): number[] {
+export function voterIdsInReconfig({ bytes }: Transaction): number[] {
   return [...latin1Text(bytes).matchAll(/server\.(\d+)=\S*participant/g)].map(([, id]) => Number(id))
 }

@@ -2,7 +2,7 @@
 // immutable object, and each change appends a new one.
 
 import type { Stat } from '@tskeeper/protocol/server'
-import { type Change, deletion, type Transaction } from './transaction.ts'
+import { type DecodedNodeChange, deleteChangeFor, type Transaction } from './transaction.ts'
 
 export interface ModelNode {
   readonly data: string
@@ -21,7 +21,7 @@ interface Version {
 }
 
 /** False for the root and the /zookeeper subtree, which servers create and change without transactions. */
-export function isModelled(path: string): boolean {
+export function isModelledPath(path: string): boolean {
   return !/^\/($|zookeeper($|\/))/.test(path)
 }
 
@@ -75,7 +75,7 @@ export class TreeModel {
     return this.paths().filter((path) => this.at(path, zxid)?.stat.ephemeralOwner === sessionId)
   }
 
-  apply(transaction: TransactionStamp, change: Change): void {
+  apply(transaction: TransactionStamp, change: DecodedNodeChange): void {
     const { zxid } = transaction
     const { kind, path } = change
     if (!this.versions.has(path)) {
@@ -97,7 +97,7 @@ export class TreeModel {
     for (const path of this.paths()) this.put(path, zxid, this.at(path, backupZxid))
     for (const path of this.paths()) {
       const sessionId = this.at(path)?.stat.ephemeralOwner ?? 0n
-      if (sessionId !== 0n && !sessions.has(sessionId)) this.apply({ zxid, timeMs: 0, sessionId }, deletion(path))
+      if (sessionId !== 0n && !sessions.has(sessionId)) this.apply({ zxid, timeMs: 0, sessionId }, deleteChangeFor(path))
     }
   }
 
@@ -109,7 +109,11 @@ export class TreeModel {
   }
 }
 
-function changed(node: ModelNode | null, { zxid, timeMs, sessionId }: TransactionStamp, change: Change): ModelNode | null {
+function changed(
+  node: ModelNode | null,
+  { zxid, timeMs, sessionId }: TransactionStamp,
+  change: DecodedNodeChange,
+): ModelNode | null {
   const { kind, data, acl } = change
   const written = { mzxid: zxid, mtime: timeMs, dataLength: data.length }
   if (kind === 'delete') return null

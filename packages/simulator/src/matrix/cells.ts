@@ -4,24 +4,30 @@ import { SeededRandom } from '@tskeeper/core'
 import { enableOutageOracles, LASTING_FAULT_TIMING, WARM_UP_MS } from '../scenario/outage-features.ts'
 import { type Fault, faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import { ScenarioDraft } from '../scenario/scenario-draft.ts'
-import { AT_REPLY_TRIGGER, type EventContext, MATRIX_EVENTS, type MatrixEvent, type Role } from './event-catalogue.ts'
+import {
+  COMMAND_REPLY_FAULT_TRIGGER,
+  type FaultTargetRole,
+  MATRIX_EVENTS,
+  type MatrixEvent,
+  type MatrixEventContext,
+} from './event-catalogue.ts'
 
-export interface CellStep {
+export interface MatrixCellStep {
   readonly name: string
   readonly event: MatrixEvent
-  readonly role: Role | null
+  readonly role: FaultTargetRole | null
 }
 
 export interface MatrixCell {
   /** As in `kill@leader+hung-disk@follower` or `standalone:restart`. */
   readonly name: string
   readonly isStandalone: boolean
-  readonly steps: readonly CellStep[]
+  readonly steps: readonly MatrixCellStep[]
 }
 
-export interface CellPlan {
+export interface MatrixCellPlan {
   readonly scenario: Scenario
-  readonly steps: readonly (CellStep & EventContext & { readonly faults: readonly Fault[] })[]
+  readonly steps: readonly (MatrixCellStep & MatrixEventContext & { readonly faults: readonly Fault[] })[]
   /** A description of the seed's random choices. */
   readonly variant: string
 }
@@ -35,14 +41,14 @@ export const MATRIX_CELLS: ReadonlyMap<string, MatrixCell> = new Map(
   [...table(false), ...table(true)].map((cell) => [cell.name, cell]),
 )
 
-export function cellNamed(name: string): MatrixCell {
+export function matrixCellByName(name: string): MatrixCell {
   const cell = MATRIX_CELLS.get(name)
   if (cell === undefined) throw new RangeError(`there is no cell "${name}"`)
   return cell
 }
 
 function table(isStandalone: boolean): MatrixCell[] {
-  const all = Object.entries(MATRIX_EVENTS).flatMap(([name, event]): CellStep[] => {
+  const all = Object.entries(MATRIX_EVENTS).flatMap(([name, event]): MatrixCellStep[] => {
     if (isStandalone) return event.fitsStandalone ? [{ name, event, role: null }] : []
     return event.roles?.map((role) => ({ name: `${name}@${role}`, event, role })) ?? [{ name, event, role: null }]
   })
@@ -57,7 +63,7 @@ function table(isStandalone: boolean): MatrixCell[] {
 }
 
 /** The cells with one event, followed by the pairs shuffled by the seed, so that the first pairs are a fair sample. */
-export function cellsOfPass(seed: number, pairCount: number = MATRIX_CELLS.size): MatrixCell[] {
+export function sampleMatrixCells(seed: number, pairCount: number = MATRIX_CELLS.size): MatrixCell[] {
   const cells = [...MATRIX_CELLS.values()]
   const pairs = cells
     .filter(({ steps }) => steps.length > 1)
@@ -71,7 +77,7 @@ function seedOf({ name }: MatrixCell, seed: number): number {
   return new SeededRandom(seed).fork(name).below(2 ** 30)
 }
 
-export function planCell(cell: MatrixCell, seed: number): CellPlan {
+export function planMatrixCell(cell: MatrixCell, seed: number): MatrixCellPlan {
   const d = new ScenarioDraft(seedOf(cell, seed))
   enableOutageOracles(d)
   if (cell.isStandalone) d.scenario.voterCount = 1
@@ -88,7 +94,7 @@ export function planCell(cell: MatrixCell, seed: number): CellPlan {
   const offsetMs = offset === 'recovery' ? 0 : offset
   const isAtReply = offset === 0 && cell.steps[0]?.event.isCommand === true
   const aim = isAtReply
-    ? AT_REPLY_TRIGGER
+    ? COMMAND_REPLY_FAULT_TRIGGER
     : offset === 'recovery'
       ? { ...d.aim(['vote', 'promise', 'promise', 'newleader']), withinMs: RECOVERY_MS }
       : null

@@ -1,14 +1,14 @@
 // The events of the matrix: ordinary failures, operators' commands, and loads that cross a limit. A failure lasts unless its name
 // says otherwise.
 
-import { LASTING_FAULT_TIMING, SESSION_HOLDERS } from '../scenario/outage-features.ts'
+import { LASTING_FAULT_TIMING, SESSION_HOLDER_PLANS } from '../scenario/outage-features.ts'
 import type { Fault, FaultTrigger, Operation } from '../scenario/scenario.ts'
 import type { ScenarioDraft } from '../scenario/scenario-draft.ts'
 
 /** The members' roles before the first event. `other` is the second follower. */
-export type Role = 'leader' | 'follower' | 'other'
+export type FaultTargetRole = 'leader' | 'follower' | 'other'
 
-export interface EventContext {
+export interface MatrixEventContext {
   readonly atMs: number
   /** The affected server; the leader if the event has no `roles`. */
   readonly server: number
@@ -18,7 +18,7 @@ export interface EventContext {
 
 export interface MatrixEvent {
   /** The roles that the event can affect; absent if it concerns all members or the clients. */
-  readonly roles?: readonly Role[]
+  readonly roles?: readonly FaultTargetRole[]
   readonly fitsStandalone?: true
   /** The event is an operator's command, whose reply can trigger the next event. */
   readonly isCommand?: true
@@ -31,17 +31,17 @@ export interface MatrixEvent {
   /** The event counts as effective only if a later line of the transcript matches this pattern. */
   readonly evidence?: RegExp
   /** Returns the event's faults. May also add settings and client operations to the draft. */
-  readonly plan: (at: EventContext, d: ScenarioDraft) => Fault | readonly Fault[]
+  readonly plan: (at: MatrixEventContext, d: ScenarioDraft) => Fault | readonly Fault[]
 }
 
-export const AT_REPLY_TRIGGER: FaultTrigger = { event: 'reply', withinMs: 8000, delayMs: 0 }
+export const COMMAND_REPLY_FAULT_TRIGGER: FaultTrigger = { event: 'reply', withinMs: 8000, delayMs: 0 }
 /** The time for setup faults: after the first leader has been chosen, and before the first event. */
 const PREPARATION_MS = 1800
 /** The size of a large write, which exceeds a log's preallocated space. */
 const LARGE_BYTES = 20_000
 const REQUEST_BYTES_MAX = 24_000
-const ANY: readonly Role[] = ['leader', 'follower', 'other']
-const FOLLOWERS: readonly Role[] = ['follower', 'other']
+const ANY: readonly FaultTargetRole[] = ['leader', 'follower', 'other']
+const FOLLOWERS: readonly FaultTargetRole[] = ['follower', 'other']
 
 const PROCESSES: Record<string, MatrixEvent> = {
   kill: { roles: ANY, isFatal: true, plan: (at) => ({ ...lasting(at), kind: 'kill', staysDown: true }) },
@@ -181,7 +181,14 @@ const COMMANDS: Record<string, MatrixEvent> = {
       ...d
         .pick([[], peers, peers])
         .map(
-          (server): Fault => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'kill', server, staysDown: true, aim: AT_REPLY_TRIGGER }),
+          (server): Fault => ({
+            ...LASTING_FAULT_TIMING,
+            atMs,
+            kind: 'kill',
+            server,
+            staysDown: true,
+            aim: COMMAND_REPLY_FAULT_TRIGGER,
+          }),
         ),
     ],
   },
@@ -238,8 +245,8 @@ const LOADS: Record<string, MatrixEvent> = {
   'failing-clients': {
     fitsStandalone: true,
     plan: ({ atMs }, d) => {
-      const killed = d.below(SESSION_HOLDERS.length)
-      return SESSION_HOLDERS.map(({ timeoutMs }, holder) => ({
+      const killed = d.below(SESSION_HOLDER_PLANS.length)
+      return SESSION_HOLDER_PLANS.map(({ timeoutMs }, holder) => ({
         atMs,
         holder,
         durationMs: timeoutMs / 5,
@@ -251,7 +258,7 @@ const LOADS: Record<string, MatrixEvent> = {
 
 export const MATRIX_EVENTS: Readonly<Record<string, MatrixEvent>> = { ...PROCESSES, ...DISKS, ...LINKS, ...COMMANDS, ...LOADS }
 
-function lasting({ atMs, server }: EventContext): typeof LASTING_FAULT_TIMING & Omit<EventContext, 'peers'> {
+function lasting({ atMs, server }: MatrixEventContext): typeof LASTING_FAULT_TIMING & Omit<MatrixEventContext, 'peers'> {
   return { ...LASTING_FAULT_TIMING, atMs, server }
 }
 
@@ -261,7 +268,7 @@ function writeLarge(d: ScenarioDraft, waitMs: number, count: number): void {
 
 /** Delays each client's reconnects by just under the limit up to which its session must survive. */
 function slowReconnects(kind: 'slow-lookups' | 'slow-handshakes', atMs: number): Fault[] {
-  return SESSION_HOLDERS.map(({ timeoutMs }, holder) => ({
+  return SESSION_HOLDER_PLANS.map(({ timeoutMs }, holder) => ({
     ...LASTING_FAULT_TIMING,
     kind,
     atMs,

@@ -1,6 +1,6 @@
 // The matrix cells with accepted failures, and those with fixed ones. The invariant checks make no exceptions for them.
 
-import { type CellRun, LOST_SESSION_INVARIANT } from './run-cell.ts'
+import { LOST_SESSION_INVARIANT, type MatrixCellAndSeed } from './run-cell.ts'
 
 export interface AcceptedFailure {
   readonly cause: string
@@ -14,7 +14,7 @@ export interface AcceptedFailure {
   /** The quote from guarantee-limits.md that documents this failure. */
   readonly manual: string
   /** A run that must keep failing, so that the entry is removed once its cause is fixed. */
-  readonly example: CellRun
+  readonly example: MatrixCellAndSeed
 }
 
 export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
@@ -49,12 +49,12 @@ function atTwoMembers(first: string, second: string): string[] {
   return [`${first}@leader+${second}@follower`, `${first}@follower+${second}@leader`, `${first}@follower+${second}@other`]
 }
 
-export interface FormerFailure extends CellRun {
+export interface RegressionCell extends MatrixCellAndSeed {
   /** The planted bug that makes this cell fail again. */
   readonly mutant: string
 }
 
-export const FORMER_FAILURES: readonly FormerFailure[] = [
+export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'outgrown-disk@follower+empty-disk@other', seed: 2, mutant: 'fence-needs-quorum' },
   { cell: 'hung-disk@leader+move-leader@follower', seed: 1, mutant: 'move-suspends-failover' },
   { cell: 'shrink-to@leader+restart@leader', seed: 23, mutant: 'reply-before-activation' },

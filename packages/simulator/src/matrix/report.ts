@@ -10,7 +10,7 @@ export interface CellVerdict {
   readonly reason: string
 }
 
-export function judgeResult(result: CellResult, accepted: readonly AcceptedFailure[] = ACCEPTED_FAILURES): CellVerdict {
+export function classifyCellResult(result: CellResult, accepted: readonly AcceptedFailure[] = ACCEPTED_FAILURES): CellVerdict {
   const { cell, seed, violations, ineffective, availability } = result
   const broken = Object.keys(violations)
   if (broken.length > 0) {
@@ -28,15 +28,15 @@ export function judgeResult(result: CellResult, accepted: readonly AcceptedFailu
   return { status: cell.includes('+') ? 'untested' : 'failed', reason: `${ineffective.join(' and ')} had no effect` }
 }
 
-export function describeResult(result: CellResult): string {
+export function describeCellResult(result: CellResult): string {
   const { cell, seed, variant, availability } = result
-  const { status, reason } = judgeResult(result)
+  const { status, reason } = classifyCellResult(result)
   const outage = availability === null ? '' : `; longest outage ${Math.round(availability.longestOutageMs)} ms`
   return `${status}: --cell ${cell} --seed ${seed} (${variant}${outage})${reason === '' ? '' : `\n  ${reason}`}`
 }
 
-export function summarise(results: readonly CellResult[]): string {
-  const count = (status: CellStatus): number => results.filter((result) => judgeResult(result).status === status).length
+export function summariseMatrixResults(results: readonly CellResult[]): string {
+  const count = (status: CellStatus): number => results.filter((result) => classifyCellResult(result).status === status).length
   const reports = results.flatMap(({ availability, ineffective }) => (ineffective.length > 0 ? [] : (availability ?? [])))
   const [serve, refuse, wait] = ['serve', 'refuse', 'wait'].map(
     (kind) => reports.filter(({ lastVerdict }) => lastVerdict === kind).length,

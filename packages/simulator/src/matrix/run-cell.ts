@@ -1,17 +1,17 @@
 // Runs one cell of the fault matrix, and determines which of its events had an effect.
 
 import { Violation } from '../invariants/violation.ts'
-import type { AvailabilityReport } from '../run/availability.ts'
+import type { AvailabilityReport } from '../run/availability-oracles.ts'
 import { type RunContext, type SimulationOutcome, simulate } from '../run/simulation.ts'
-import { type CellPlan, cellNamed, planCell } from './cells.ts'
+import { type MatrixCellPlan, matrixCellByName, planMatrixCell } from './cells.ts'
 import { MATRIX_EVENTS } from './event-catalogue.ts'
 
-export interface CellRun {
+export interface MatrixCellAndSeed {
   readonly cell: string
   readonly seed: number
 }
 
-export interface CellResult extends CellRun {
+export interface CellResult extends MatrixCellAndSeed {
   readonly variant: string
   /** The first message of each broken invariant. */
   readonly violations: Readonly<Record<string, string>>
@@ -25,8 +25,11 @@ export const OUTAGE_INVARIANTS: readonly string[] = ['clients are served', 'a he
 export const LOST_SESSION_INVARIANT = 'live clients keep their sessions'
 
 /** Runs one cell. If `onOutcome` is given, the transcript includes the servers' logs. */
-export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: SimulationOutcome) => void): Promise<CellResult> {
-  const { scenario, steps, variant } = planCell(cellNamed(cell), seed)
+export async function runCell(
+  { cell, seed }: MatrixCellAndSeed,
+  onOutcome?: (outcome: SimulationOutcome) => void,
+): Promise<CellResult> {
+  const { scenario, steps, variant } = planMatrixCell(matrixCellByName(cell), seed)
   const violations: Record<string, string> = {}
   const result = { cell, seed, variant, violations }
   const [first, second] = steps
@@ -46,7 +49,7 @@ export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Sim
   return { ...result, ineffective: ineffectiveSteps(steps, outcome).map(({ name }) => name), availability: outcome.availability }
 }
 
-type PlannedStep = CellPlan['steps'][number]
+type PlannedStep = MatrixCellPlan['steps'][number]
 
 /** Whether the plan alone shows that the second event changes nothing. */
 function isRedundant(first: PlannedStep, second: PlannedStep): boolean {

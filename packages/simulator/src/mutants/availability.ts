@@ -6,26 +6,26 @@ import { PauseReason, SocketPauseState } from '@tskeeper/server/internal/connect
 import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
 import { SessionHolder } from '../workload/session-holder.ts'
 import { DATA_DIRECTORY } from '../world/server-node.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'fence-needs-quorum',
     'a new disk gets its data only from a leader that serves',
     ReplacedDiskFence,
     'repliedSince',
     () => () => [],
   ),
-  mutant(
+  methodMutant(
     'backoff-ignores-new-disk',
     'a full follower keeps a new disk waiting for its answer',
     MemberLifecycle,
     'voterIsLooking',
     nothing,
   ),
-  mutant(
+  methodMutant(
     'move-suspends-failover',
     'a leader forbids failover, and blocks to test its disk',
     LeaderRole,
@@ -37,7 +37,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
         return original.apply(this, args)
       },
   ),
-  mutant(
+  methodMutant(
     'server-ahead-shuns-winner',
     'a server with a longer log never joins a winner that has lost its follower',
     FastLeaderElection,
@@ -47,21 +47,21 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
         return this['initialVote'].zxid > vote.zxid ? null : original.call(this, vote, nowMs)
       },
   ),
-  mutant(
+  methodMutant(
     'winner-awaits-hung-follower',
     'a winner does not resign for a server that is ahead',
     Leader,
     'yieldLeadership',
     nothing,
   ),
-  mutant(
+  methodMutant(
     'reply-before-activation',
     'a member answers reconfig before it has stored the list',
     ClientFrontend,
     'holdReply',
     nothing,
   ),
-  mutant(
+  methodMutant(
     'replies-hide-pings',
     'a server reads no ping while replies back up',
     SocketPauseState,
@@ -72,7 +72,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       },
   ),
   // Patch the socket that the client passes to its transport, because the client's bundle exports no internal classes.
-  mutant(
+  methodMutant(
     'handshake-ends-with-attempt',
     'a client drops a slow handshake',
     SessionHolder,

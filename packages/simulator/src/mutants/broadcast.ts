@@ -3,7 +3,7 @@
 import { Database, Leader } from '@tskeeper/core'
 import { LearnerPipeline, ProposingPipeline } from '@tskeeper/server/internals'
 import type { OriginalMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface LeaderFields {
   readonly committed: { readonly voters: ReadonlySet<number> }
@@ -19,7 +19,7 @@ interface PipelineFields {
 }
 
 export const BROADCAST_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'commit-without-quorum',
     'a leader commits a transaction as soon as its own log has it',
     Leader,
@@ -30,36 +30,36 @@ export const BROADCAST_MUTANTS: readonly Mutant[] = [
         original.call(this, zxid)
       },
   ),
-  mutant(
+  methodMutant(
     'follower-acks-unsynced',
     'a follower acknowledges proposals before they are synced',
     LearnerPipeline,
     'sync',
     (original) => acknowledgeAtOnce(original),
   ),
-  mutant(
+  methodMutant(
     'leader-acks-unsynced',
     'a leader counts its own acknowledgement before its log is synced',
     ProposingPipeline,
     'sync',
     (original) => acknowledgeAtOnce(original),
   ),
-  mutant('leader-stays', 'a leader keeps leading after it has lost its quorum', Leader, 'beatQuorum', () => () => {}),
-  mutant(
+  methodMutant('leader-stays', 'a leader keeps leading after it has lost its quorum', Leader, 'beatQuorum', () => () => {}),
+  methodMutant(
     'learner-forgets-logged',
     'a learner drops its logged, uncommitted transactions when its role ends',
     LearnerPipeline,
     'unapplied',
     withoutTransactions,
   ),
-  mutant(
+  methodMutant(
     'leader-forgets-logged',
     'a leader drops its uncommitted proposals when its role ends',
     ProposingPipeline,
     'unapplied',
     withoutTransactions,
   ),
-  mutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (original) =>
+  methodMutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (original) =>
     outOfOrder(original),
   ),
 ]

@@ -5,10 +5,10 @@ import { Database, type DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions, WriteBudget } from '@tskeeper/server/internals'
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'ephemerals-stay',
     'ephemeral nodes are not deleted when their session ends',
     Database,
@@ -20,7 +20,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         return ErrorCode.OK
       },
   ),
-  mutant(
+  methodMutant(
     'sessions-not-reported',
     'a learner does not tell the leader which sessions are active',
     TouchedSessions,
@@ -32,7 +32,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     description: 'watch events are sent after later replies',
     plant: () => delayEvents(),
   },
-  mutant(
+  methodMutant(
     'cut-events',
     'the rest of a partly written shared event is dropped',
     ClientConnection,
@@ -42,7 +42,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         this.sharedEvents = null
       },
   ),
-  mutant(
+  methodMutant(
     'reply-passes-shared-event',
     'a reply overtakes a queued shared event',
     ClientConnection,
@@ -58,7 +58,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         return out
       },
   ),
-  mutant(
+  methodMutant(
     'local-sync',
     'a learner answers a sync without asking the leader',
     ForwardedRequests,
@@ -69,7 +69,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         this.unanswered.releaseSync()
       },
   ),
-  mutant(
+  methodMutant(
     'read-without-fence',
     'the client sends a linearizable read as an ordinary read',
     ZooKeeper,
@@ -79,7 +79,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         return original.call(this, path, { ...options, linearizable: false })
       },
   ),
-  mutant(
+  methodMutant(
     'children-of-another-node',
     'the cache of children identifies a node by its record, czxid and cversion',
     ChildrenCache,
@@ -94,7 +94,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         return nodes.getNumber(node, NodeField.CZXID) === list.czxid && nodes.getInt(node, NodeField.CVERSION) === list.cversion
       },
   ),
-  mutant(
+  methodMutant(
     'budget-ignores-bytes',
     'a large write takes as little of the budget as a small one',
     WriteBudget,

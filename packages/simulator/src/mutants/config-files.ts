@@ -3,7 +3,7 @@
 import type { Membership, QuorumVerifier } from '@tskeeper/core'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DynamicConfigFiles, MembershipStore, TxnLog } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface Store {
   next: Membership | null
@@ -11,7 +11,7 @@ interface Store {
 }
 
 export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'proposal-beside-old-main',
     'after a failed first rewrite of zoo.cfg, a proposed list goes to a file that a start ignores',
     MembershipStore,
@@ -21,7 +21,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
         return this.files.proposed(config)
       },
   ),
-  mutant(
+  methodMutant(
     'failed-config-ends',
     'a member exits if it cannot write its configuration',
     MembershipStore,
@@ -32,15 +32,21 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
         yield* write
       },
   ),
-  mutant(
+  methodMutant(
     'log-overtakes-lists',
     'a member logs transactions while it still stores an earlier list',
     TxnLog,
     'hold',
     () => () => {},
   ),
-  mutant('config-never-retried', 'a failed write of the configuration is not repeated', MembershipStore, 'retry', () => () => {}),
-  mutant(
+  methodMutant(
+    'config-never-retried',
+    'a failed write of the configuration is not repeated',
+    MembershipStore,
+    'retry',
+    () => () => {},
+  ),
+  methodMutant(
     'catch-up-drops-proposal',
     'the repeated write of the configuration leaves out the proposed list',
     MembershipStore,
@@ -56,7 +62,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
         }
       },
   ),
-  mutant(
+  methodMutant(
     'config-written-in-place',
     'a configuration file is emptied before it is written',
     DynamicConfigFiles,

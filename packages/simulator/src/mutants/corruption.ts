@@ -1,10 +1,10 @@
 // Bugs in writing and using `diskRecord`, which states the transactions that a disk must hold.
 
 import { DiskIntegrityMonitor, DiskRecordWriter, LearnerRole, LearnerSyncSender, TxnLogScan } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const CORRUPTION_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'floor-is-ignored',
     'a start does not compare the files with the floor of the record',
     DiskIntegrityMonitor,
@@ -16,7 +16,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
         return original.apply(this, args)
       },
   ),
-  mutant(
+  methodMutant(
     'log-ends-are-ignored',
     'a leader sends logs of which one has lost its end',
     LearnerSyncSender,
@@ -27,7 +27,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
         return true
       },
   ),
-  mutant(
+  methodMutant(
     'floor-before-sync',
     'the floor rises when an entry is written, before it is synced',
     DiskRecordWriter,
@@ -38,7 +38,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
         original.call(this, lastZxid)
       },
   ),
-  mutant(
+  methodMutant(
     'old-tear-is-damage',
     'a start compares the torn end of an earlier epoch with the floor',
     TxnLogScan,
@@ -48,7 +48,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
         return original.call(this, end, this['options'].floor ?? 0)
       },
   ),
-  mutant(
+  methodMutant(
     'late-repair-keeps-log',
     'a repair that cannot begin a new log at once never does',
     DiskIntegrityMonitor,
@@ -59,7 +59,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
         return true
       },
   ),
-  mutant(
+  methodMutant(
     'promoted-stores-nothing',
     'an observer without a log completes the quorum of a configuration in which it votes',
     LearnerRole,

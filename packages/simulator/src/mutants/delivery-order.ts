@@ -2,13 +2,13 @@
 // some microtasks.
 
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 /** A delay in microtasks that exceeds how long the client holds an event back for earlier results. */
 const LONG_DELAY = 40
 
 export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'event-overtakes-result',
     'a watch event reaches the program before the result of an earlier reply',
     ZooKeeper,
@@ -18,7 +18,7 @@ export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
         return (original.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
       },
   ),
-  mutant(
+  methodMutant(
     'state-after-results',
     'a change of state reaches the program after the results and rejections that follow from it',
     ZooKeeper,
@@ -39,7 +39,7 @@ export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
 ]
 
 function overtaken(name: string, description: string, method: string, isMeant = (_?: WatchOptions): boolean => true): Mutant {
-  return mutant(
+  return methodMutant(
     name,
     description,
     ZooKeeper,

@@ -2,17 +2,17 @@
 
 import { Database, EpochSkip, Leader, lastEpochSkippedByRestore, type MemberRuntimeState } from '@tskeeper/core'
 import { SessionHandshakeHandler } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const DISASTER_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'restore-skips-no-epochs',
     'a new ensemble serves a backup in its own next epoch',
     EpochSkip,
     'begins',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'skips-before-commit',
     'a leader begins the epoch after the skipped ones before a quorum has the restored data',
     EpochSkip,
@@ -22,7 +22,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
         return lastEpochSkippedByRestore(this.info.restore, this.info.epochs.accepted) ?? this.info.epochs.accepted
       },
   ),
-  mutant(
+  methodMutant(
     'lost-range-resumes',
     'a session continues although its client has seen writes that the restore has lost',
     SessionHandshakeHandler,
@@ -33,14 +33,14 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
         original.apply(this, args)
       },
   ),
-  mutant(
+  methodMutant(
     'restore-fires-no-watches',
     'a server takes a restored tree for an exact continuation of what its clients have seen',
     Database,
     'exactAfter',
     () => () => 0,
   ),
-  mutant(
+  methodMutant(
     'survivor-joins',
     'a disk from a skipped epoch joins and gives up its data',
     Leader,

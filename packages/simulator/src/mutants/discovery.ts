@@ -2,7 +2,7 @@
 
 import { FastLeaderElection, Leader } from '@tskeeper/core'
 import { LeaderRole, LearnerRole } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface LeaderFields {
   readonly quorum: { addAck(sid: number): void }
@@ -16,7 +16,7 @@ function skipStore(this: Partial<Record<'leader' | 'learner', { epochStored(): v
 }
 
 export const DISCOVERY_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'wrong-vote-order',
     'votes ignore the history: the largest id wins',
     FastLeaderElection,
@@ -26,22 +26,28 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
         return original.call(this, 0, 0, nowMs)
       },
   ),
-  mutant(
+  methodMutant(
     'no-accepted-epoch',
     'a learner promises an epoch without storing it',
     LearnerRole,
     'persistAcceptedEpoch',
     () => skipStore,
   ),
-  mutant('no-current-epoch', 'a learner adopts an epoch without storing it', LearnerRole, 'persistCurrentEpoch', () => skipStore),
-  mutant(
+  methodMutant(
+    'no-current-epoch',
+    'a learner adopts an epoch without storing it',
+    LearnerRole,
+    'persistCurrentEpoch',
+    () => skipStore,
+  ),
+  methodMutant(
     'leader-keeps-epoch',
     'a leader announces its epoch without storing it as accepted',
     LeaderRole,
     'persistAcceptedEpoch',
     () => skipStore,
   ),
-  mutant(
+  methodMutant(
     'same-epoch',
     'a new leader reuses the largest reported epoch instead of the next one',
     Leader,
@@ -51,7 +57,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
         return original.call(this, sid, acceptedEpoch === 0 ? 0 : acceptedEpoch - 1)
       },
   ),
-  mutant(
+  methodMutant(
     'leader-without-followers',
     'a leader does not wait for a quorum that has its history',
     Leader,

@@ -13,7 +13,7 @@ import {
   TxnLog,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 /** The size of a value's length prefix. */
 const LENGTH_BYTES = 4
@@ -46,7 +46,7 @@ const HIERARCHICAL = makeQuorumVerifier({
 }).constructor
 
 export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'majority-of-voters',
     'weights and groups do not count: a majority is a quorum',
     HIERARCHICAL,
@@ -56,7 +56,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
         return [...ids].filter((id) => this.voters.has(id)).length * 2 > this.voters.size
       },
   ),
-  mutant(
+  methodMutant(
     'observer-master-garbles',
     'an observer master sometimes changes the timestamp of a transaction that it forwards',
     ObserverMasterService,
@@ -70,14 +70,14 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
         original.call(this, zxid, designatedLeader, copy, 0, copy.length)
       },
   ),
-  mutant(
+  methodMutant(
     'local-stays-local',
     'a local session that creates an ephemeral node is not upgraded to a global one',
     SessionService,
     'upgrade',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'reaps-too-soon',
     'every empty container or TTL node is deleted, even a new one',
     ContainerReaper,
@@ -92,8 +92,14 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
     description: 'a server without a quorum shows values that nobody has written',
     plant: () => makeUpReads(),
   },
-  mutant('reaps-never', 'empty containers and expired TTL nodes are never deleted', ContainerReaper, 'start', () => () => {}),
-  mutant(
+  methodMutant(
+    'reaps-never',
+    'empty containers and expired TTL nodes are never deleted',
+    ContainerReaper,
+    'start',
+    () => () => {},
+  ),
+  methodMutant(
     'alone-acks-unsynced',
     'a standalone server acknowledges writes before they are synced',
     ProposingPipeline,
@@ -108,7 +114,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
         syncs.deps = deps
       },
   ),
-  mutant(
+  methodMutant(
     'acks-unnamed-log',
     'the first entries of a log count as durable before the directory is synced',
     TxnLog,
@@ -118,7 +124,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
         for (const file of files) if (!file.isNamed) yield* this.giveName(file)
       },
   ),
-  mutant(
+  methodMutant(
     'durable-write-not-synced',
     'a small batch is written without O_DSYNC, and counts as durable',
     OpenLog,
@@ -133,7 +139,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
         return original.apply(this, args)
       },
   ),
-  mutant(
+  methodMutant(
     'acks-both-syncs',
     'the end of one of two overlapping syncs also completes the other',
     TxnLog,

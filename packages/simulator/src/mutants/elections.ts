@@ -10,12 +10,12 @@ import {
   QuorumPortBindMonitor,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 type Method = readonly [Parameters<typeof patchMethod>[0], string]
 
 /** Creates a bug that replaces methods with stubs that return `result`. */
-function without(name: string, description: string, methods: readonly Method[], result?: unknown): Mutant {
+function stubbingMutant(name: string, description: string, methods: readonly Method[], result?: unknown): Mutant {
   const plant = (): (() => void) => {
     const undos = methods.map(([owner, method]) => patchMethod(owner, method, () => () => result))
     return () => {
@@ -25,17 +25,17 @@ function without(name: string, description: string, methods: readonly Method[], 
   return { name, description, plant }
 }
 
-const PASSING_OVER: readonly Method[] = [
+const CANDIDATE_EXCLUSION_METHODS: readonly Method[] = [
   [FastLeaderElection, 'excludeCandidate'],
   [FastLeaderElection, 'leaderMissed'],
 ]
 
 export const ELECTION_MUTANTS: readonly Mutant[] = [
-  without('winner-not-passed-over', 'an unreachable winner is elected again and again', PASSING_OVER),
-  without('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', [
+  stubbingMutant('winner-not-passed-over', 'an unreachable winner is elected again and again', CANDIDATE_EXCLUSION_METHODS),
+  stubbingMutant('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', [
     [LeaderLivenessCheck, 'awaitLeader'],
   ]),
-  mutant(
+  methodMutant(
     'successor-not-passed-over',
     'the unreachable successor of a handover also wins the next election',
     FastLeaderElection,
@@ -46,8 +46,13 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
         this.isYielding = false
       },
   ),
-  without('deaf-leader-stays', 'followers do not learn that the leader cannot hear them', [[FastHeartbeats, 'isUnheard']], false),
-  without(
+  stubbingMutant(
+    'deaf-leader-stays',
+    'followers do not learn that the leader cannot hear them',
+    [[FastHeartbeats, 'isUnheard']],
+    false,
+  ),
+  stubbingMutant(
     'waits-for-lost-supporters',
     'an election winner and the other voters keep waiting for dead servers that voted for the winner',
     [
@@ -56,7 +61,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     ],
     null,
   ),
-  mutant(
+  methodMutant(
     'keeps-silent-links',
     'a dead election link is never replaced',
     ElectionLinks,
@@ -66,7 +71,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
         this.send(serverId, frame)
       },
   ),
-  mutant(
+  methodMutant(
     'forgets-addresses',
     'every connection between members needs the name server',
     DnsCachingNetwork,
@@ -77,15 +82,15 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
         return original.apply(this, call)
       },
   ),
-  without(
+  stubbingMutant(
     'gives-up-own-name',
     'a server exits if its own name does not resolve yet',
     [[ElectionListener, 'isNameAwaited']],
     false,
   ),
   // The member and the other voters each have a protection against this bug, so disable both protections.
-  without('elected-without-port', 'a member that cannot listen is elected again and again', [
+  stubbingMutant('elected-without-port', 'a member that cannot listen is elected again and again', [
     [QuorumPortBindMonitor, 'failed'],
-    ...PASSING_OVER,
+    ...CANDIDATE_EXCLUSION_METHODS,
   ]),
 ]

@@ -11,7 +11,7 @@ import {
   SessionLeases,
 } from '@tskeeper/server/internals'
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface RequestsFields {
   readonly sender: object | null
@@ -19,21 +19,21 @@ interface RequestsFields {
 }
 
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'closes-at-election',
     'a member closes connections that it could keep',
     RetainedConnections,
     'reasonToClose',
     () => () => 'opening',
   ),
-  mutant(
+  methodMutant(
     'snapshot-for-stray',
     'a former leader with an uncommitted proposal gets a snapshot',
     ClientFrontend,
     'hasClients',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'resends-committed',
     "a member sends a write again although it is in the new leader's history",
     ForwardedRequests,
@@ -43,15 +43,15 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
         return this.sender === null ? null : original.apply(this, call)
       },
   ),
-  mutant(
+  methodMutant(
     'resends-to-same-leader',
     'a member that rejoins its leader sends the writes again that the leader still has',
     UnansweredRequests,
     'hasWritesAt',
     () => () => false,
   ),
-  mutant('history-fires-nothing', "the new leader's history fires no watches", Learner, 'applyHistory', withoutEvents),
-  mutant(
+  methodMutant('history-fires-nothing', "the new leader's history fires no watches", Learner, 'applyHistory', withoutEvents),
+  methodMutant(
     'applies-uncommitted',
     'a former leader applies its uncommitted proposals while its clients are connected',
     LeaderRole,
@@ -83,7 +83,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
       }
     },
   },
-  mutant(
+  methodMutant(
     'lease-without-leader',
     'the leases of a member without a leader renew themselves',
     SessionLeases,
@@ -96,7 +96,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
         for (const session of this.active) session.isRenewalDue = false
       },
   ),
-  mutant(
+  methodMutant(
     'sync-without-leader',
     'a member without a leader answers a sync',
     ForwardedRequests,
@@ -107,14 +107,14 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
         if (this.sender === null && this.inProcess === 1) this.unanswered.releaseSync()
       },
   ),
-  mutant(
+  methodMutant(
     'closes-on-a-pretext',
     'a member that loses its leader takes all sessions for expiring ones',
     RetainedConnections,
     'reasonToClose',
     () => () => 'expiring',
   ),
-  mutant(
+  methodMutant(
     'resends-without-login',
     'a write that is sent again lacks the users of its client',
     ForwardedRequests,
@@ -124,21 +124,21 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
         return original.call(this, { ...request, identities: [] })
       },
   ),
-  mutant(
+  methodMutant(
     'abandoned-connection-writes',
     'a member keeps a connection that its session has left',
     SessionHandshakeHandler,
     'resumptionApplied',
     () => () => null,
   ),
-  mutant(
+  methodMutant(
     'keeps-half-made-sessions',
     'a member keeps the connections of sessions that are local or not yet created',
     RetainedConnections,
     'reasonToClose',
     () => () => null,
   ),
-  mutant(
+  methodMutant(
     'drops-unanswered',
     'a member does not send its unanswered writes again',
     ForwardedRequests,

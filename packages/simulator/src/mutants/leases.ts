@@ -6,26 +6,26 @@ import { type Lease, type MultiLease, MultiLock, ReadWriteLock } from '@tskeeper
 import type { OriginalMethod } from '../probe/patch-method.ts'
 import { RecipeFactory } from '../workload/recipe-factory.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 const XID_AT = 4
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'ping-confirms-later-ping',
     'the late reply to a ping also confirms the pings that were sent after it',
     VirtualTransport,
     'connect',
     (original) => confirmingPings(original, (xid) => xid === Xid.ping),
   ),
-  mutant(
+  methodMutant(
     'reply-confirms-later-ping',
     'the late reply to a request also confirms the pings that were sent after it',
     VirtualTransport,
     'connect',
     (original) => confirmingPings(original, (xid) => xid > 0),
   ),
-  mutant(
+  methodMutant(
     'downgrade-takes-new-token',
     "a downgraded lease has the zxid of its new node as its token, which exceeds a waiting writer's",
     RecipeFactory,
@@ -37,7 +37,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
         return Object.defineProperty(reading, 'fencingToken', { value: stat?.czxid ?? reading.fencingToken })
       },
   ),
-  mutant(
+  methodMutant(
     'downgrade-signals-late',
     "a writer's signal fires only when the reply to its downgrade arrives",
     ReadWriteLock,
@@ -53,7 +53,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
         })
       },
   ),
-  mutant(
+  methodMutant(
     'one-token-for-all-locks',
     'a multi-lock gives each of its locks the largest token',
     MultiLock,

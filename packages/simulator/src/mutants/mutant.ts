@@ -18,7 +18,7 @@ export interface Mutant {
 }
 
 /** Creates a bug that replaces one method of a class; see `patchMethod`. */
-export function mutant(
+export function methodMutant(
   name: string,
   description: string,
   owner: Parameters<typeof patchMethod>[0],

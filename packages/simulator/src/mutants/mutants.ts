@@ -12,7 +12,8 @@ import { DISCOVERY_MUTANTS } from './discovery.ts'
 import { EDGE_CASE_MUTANTS } from './edge-cases.ts'
 import { ELECTION_MUTANTS } from './elections.ts'
 import { FAILOVER_MUTANTS } from './failover.ts'
-import { KEEPER_MUTANTS } from './keeper.ts'
+import { KEEPER_EXTENSION_MUTANTS } from './keeper-extensions.ts'
+import { LEARNER_SYNC_MUTANTS } from './learner-sync.ts'
 import { LEASE_MUTANTS } from './leases.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATOR_MUTANTS } from './operator-actions.ts'
@@ -21,12 +22,11 @@ import { PARTITION_MUTANTS } from './partitions.ts'
 import { RECIPE_MUTANTS } from './recipes.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { RETRY_MUTANTS } from './retries.ts'
-import { ROAMING_MUTANTS } from './roaming-clients.ts'
+import { ROAMING_CLIENT_MUTANTS } from './roaming-clients.ts'
 import { SESSION_IDLE_TIME_MUTANTS } from './session-idle-times.ts'
-import { LEARNER_SYNC_MUTANTS } from './synchronisation.ts'
+import { STATUS_AND_BACKUP_MUTANTS } from './status-and-backup.ts'
 import { THREAD_MUTANTS } from './threads.ts'
 import { TIME_SLICING_MUTANTS } from './time-slicing.ts'
-import { TOOL_MUTANTS } from './tools.ts'
 import { UNCOMMITTED_WRITE_MUTANTS } from './uncommitted-writes.ts'
 import { WATCH_MUTANTS } from './watches.ts'
 
@@ -49,9 +49,9 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIME_SLICING_MUTANTS,
   ...UNCOMMITTED_WRITE_MUTANTS,
   ...RETRY_MUTANTS,
-  ...KEEPER_MUTANTS,
-  ...ROAMING_MUTANTS,
-  ...TOOL_MUTANTS,
+  ...KEEPER_EXTENSION_MUTANTS,
+  ...ROAMING_CLIENT_MUTANTS,
+  ...STATUS_AND_BACKUP_MUTANTS,
   ...LEASE_MUTANTS,
   ...REPLAY_MUTANTS,
   ...CONFIG_FILE_MUTANTS,

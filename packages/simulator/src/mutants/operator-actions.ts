@@ -11,21 +11,21 @@ import {
   WriteQueue,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface LimitFields {
   readonly localLimit: ReturnType<MemberPacketLimits['smallest']>
 }
 
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'new-disk-counts',
     'a member with an empty disk votes and accepts epochs as if it had a history',
     NewDiskPermission,
     'isGranted',
     () => () => true,
   ),
-  mutant(
+  methodMutant(
     'any-disk-is-own',
     'a member trusts a disk from another member or from a standalone server as its own',
     MemoryDisk,
@@ -35,14 +35,14 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
         return !/\/(served-alone|memberId)$/.test(path) && original.call(this, path)
       },
   ),
-  mutant(
+  methodMutant(
     'new-disk-never-forgets',
     'a member with an empty disk waits for a foreign history that the operator has removed',
     DiskVotingPolicy,
     'forgetsBest',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'later-epoch-wins',
     'a leader resigns for a member whose foreign disk has a later epoch',
     Leader,
@@ -61,7 +61,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
       }
     },
   },
-  mutant(
+  methodMutant(
     'restore-keeps-zxid',
     'the leader restores a backup without advancing its zxid',
     Replica,
@@ -73,28 +73,28 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
         args[0].lastZxid = lastZxid
       },
   ),
-  mutant(
+  methodMutant(
     'fuzzy-backup',
     'a backup is a fuzzy snapshot instead of the exact state at one zxid',
     SnapshotService,
     'backupOf',
     () => (database: Database) => beginSnapshot(database),
   ),
-  mutant(
+  methodMutant(
     'restore-keeps-sessions',
     'a restore keeps a session whose ephemeral nodes have changed since the backup',
     EphemeralChecksums,
     'markOf',
     () => () => '',
   ),
-  mutant(
+  methodMutant(
     'restore-holds-no-writes',
     'ephemeral nodes change while the leader writes the snapshot of a restore',
     WriteQueue,
     'hold',
     () => () => true,
   ),
-  mutant(
+  methodMutant(
     'own-limit-only',
     'a leader ignores its followers’ limits on the length of transactions',
     MemberPacketLimits,
@@ -104,7 +104,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
         return this.localLimit
       },
   ),
-  mutant(
+  methodMutant(
     'replaced-is-removed',
     'data that the leader’s snapshot replaces are deleted instead of set aside',
     MemoryDisk,

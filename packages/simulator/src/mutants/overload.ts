@@ -2,17 +2,17 @@
 
 import { SessionTracker } from '@tskeeper/core'
 import { ConnectionState, ConnectQueue, SessionOpLimiter } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const OVERLOAD_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'no-session-window',
     'connect requests and expiries go to the leader without a limit',
     SessionOpLimiter,
     'add',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'abandoned-attempts-start',
     'a server forwards the connect requests of clients that have left',
     ConnectQueue,
@@ -25,7 +25,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
         return original.call(this, { ...attempt, sessionId: 0n, connection }, isReturning)
       },
   ),
-  mutant(
+  methodMutant(
     'queued-sessions-expire',
     'a queued connect request does not count as activity',
     SessionTracker,

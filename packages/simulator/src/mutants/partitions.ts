@@ -3,7 +3,7 @@
 import { Broadcast, LeadershipConfirmationRounds } from '@tskeeper/core'
 import { IoConnectionProxy, SessionLeases } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const PARTITION_MUTANTS: readonly Mutant[] = [
   {
@@ -18,7 +18,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
       }
     },
   },
-  mutant(
+  methodMutant(
     'thread-ignores-lease',
     'an I/O thread answers after the end of the lease',
     IoConnectionProxy,
@@ -28,14 +28,14 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
         original.call(this, Number.POSITIVE_INFINITY)
       },
   ),
-  mutant(
+  methodMutant(
     'lease-without-quorum',
     'a leader grants leases without asking a quorum',
     LeadershipConfirmationRounds,
     'request',
     () => () => 0,
   ),
-  mutant(
+  methodMutant(
     'sync-without-quorum',
     'a leader answers a sync without asking whether it still leads',
     Broadcast,

@@ -3,7 +3,7 @@
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { Configuration, FifoQueue, type JobHandler, Lock, MaintainedNode, Partitioner, ServiceProvider } from '@tskeeper/recipes'
 import type { OriginalMethod } from '../probe/patch-method.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 const NEVER = new Promise<never>(() => {})
 
@@ -22,15 +22,21 @@ const repeatBlindly = onError<ZooKeeper>(async (zk, error, [path, data], origina
 })
 
 export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'delete-hits-successor',
     'a delete is repeated after a lost reply, whoever has the path',
     ZooKeeper,
     'delete',
     repeatBlindly,
   ),
-  mutant('set-hits-successor', 'a set is repeated after a lost reply, whoever has the path', ZooKeeper, 'set', repeatBlindly),
-  mutant(
+  methodMutant(
+    'set-hits-successor',
+    'a set is repeated after a lost reply, whoever has the path',
+    ZooKeeper,
+    'set',
+    repeatBlindly,
+  ),
+  methodMutant(
     'refusal-disables-close',
     'after a refused update, close leaves the node',
     MaintainedNode,
@@ -40,21 +46,21 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
       throw error
     }),
   ),
-  mutant(
+  methodMutant(
     'partitioner-ends-silently',
     'a partitioner stops working, and its run stays pending',
     Partitioner,
     'run',
     onError(() => new Promise(() => {})),
   ),
-  mutant(
+  methodMutant(
     'provider-hides-failure',
     'a provider does not say that its list is outdated',
     ServiceProvider,
     'failure',
     () => () => null,
   ),
-  mutant(
+  methodMutant(
     'observer-writes',
     'a reader creates the directory that it wants to list',
     ZooKeeper,
@@ -64,7 +70,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
       throw error
     }),
   ),
-  mutant(
+  methodMutant(
     'job-leaks',
     'each job leaves a reaction on a promise that never settles',
     FifoQueue,
@@ -74,14 +80,14 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
         return original.call(this, (...job: Parameters<typeof handler>) => Promise.race([handler(...job), NEVER]), options)
       },
   ),
-  mutant(
+  methodMutant(
     'timeout-leaks',
     'each wait that times out leaves a reaction on a promise that never settles',
     Lock,
     'acquire',
     onError((_, error) => Promise.race([Promise.reject(error), NEVER])),
   ),
-  mutant(
+  methodMutant(
     'no-spare-room',
     'producers take a full queue for an empty one and use the reserve, and consumers find no receipts to delete',
     ZooKeeper,
@@ -93,7 +99,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
         return path.endsWith('/entries') ? { ...Object(stat), numChildren: 0 } : stat
       },
   ),
-  mutant(
+  methodMutant(
     'logging-ends-worker',
     "a worker ends if a job's error cannot be written to the log",
     FifoQueue,
@@ -111,7 +117,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
         })
       },
   ),
-  mutant(
+  methodMutant(
     'invalid-becomes-null',
     'a schema sees only the JSON form of a value',
     Configuration,

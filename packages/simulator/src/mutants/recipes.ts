@@ -3,7 +3,7 @@
 import { type CreateOptions, retries, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, LeaderLatch, Lock, type TakenEntry } from '@tskeeper/recipes'
 import { RecipeFactory, type WorkQueue } from '../workload/recipe-factory.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 /** A naive queue whose consumers do not claim their entries. */
 class NaiveQueue implements WorkQueue {
@@ -51,7 +51,7 @@ function byNumber(one: string, other: string): number {
 const SELECTOR_DEADLINE_MS = 20_000
 
 export const RECIPE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'lock-of-its-own',
     'a client sometimes uses a different lock for the same resource',
     RecipeFactory,
@@ -61,7 +61,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         return new Lock(zk, zk.sessionId % 2n === 0n ? path : `${path}-too`)
       },
   ),
-  mutant(
+  methodMutant(
     'party-of-its-own',
     'a candidate sometimes joins a different election for the same role',
     RecipeFactory,
@@ -71,7 +71,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         return new LeaderLatch(zk, id.startsWith('client 1') ? path : `${path}-too`, { id })
       },
   ),
-  mutant(
+  methodMutant(
     'lock-ignores-writers',
     'a lock does not wait for the write side of a read/write lock on its path',
     RecipeFactory,
@@ -83,7 +83,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         return lock instanceof Lock ? new Lock(zk, path, { kind: 'lock-' }) : lock
       },
   ),
-  mutant(
+  methodMutant(
     'selector-ignores-latches',
     'a leader selector does not wait for a latch on its path',
     RecipeFactory,
@@ -96,7 +96,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         },
       }),
   ),
-  mutant(
+  methodMutant(
     'value-in-container',
     'a configuration is written into the container that a lock has created, and is deleted with it',
     RecipeFactory,
@@ -105,7 +105,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
       (...[zk, path, value]: Parameters<RecipeFactory['publish']>) =>
         zk.put(path, value),
   ),
-  mutant(
+  methodMutant(
     'queue-without-claims',
     'a consumer does not claim an entry before it works on it',
     RecipeFactory,
@@ -115,7 +115,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         return new NaiveQueue(zk, path, false)
       },
   ),
-  mutant(
+  methodMutant(
     'queue-deletes-first',
     'a consumer deletes an entry before it works on it',
     RecipeFactory,
@@ -125,7 +125,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
         return new NaiveQueue(zk, path, true)
       },
   ),
-  mutant(
+  methodMutant(
     'notices-posted-again',
     'a protected create is repeated although its outcome is unknown',
     RecipeFactory,

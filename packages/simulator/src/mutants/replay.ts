@@ -5,7 +5,7 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { DiskIntegrityMonitor } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 /** Core does not export `TreeChanges` and `QuotaTable`, so get their constructors from a database instance. */
 const { changes, tree } = emptyDatabase()
@@ -16,7 +16,7 @@ interface Changes {
   readonly tree: DataTree
 }
 
-const STALE_PZXID = mutant(
+const STALE_PZXID = methodMutant(
   'snapshot-misses-session-end',
   "a snapshot has a parent from before a session's end, and none of the children that it deletes",
   DataTree,
@@ -52,14 +52,14 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
       }
     },
   },
-  mutant(
+  methodMutant(
     'successor-keeps-changes',
     'the replayed changes of an ephemeral node stay on the node that has taken its path',
     TreeChanges,
     'undoEarlierChanges',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'replay-keeps-acl',
     'a replayed create leaves the ACL of a node that the snapshot has',
     TreeChanges,
@@ -69,14 +69,14 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
         return original.apply(Object.create(this, { replaceAcl: { value: () => {} }, changed: forwarded(this, 'changed') }), call)
       },
   ),
-  mutant(
+  methodMutant(
     'replay-keeps-order',
     'a replayed create does not make its node the newest child',
     DataTree,
     'makeNewest',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'replay-skips-pzxid',
     "a replayed delete of a missing node leaves the parent's pzxid",
     TreeChanges,
@@ -86,7 +86,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
         return this.tree.find(call[0].view, call[1], call[2]) === 0 ? ErrorCode.NO_NODE : original.apply(this, call)
       },
   ),
-  mutant(
+  methodMutant(
     'replay-refuses-parents',
     'a replayed delete fails on a node that has its later children in the snapshot',
     TreeChanges,
@@ -96,7 +96,13 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
         if (this.tree.nodes.getInt(node, NodeField.CHILD_COUNT) > 0) throw new Error('a deleted node has children')
       },
   ),
-  mutant('quotas-not-rebuilt', 'the quotas of a loaded snapshot are not counted again', QuotaTable, 'rebuild', () => () => {}),
+  methodMutant(
+    'quotas-not-rebuilt',
+    'the quotas of a loaded snapshot are not counted again',
+    QuotaTable,
+    'rebuild',
+    () => () => {},
+  ),
 ]
 
 function forwarded(owner: object, name: string): PropertyDescriptor {

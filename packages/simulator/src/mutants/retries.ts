@@ -7,7 +7,7 @@ import { SessionHandshakeHandler } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { Machine } from '../world/machine.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 /** The offsets in a request's frame. */
 const XID_AT = 4
@@ -25,7 +25,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
       }
     },
   },
-  mutant(
+  methodMutant(
     'gap-taken-as-complete',
     'a server reports its outcomes as complete although it has dropped some',
     WriteOutcomes,
@@ -38,7 +38,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
         if (out.position > start) out.bytes[start] = 1
       },
   ),
-  mutant(
+  methodMutant(
     'outcomes-not-reported',
     'a server does not report the outcomes that it has',
     WriteOutcomes,
@@ -50,7 +50,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
     description: 'a client swaps the first two writes that it sends again',
     plant: () => rewriteFrames(swappingRepeats),
   },
-  mutant(
+  methodMutant(
     'old-connection-stays',
     "a learner keeps a session's old connection open while it asks the leader about the session",
     SessionHandshakeHandler,

@@ -1,9 +1,9 @@
 // The runs in which `sim:mutants` looks for each planted bug.
 
 import { runDisasterRecovery } from '../disaster/disaster.ts'
-import { cellNamed, planCell } from '../matrix/cells.ts'
-import { FORMER_FAILURES } from '../matrix/known-failures.ts'
-import { raceThreads } from '../race/thread-race.ts'
+import { matrixCellByName, planMatrixCell } from '../matrix/cells.ts'
+import { REGRESSION_CELLS } from '../matrix/known-failures.ts'
+import { runThreadRace } from '../race/thread-race.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { featuresOfSeed, scenarioOfSeed } from '../scenario/generator.ts'
@@ -153,7 +153,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
 }
 
 /** The first `count` seeds that can show the bug. With `isQuick`, the recorded one comes first. */
-export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number, isQuick: boolean): Generator<number> {
+export function* seedsForMutant({ name, fitsSeed = () => true }: Mutant, count: number, isQuick: boolean): Generator<number> {
   const [recorded, ...features] = SEED_HINTS[name] ?? [1]
   if (isQuick) yield recorded
   for (let seed = 1, left = count; left > 0; seed++) {
@@ -165,13 +165,13 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
 }
 
 /** Runs the seed in the kind of simulation that the bug needs, and returns the failure or null. Does not plant the bug. */
-export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
+export async function runMutantSeed({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
   if (needsStorm === true) return runReconnectStorm(seed)
   if (needsDisaster === true) return (await runDisasterRecovery(seed)).failure
-  const former = name in SEED_HINTS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
-  if (former !== undefined) return (await simulate(planCell(cellNamed(former.cell), seed).scenario)).failure
+  const former = name in SEED_HINTS ? undefined : REGRESSION_CELLS.find(({ mutant }) => mutant === name)
+  if (former !== undefined) return (await simulate(planMatrixCell(matrixCellByName(former.cell), seed).scenario)).failure
   const { failure } = await (needsRace === true
-    ? raceThreads(seed)
+    ? runThreadRace(seed)
     : simulate((TARGETED_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
   return failure
 }

@@ -1,12 +1,18 @@
 // Bugs in the session idle times that members report to a new leader.
 
 import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
 
 export const SESSION_IDLE_TIME_MUTANTS: readonly Mutant[] = [
-  mutant('restarts-timeouts', 'each leader gives a dead session its full timeout', SessionTracker, 'carry', nothing),
-  mutant('silence-of-old-member', 'a member that a session has left reports it as silent', SessionIdleTimes, 'forget', nothing),
-  mutant('silence-despite-pings', 'a member reports an active session as silent', SessionIdleTimes, 'heard', nothing),
+  methodMutant('restarts-timeouts', 'each leader gives a dead session its full timeout', SessionTracker, 'carry', nothing),
+  methodMutant(
+    'silence-of-old-member',
+    'a member that a session has left reports it as silent',
+    SessionIdleTimes,
+    'forget',
+    nothing,
+  ),
+  methodMutant('silence-despite-pings', 'a member reports an active session as silent', SessionIdleTimes, 'heard', nothing),
 ]

@@ -1,7 +1,7 @@
 // Scenarios for the planted bugs that the generator's seeds show too rarely.
 
 import type { BaseSettings } from '../scenario/base-settings.ts'
-import { scenarioWith } from '../scenario/generator.ts'
+import { scenarioWithFeatures } from '../scenario/generator.ts'
 import { burstScenario, catchUpScenario, fullDiskScenario } from '../scenario/large-data-scenarios.ts'
 import { type Fault, faultEndMs, type Operation, type Scenario } from '../scenario/scenario.ts'
 
@@ -22,7 +22,7 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
   'deaf-leader-stays': deafLeader,
   'elected-without-port': aheadWithoutPort,
   'restore-holds-no-writes': busyRestore,
-  'remembers-abandoned-writes': (seed) => scenarioWith(seed, 'roaming'),
+  'remembers-abandoned-writes': (seed) => scenarioWithFeatures(seed, 'roaming'),
   'ping-confirms-later-ping': holderOnFailingLink,
   'reply-confirms-later-ping': holderOnFailingLink,
   'gives-up-own-name': lateNames,
@@ -34,8 +34,8 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
 }
 
 /** A scenario with three voters, of which server 3 leads at first. */
-function trio(seed: number, faults: readonly Fault[], traits: Partial<BaseSettings> = {}): Scenario {
-  const plain = scenarioWith(seed)
+function threeVoterScenario(seed: number, faults: readonly Fault[], traits: Partial<BaseSettings> = {}): Scenario {
+  const plain = scenarioWithFeatures(seed)
   return { ...plain, traits: { ...plain.traits, ...traits }, faults, calmMs: Math.max(...faults.map(faultEndMs)) }
 }
 
@@ -53,7 +53,7 @@ function blockedSuccessor(seed: number): Scenario {
     { ...OBSTACLE, kind: 'blocked-port', server: 3, way: seed % 2 === 0 ? 'mute' : 'dropped' },
     { ...OBSTACLE, kind: 'depose', way: 'stop' },
   ]
-  return { ...trio(seed, faults, SLOW_TICKS), mustKeepConnections: true }
+  return { ...threeVoterScenario(seed, faults, SLOW_TICKS), mustKeepConnections: true }
 }
 
 /** The majority restarts and elects a leader, whose supporter dies before it can connect. Then the minority returns. */
@@ -65,11 +65,14 @@ function lostSupporter(seed: number): Scenario {
     { kind: 'blocked-port', atMs, durationMs: 1000, server: 3, way: 'dropped' },
     { ...OBSTACLE, kind: 'kill', atMs: atMs + 900, server: 2 },
   ]
-  return trio(seed, faults, SLOW_TICKS)
+  return threeVoterScenario(seed, faults, SLOW_TICKS)
 }
 
 function deafLeader(seed: number): Scenario {
-  return trio(seed, [{ ...OBSTACLE, kind: 'partition', servers: [1, 2], isOneWay: true }], { ...SLOW_TICKS, tickMs: 5000 })
+  return threeVoterScenario(seed, [{ ...OBSTACLE, kind: 'partition', servers: [1, 2], isOneWay: true }], {
+    ...SLOW_TICKS,
+    tickMs: 5000,
+  })
 }
 
 /** Server 3 cannot listen on its quorum port. It has the longest log, so there is no equal candidate for it to yield to. */
@@ -79,14 +82,14 @@ function aheadWithoutPort(seed: number): Scenario {
     { kind: 'taken-port', atMs: 1000, durationMs: 0, server: 3, isLasting: true },
     { kind: 'blackout', atMs: 1200, durationMs: 100 },
   ]
-  return { ...trio(seed, faults), clients: [repeated(25, { kind: 'set', key: 0, waitMs: 50 })] }
+  return { ...threeVoterScenario(seed, faults), clients: [repeated(25, { kind: 'set', key: 0, waitMs: 50 })] }
 }
 
 /** Sessions from before a backup create their first ephemeral nodes, one after the other, while it is restored. */
 function busyRestore(seed: number): Scenario {
   const clients = Array.from({ length: 12 }, (_, index): Operation[] => [{ kind: 'create-ephemeral', waitMs: 1500 + 25 * index }])
   const restore: Fault = { kind: 'restore', atMs: 1000, durationMs: 500, server: 3, to: 3 }
-  return { ...trio(seed, [restore]), clients, settings: { hasSmallLimits: true } }
+  return { ...threeVoterScenario(seed, [restore]), clients, settings: { hasSmallLimits: true } }
 }
 
 /** The replies to a lock's holder come later and later, until its link fails. Another client waits for the lock. */
@@ -99,7 +102,7 @@ function holderOnFailingLink(seed: number): Scenario {
   ]
   const hold: Operation = { kind: 'lock', holdMs: 6000, waitMs: 500 }
   const reads = repeated(seed % 2 === 0 ? 5 : 0, { kind: 'get', key: 0, waitMs: 700 })
-  return { ...trio(seed, faults), clients: [[hold, ...reads], [{ ...hold, holdMs: 10, waitMs: 650 }]] }
+  return { ...threeVoterScenario(seed, faults), clients: [[hold, ...reads], [{ ...hold, holdMs: 10, waitMs: 650 }]] }
 }
 
 /** A leader that is partitioned still has its role and its leases when its successor commits a write. */
@@ -109,13 +112,16 @@ function replacedLeader(seed: number): Scenario {
     { kind: 'roam-connect', server, waitMs: 900 },
     ...repeated(70, { kind, key: 0, waitMs: 20 }),
   ]
-  return { ...trio(seed, [cut], SLOW_TICKS), clients: [at(1, 'roam-set'), at(3, 'roam-sync-get')] }
+  return { ...threeVoterScenario(seed, [cut], SLOW_TICKS), clients: [at(1, 'roam-set'), at(3, 'roam-sync-get')] }
 }
 
 /** All servers start before their names resolve, and no operator starts them again. */
 function lateNames(seed: number): Scenario {
   const names = VOTERS.map((server): Fault => ({ kind: 'unknown-name', atMs: 1000, durationMs: 4000, server }))
-  return { ...trio(seed, [...names, { kind: 'blackout', atMs: 1010, durationMs: 100 }], SLOW_TICKS), calmMs: 11_000 }
+  return {
+    ...threeVoterScenario(seed, [...names, { kind: 'blackout', atMs: 1010, durationMs: 100 }], SLOW_TICKS),
+    calmMs: 11_000,
+  }
 }
 
 /** Every quorum needs server 2, whose disk is new. It hears of server 1's foreign history before the operator empties that disk. */
@@ -124,7 +130,7 @@ function foreignBesideNewDisk(seed: number): Scenario {
     { kind: 'empty-disk', server: 2, atMs: 1000, durationMs: 600 },
     { kind: 'foreign-disk', server: 1, epochsAhead: 3, atMs: 1400, durationMs: 150 },
   ]
-  return trio(seed, faults, { hierarchy: { groups: [[2], [1, 3]], weights: [1, 1, 2] } })
+  return threeVoterScenario(seed, faults, { hierarchy: { groups: [[2], [1, 3]], weights: [1, 1, 2] } })
 }
 
 /** Isolates a leader with uncommitted writes. It gets TRUNC, not a snapshot, only if the next leader logs nothing, not even an expiry. */
@@ -132,7 +138,7 @@ function strandedWriter(seed: number): Scenario {
   const cut: Fault = { kind: 'isolate', atMs: 1000, durationMs: 6000, roles: ['leader'], way: 'both' }
   const write = { kind: 'roam-set', key: 0, waitMs: 2 } as const
   return {
-    ...trio(seed, [cut], { isReadOnlyServed: true, sessionTimeoutMs: 7000 }),
+    ...threeVoterScenario(seed, [cut], { isReadOnlyServed: true, sessionTimeoutMs: 7000 }),
     ...{ snapCount: seed % 2 === 0 ? 20 : 6, settings: { snapshotPauseMs: 900 }, calmMs: 7300 },
     clients: [[{ kind: 'roam-connect', server: 3, waitMs: 900 }, { ...write, waitMs: 100 }, ...repeated(8, write)]],
   }
@@ -145,7 +151,11 @@ function lateHandshakes(seed: number): Scenario {
   })
   const counter = repeated(80, { kind: 'count', write: 'set', deadlineMs: null, waitMs: 50 })
   // This leader does not log session resumptions, because those transactions would close the old connection first.
-  return { ...trio(seed, faults, { areWritesRetried: true }), clients: [counter, counter], settings: { closingServer: 3 } }
+  return {
+    ...threeVoterScenario(seed, faults, { areWritesRetried: true }),
+    clients: [counter, counter],
+    settings: { closingServer: 3 },
+  }
 }
 
 /** Server 1 loses its links at once, and stays partitioned for longer than a session, while clients write, read and sync. */
@@ -155,5 +165,5 @@ function leaderlessFollower(seed: number): Scenario {
   const clients = (['set', 'sync-get', 'sync-get', 'get', 'get'] as const).map((kind) =>
     repeated(100, { kind, key: 0, waitMs: 20 }),
   )
-  return { ...trio(seed, [{ ...when, kind: 'partition', servers: [1], isOneWay: false }, ...resets]), clients }
+  return { ...threeVoterScenario(seed, [{ ...when, kind: 'partition', servers: [1], isOneWay: false }, ...resets]), clients }
 }

@@ -3,8 +3,8 @@
 import { type ByteArea, byteAreaOf, CrossThreadTreeReader, type MemoryLayoutChange } from '@tskeeper/core'
 import type { Timers } from '@tskeeper/server'
 import { ClientConnection, IoConnection, IoThread, IoThreadReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
-import { hasSmallChunks } from '../run/small-limits.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { seedUsesSmallSlabChunks } from '../run/small-limits.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface ConnectionFields {
   readonly unansweredCount: number
@@ -16,7 +16,7 @@ interface IoThreadFields {
 }
 
 export const THREAD_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'thread-reads-early',
     'a thread answers reads while the main thread has earlier requests of the client',
     IoConnection,
@@ -26,7 +26,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
         return this.unansweredCount > 0 || original.call(this)
       },
   ),
-  mutant(
+  methodMutant(
     'thread-event-late',
     'a thread reads the changed tree before it has received the events of the change',
     IoThread,
@@ -44,7 +44,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
         })
       },
   ),
-  mutant(
+  methodMutant(
     'thread-passes-held-events',
     'a thread answers while the main thread holds events back',
     ClientConnection,
@@ -55,7 +55,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
         this.socket.holdReads?.(false)
       },
   ),
-  mutant(
+  methodMutant(
     'thread-memory-reused',
     'a thread trusts memory that the main thread has reused during the read',
     TreeSeqlockReader,
@@ -63,7 +63,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
     () => () => true,
   ),
   {
-    ...mutant(
+    ...methodMutant(
       'thread-keeps-moved-page',
       'a thread goes on reading a page of records that compaction has moved',
       CrossThreadTreeReader,
@@ -73,9 +73,9 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
           if (change.part !== 'nodes' || this.nodes.records.views[change.number] === undefined) original.call(this, change)
         },
     ),
-    fitsSeed: hasSmallChunks,
+    fitsSeed: seedUsesSmallSlabChunks,
   },
-  mutant(
+  methodMutant(
     'thread-grant-too-wide',
     'a cached permission for one ACL is also used for the next',
     IoThreadReadPermit,

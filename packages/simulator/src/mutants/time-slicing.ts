@@ -3,7 +3,7 @@
 import { type Database, DeferredEvents, EphemeralDeletion, LongTransaction } from '@tskeeper/core'
 import { ClientConnection, IoThreads, ReadHandler, WriteQueue } from '@tskeeper/server/internals'
 import { isUnpipelinedRace } from '../race/thread-race.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface ThreadsFields {
   readonly database: Database | null
@@ -11,28 +11,28 @@ interface ThreadsFields {
 }
 
 const IN_RACES: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'reads-half-a-multi',
     'reads of the nodes of a long transaction do not wait for its end',
     LongTransaction,
     'touches',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'reply-behind-event',
     'after a watch event from a long transaction, a client still reads the state before that transaction',
     LongTransaction,
     'hasNotified',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'reply-passes-deferred-event',
     'a read is answered before a deferred event has reached its client',
     ReadHandler,
     'sendOwedEvents',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'thread-reads-between-slices',
     'threads read the tree while a transaction or an event is half done',
     IoThreads,
@@ -48,7 +48,7 @@ const IN_RACES: readonly Mutant[] = [
 export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
   ...IN_RACES.map((one) => ({ ...one, needsRace: true })),
   {
-    ...mutant(
+    ...methodMutant(
       'read-passes-sliced-reply',
       'a thread answers reads while events wait behind a sliced reply',
       ClientConnection,
@@ -64,7 +64,7 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
     needsRace: true,
     fitsSeed: isUnpipelinedRace,
   },
-  mutant(
+  methodMutant(
     'session-end-skips-a-node',
     'the end of a session skips a node when it resumes after a pause',
     EphemeralDeletion,
@@ -75,7 +75,7 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
         return original.call(this, workMax)
       },
   ),
-  mutant(
+  methodMutant(
     'deferred-event-forgotten',
     'a watcher that catches up skips the deferred events',
     DeferredEvents,
@@ -85,7 +85,7 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
         holder.deferredEventCount = this.firedCount + this.count
       },
   ),
-  mutant(
+  methodMutant(
     'long-write-not-alone',
     'a long write is prepared while earlier ones are in progress',
     WriteQueue,

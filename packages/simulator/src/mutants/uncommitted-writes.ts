@@ -2,10 +2,10 @@
 
 import type { Runtime } from '@tskeeper/server'
 import { ClientFrontend, Replica } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'truncates-by-name',
     'a truncation keeps a snapshot that began before its zxid, although the snapshot holds later writes',
     Replica,
@@ -25,7 +25,7 @@ export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
         return original.call(this, zxid)
       },
   ),
-  mutant(
+  methodMutant(
     'audits-uncommitted',
     'a member that enters read-only mode audits the end of its log as if it were committed',
     ClientFrontend,

@@ -4,24 +4,24 @@ import type { TransportConnection } from '@tskeeper/client'
 import { Database, RecentChanges } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 export const WATCH_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'resumes-without-history',
     'a server resumes watches although it lacks some of the missed changes',
     Database,
     'hasChangesAfter',
     () => () => true,
   ),
-  mutant(
+  methodMutant(
     'resumes-without-ephemerals',
     'missed events leave out the nodes that were deleted with their session',
     RecentChanges,
     'wants',
     () => () => false,
   ),
-  mutant(
+  methodMutant(
     'renews-from-last-reply',
     'a client asks for the changes since its last reply, although only some of its watches were set by then',
     VirtualTransport,

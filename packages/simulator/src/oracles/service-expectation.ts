@@ -2,7 +2,7 @@
 // result does not depend on the kinds of faults, or on the servers' roles or state.
 
 import { isQuorum, subsetsOf } from '../invariants/quorum.ts'
-import type { Hierarchy } from '../scenario/base-settings.ts'
+import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 
 export interface MemberConditions {
   readonly id: number
@@ -32,7 +32,7 @@ export interface EnsembleConditions {
   readonly roundTripMs: (one: number, other: number) => number
   /** The possible voter lists. There are several while clients cannot know the outcome of a reconfiguration. */
   readonly lists: readonly VoterList[]
-  readonly hierarchy: Hierarchy | null
+  readonly hierarchy: QuorumGroupsAndWeights | null
   /** The tick time, which is the documented limit for one disk sync and for one round trip. */
   readonly tickMs: number
   /** The documented number of disk syncs for the recovery steps that may be in progress. */

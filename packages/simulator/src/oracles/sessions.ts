@@ -7,15 +7,15 @@ import type { SessionHolder } from '../workload/session-holder.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { ServiceOracle } from './service.ts'
 import type { EnsembleConditions } from './service-expectation.ts'
+import type { WriteAvailabilityOracle } from './write-availability.ts'
 
 const CHECK_INTERVAL_MS = 100
 const LIST_INTERVAL_MS = 1000
 /** Extra time for the witness client to find a server and notice an expiry, which can come two session timeouts after an outage. */
 const NOTICE_MS = 10_000
 
-export interface SessionConditions {
+export interface SessionSurvivalConditions {
   readonly timeoutMs: number
   readonly serverCount: number
   /** The writers' longest recent time without an acknowledged write. */
@@ -29,14 +29,14 @@ export interface SessionConditions {
 }
 
 /** Whether the session must survive these delays. Replies that are queued on a slow link do not count as a delay. */
-export function mustSessionSurvive(conditions: SessionConditions): boolean {
+export function mustSessionSurvive(conditions: SessionSurvivalConditions): boolean {
   const { timeoutMs, serverCount, gapMs, pauseMs, lookupMs, handshakeMs, roundTripMs, wasServerSilent } = conditions
   const delayMs = gapMs + pauseMs + lookupMs + handshakeMs + roundTripMs
   return delayMs < (timeoutMs * (wasServerSilent ? 1 : 2)) / 3 && handshakeMs < timeoutMs / serverCount
 }
 
 /** The numbers of session holders whose sessions had to survive, and whose sessions were lost. */
-export interface SessionReport {
+export interface SessionSurvivalReport {
   readonly hadToSurvive: number
   readonly lost: number
 }
@@ -45,7 +45,7 @@ export interface SessionOracleDeps {
   readonly network: VirtualNetwork
   readonly connectString: string
   readonly holders: readonly SessionHolder[]
-  readonly service: ServiceOracle
+  readonly service: WriteAvailabilityOracle
   readonly conditions: () => EnsembleConditions
 }
 
@@ -75,7 +75,7 @@ export class SessionOracle {
     this.poll()
   }
 
-  stop(): SessionReport {
+  stop(): SessionSurvivalReport {
     const alive = [...this.timeouts.keys()].filter((holder) => holder.killedMs === null && !this.lost.has(holder))
     this.witness.kill()
     for (const holder of this.deps.holders) holder.kill()
@@ -131,7 +131,7 @@ export class SessionOracle {
     if (mustSessionSurvive(conditions)) this.witness.world.fail(new Violation('live clients keep their sessions', problem))
   }
 
-  private conditionsOf(holder: SessionHolder): SessionConditions {
+  private conditionsOf(holder: SessionHolder): SessionSurvivalConditions {
     const timeoutMs = this.timeouts.get(holder) ?? 0
     return {
       timeoutMs,

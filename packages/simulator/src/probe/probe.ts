@@ -10,7 +10,7 @@ export interface TransactionBytes {
 }
 
 /** The data that a restore brings back. */
-export interface Backup {
+export interface RestoredBackupState {
   /** The transaction at which the backup was taken. */
   readonly zxid: number
   /** The restored database, whose `lastZxid` is that of the restore. The server keeps changing it afterwards. */
@@ -26,7 +26,7 @@ export interface AuditLine {
 }
 
 /** The events of the servers that the simulator checks. `server` is the name of the machine. */
-export interface Probe {
+export interface ServerEventProbe {
   /** A leader proposes a transaction. */
   proposed(server: string, epoch: number, transaction: TransactionBytes): void
   /** A leader has the quorum for its epoch; its log ends at `lastZxid`. */
@@ -43,7 +43,7 @@ export interface Probe {
    * A leader has replaced its data with a backup. `before` is its last zxid before the restore. The other members receive the
    * backup only if this server becomes the leader again.
    */
-  restored(server: string, before: number, backup: Backup): void
+  restored(server: string, before: number, backup: RestoredBackupState): void
   /** A leader commits everything up to this zxid. */
   committed(server: string, zxid: number): void
   /**

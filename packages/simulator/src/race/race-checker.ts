@@ -29,7 +29,7 @@ export interface RaceRead {
 type Nodes = Map<string, RaceWrite>
 
 /** Checks all reads. `writes` are in zxid order, and each write to a path that starts with `watched` must cause an event. */
-export function checkRace(writes: readonly RaceWrite[], reads: readonly RaceRead[], watched: string): void {
+export function checkRaceReads(writes: readonly RaceWrite[], reads: readonly RaceRead[], watched: string): void {
   const nodes: Nodes = new Map()
   let applied = 0
   let eventCount = 0
@@ -56,7 +56,7 @@ function checkRead(read: RaceRead, nodes: Nodes, eventCount: number): void {
   if (read.eventCount !== null && read.eventCount !== eventCount)
     throw new Violation('watch before data', `${what} was answered after ${read.eventCount} events, expected ${eventCount}`)
   const actual = observedBy(read)
-  const due = dueFor(read, nodes)
+  const due = expectedResultOf(read, nodes)
   if (actual !== due)
     throw new Violation('reads are committed', `${what} shows "${actual.slice(0, 40)}", not "${due.slice(0, 40)}"`)
 }
@@ -69,7 +69,7 @@ function observedBy({ op, reply: { code, body } }: RaceRead): string {
   return `${mzxid} ${dataLength} ${data}`
 }
 
-function dueFor({ op, path, user }: RaceRead, nodes: Nodes): string {
+function expectedResultOf({ op, path, user }: RaceRead, nodes: Nodes): string {
   const node = nodes.get(path)
   if (node === undefined) return `error ${ErrorCode.NO_NODE}`
   if (node.reader !== null && node.reader !== user) return `error ${ErrorCode.NO_AUTH}`

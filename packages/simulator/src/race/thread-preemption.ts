@@ -66,11 +66,11 @@ function around(owner: Parameters<typeof patchMethod>[0], name: string, wrap: (c
     owner,
     name,
     (original) =>
-      function (this: object, ...words: unknown[]): unknown {
+      function (this: object, ...args: unknown[]): unknown {
         // Copy the bytes, because the call may be delayed until the network has reused its buffer.
-        const [bytes] = words
+        const [bytes] = args
         const copy = bytes instanceof Uint8Array ? bytes.slice() : null
-        const kept = copy === null ? words : [copy, new DataView(copy.buffer), ...words.slice(2)]
+        const kept = copy === null ? args : [copy, new DataView(copy.buffer), ...args.slice(2)]
         return wrap(() => original.apply(this, kept))
       },
   )

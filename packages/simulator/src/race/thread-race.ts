@@ -15,13 +15,13 @@ import {
 } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
-import { hasSmallChunks, shrinkChunks, shrinkLimits } from '../run/small-limits.ts'
+import { seedUsesSmallSlabChunks, shrinkSchedulerLimits, shrinkSlabChunks } from '../run/small-limits.ts'
 import { NO_SESSION, RawConnection } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
 import { ServerNode, serverAddress } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { checkRace, type RaceRead, type RaceWrite } from './race-checker.ts'
+import { checkRaceReads, type RaceRead, type RaceWrite } from './race-checker.ts'
 import { ThreadPreemption } from './thread-preemption.ts'
 
 const DURATION_MS = 2000
@@ -52,11 +52,11 @@ export interface RaceOutcome {
  * Runs one race. The seed decides whether the server is standalone, a follower or a leader. With every fifth seed, multis and
  * events are sliced, and with every third, compaction moves nodes.
  */
-export async function raceThreads(seed: number): Promise<RaceOutcome> {
+export async function runThreadRace(seed: number): Promise<RaceOutcome> {
   const world = new World(seed)
   const interruptions = new ThreadPreemption(world)
-  const restoreLimits = seed % 5 === 0 ? shrinkLimits(world, SLICE_INTERVAL_MS, REPLY_INTERVAL_MS) : null
-  const restoreChunks = hasSmallChunks(seed) ? shrinkChunks() : null
+  const restoreLimits = seed % 5 === 0 ? shrinkSchedulerLimits(world, SLICE_INTERVAL_MS, REPLY_INTERVAL_MS) : null
+  const restoreChunks = seedUsesSmallSlabChunks(seed) ? shrinkSlabChunks() : null
   const failure = await new Race(world).run().then(
     () => null,
     (error: Error) => error,
@@ -125,7 +125,7 @@ class Race {
     await world.runUntil(world.nowMs + DURATION_MS)
     this.isOver = true
     await settle()
-    checkRace(this.writes, this.reads, `${WATCHED}/`)
+    checkRaceReads(this.writes, this.reads, `${WATCHED}/`)
   }
 
   /** Starts the servers and returns the address of one of them. */

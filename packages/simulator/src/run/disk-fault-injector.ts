@@ -3,8 +3,8 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import type { DiskChange, DiskOrigin } from '../invariants/disk-ledger.ts'
-import { lastDurable } from '../invariants/durable-log.ts'
+import type { DiskChange, DiskOrigin } from '../invariants/disk-replacement-tracker.ts'
+import { lastDurableZxidOn } from '../invariants/durable-log.ts'
 import type { Invariants } from '../invariants/invariants.ts'
 import type { Fault } from '../scenario/scenario.ts'
 import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
@@ -13,7 +13,7 @@ import type { World } from '../world/world.ts'
 import type { Ensemble } from './ensemble.ts'
 import type { FaultConditions } from './fault-conditions.ts'
 import { type CorruptionFault, corruptFiles, corruptionsOf } from './file-corruption.ts'
-import type { ForeignDisks } from './foreign-disks.ts'
+import type { ForeignClusterDisks } from './foreign-cluster-disks.ts'
 import { StandaloneExMember } from './standalone-ex-member.ts'
 
 export type DiskFault =
@@ -29,7 +29,7 @@ export interface DiskFaultInjectorDeps {
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
   readonly invariants: Invariants
-  readonly foreign: ForeignDisks
+  readonly foreign: ForeignClusterDisks
   readonly conditions: FaultConditions
   readonly recordEvent: (who: string, what: string) => void
 }
@@ -135,7 +135,7 @@ export class DiskFaultInjector {
     if (!this.replace([{ node, ...copy }])) return () => restart(node)
     const { history } = invariants
     // The ensemble may yet commit the proposals that are on the copy.
-    const lastShared = Math.max(history.lastCommitted, lastDurable(copy.disk))
+    const lastShared = Math.max(history.lastCommitted, lastDurableZxidOn(copy.disk))
     const stray = new StandaloneExMember(world, network, node.id, copy.disk.clone())
     return () => {
       const disk = stray.end()

@@ -7,7 +7,7 @@ import { hasOperation, type Scenario } from '../scenario/scenario.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
-import { RECENT_PAGE_KIB } from './small-limits.ts'
+import { RECENT_CHANGES_PAGE_KIB } from './small-limits.ts'
 
 export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
@@ -58,7 +58,8 @@ export class Ensemble {
         logger,
       })
       node.machine.clockRate = scenario.clockRates[index] ?? 1
-      if (freeMemoryBytes !== undefined) node.runtimeExtras = memoryMeter(() => (this.outOfMemory.has(id) ? 0 : freeMemoryBytes))
+      if (freeMemoryBytes !== undefined)
+        node.runtimeExtras = simulatedMemoryMeter(() => (this.outOfMemory.has(id) ? 0 : freeMemoryBytes))
       return node
     })
     if (favouredServer !== undefined) this.node(favouredServer).putFile('/', ORACLE_PATH, '1\n')
@@ -97,14 +98,15 @@ function serverProperties(scenario: Scenario): Map<string, string> {
     ['localSessionsEnabled', String(traits.areSessionsLocal)],
     ['localSessionsUpgradingEnabled', String(traits.areSessionsLocal)],
   ])
-  if (traits.recentPageCount !== null) properties.set('history.resumeSizeInKb', String(traits.recentPageCount * RECENT_PAGE_KIB))
+  if (traits.recentPageCount !== null)
+    properties.set('history.resumeSizeInKb', String(traits.recentPageCount * RECENT_CHANGES_PAGE_KIB))
   if (hasOperation(scenario, 'keeper-burst')) properties.set('keeper.extensions', 'true')
   if (traits.hasObserverMasters) properties.set('observerMasterPort', String(OBSERVER_MASTER_PORT))
   for (const [index, group] of (traits.hierarchy?.groups ?? []).entries()) properties.set(`group.${index + 1}`, group.join(':'))
   for (const [index, weight] of (traits.hierarchy?.weights ?? []).entries()) properties.set(`weight.${index + 1}`, String(weight))
   const count = voterCount + observerCount
   for (let id = 1; count > 1 && id <= count; id++) {
-    properties.set(`server.${id}`, serverLine(id, id > voterCount ? 'observer' : 'participant'))
+    properties.set(`server.${id}`, serverConfigLine(id, id > voterCount ? 'observer' : 'participant'))
   }
   return properties
 }
@@ -126,13 +128,13 @@ function rareProperties({ settings = {} }: Scenario): Map<string, string> {
   return properties
 }
 
-export function memoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
+export function simulatedMemoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
   const limitBytes = MEMORY_LIMIT_BYTES
   const dataBytesMax = limitBytes - memoryReserveOf(limitBytes)
   return { memory: { read: () => ({ usedBytes: dataBytesMax - freeBytes(), limitBytes, limitedBy: 'memoryLimit' }) } }
 }
 
 /** The server's line in the configuration, without its key. */
-export function serverLine(id: number, role: 'participant' | 'observer'): string {
+export function serverConfigLine(id: number, role: 'participant' | 'observer'): string {
   return `${serverAddress(id)}:${QUORUM_PORT}:${ELECTION_PORT}:${role};${CLIENT_PORT}`
 }

@@ -1,8 +1,8 @@
 // The input of the oracle for service: what the plan has done to machines, disks and links, and what clients have been told.
 
-import type { DiskOrigin } from '../invariants/disk-ledger.ts'
-import type { AcknowledgedWrite } from '../oracles/service.ts'
+import type { DiskOrigin } from '../invariants/disk-replacement-tracker.ts'
 import type { EnsembleConditions, MemberConditions, VoterList } from '../oracles/service-expectation.ts'
+import type { AcknowledgedWrite } from '../oracles/write-availability.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { type ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'

@@ -2,7 +2,7 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { DIRECTORIES } from '../invariants/durable-log.ts'
+import { SNAPSHOT_AND_LOG_DIRECTORIES } from '../invariants/durable-log.ts'
 import type { Fault, FileCorruption } from '../scenario/scenario.ts'
 
 const BLOCK_BYTES = 512
@@ -33,7 +33,7 @@ export function corruptFiles(
 ): void {
   const random = new SeededRandom(corruption.choice)
   const view = disk.clone()
-  const paths = DIRECTORIES.filter((directory) => view.exists(directory))
+  const paths = SNAPSHOT_AND_LOG_DIRECTORIES.filter((directory) => view.exists(directory))
     .flatMap((directory) => view.list(directory).map((name) => `${directory}/${name}`))
     .filter((path) => FILES[corruption.files].test(path))
     .sort()
@@ -48,11 +48,11 @@ export function corruptFiles(
   }
 }
 
-function corrupted(before: Uint8Array, way: FileCorruption['way'], random: SeededRandom): Uint8Array | null {
+function corrupted(before: Uint8Array, kind: FileCorruption['way'], random: SeededRandom): Uint8Array | null {
   // Choose an offset up to the last nonzero byte, because most of a log is preallocated zeros.
   const at = random.below(before.findLastIndex((byte) => byte !== 0) + 1 || 1)
   const block = at - (at % BLOCK_BYTES)
-  switch (way) {
+  switch (kind) {
     case 'deleted':
       return null
     case 'emptied':

@@ -29,7 +29,7 @@ export function applyEncodedTransaction(database: Database, bytes: Uint8Array): 
 }
 
 /** Up to `count` snapshots from before the first restore. Each begins just before a change of the tree. */
-export function fuzzySnapshots(committed: readonly Transaction[], random: SeededRandom, count: number): StoredSnapshot[] {
+export function generateFuzzySnapshots(committed: readonly Transaction[], random: SeededRandom, count: number): StoredSnapshot[] {
   const restoreIndex = committed.findIndex(({ restored }) => restored !== null)
   const history = restoreIndex < 0 ? committed : committed.slice(0, restoreIndex)
   const changeCount = history.filter(({ changes }) => changes.length > 0).length

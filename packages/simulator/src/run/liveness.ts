@@ -8,7 +8,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { FaultInjector } from './faults.ts'
+import type { FaultInjector } from './fault-injector.ts'
 import type { Transcript } from './transcript.ts'
 
 const CHECK_INTERVAL_MS = 100

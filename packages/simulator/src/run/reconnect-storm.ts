@@ -5,9 +5,9 @@ import { asError, hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
-import { detachProbe } from '../probe/observer.ts'
-import { scenarioWith } from '../scenario/generator.ts'
-import { NO_SESSION, RawConnection, type RawReply, type SessionKey } from '../workload/raw-connection.ts'
+import { detachProbe } from '../probe/state-observer.ts'
+import { scenarioWithFeatures } from '../scenario/generator.ts'
+import { NO_SESSION, RawConnection, type RawReply, type RawSessionCredentials } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
@@ -31,7 +31,7 @@ async function run(world: World): Promise<void> {
   const network = new VirtualNetwork(world)
   const random = world.forkRandom()
   const features = random.pick([[], ['standalone'], ['observer'], ['observer', 'masters'], ['five-voters'], ['threads']])
-  const scenario = scenarioWith(world.seed, ...features)
+  const scenario = scenarioWithFeatures(world.seed, ...features)
   const traits = { ...scenario.traits, tickMs: 1000, sessionTimeoutMs: TIMEOUT_MS }
   const expired = new Set<string | undefined>()
   const logger = { ...silentLogger, info: (line: string) => void expired.add(/^Expiring session (\w+)/.exec(line)?.[1]) }
@@ -51,7 +51,7 @@ async function run(world: World): Promise<void> {
     // Some clients know only one server, and some send a request without waiting for the response.
     const known = index % 2 === 0 ? [random.pick(nodes)] : nodes
     const onOpen = () => index % 5 === 0 && write(client.connection)
-    const onResponse = (session: SessionKey) => {
+    const onResponse = (session: RawSessionCredentials) => {
       if (session === NO_SESSION) fail('waiting is not silence', `the session of ${machine.name} has expired`)
       client.session = session
     }

@@ -12,8 +12,8 @@ import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import { latin1Text } from '../invariants/transaction.ts'
 import type { TreeModel } from '../invariants/tree-model.ts'
 import { Violation } from '../invariants/violation.ts'
-import { databaseOf } from '../probe/observer.ts'
-import { applyEncodedTransaction, emptyDatabase, fuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
+import { databaseOf } from '../probe/state-observer.ts'
+import { applyEncodedTransaction, emptyDatabase, generateFuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
 
 const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
 /** The size of a transaction header: session id, xid, zxid, time and type. */
@@ -47,7 +47,7 @@ export class ReplayMonitor {
   /** Checks the servers' snapshots, and about `count` more. */
   async checkSnapshots(random: SeededRandom, count: number): Promise<void> {
     const committed = this.history.committed.flatMap((zxid) => this.history.transactions.get(zxid) ?? [])
-    for (const snapshot of [...this.snapshots, ...fuzzySnapshots(committed, random, count)]) {
+    for (const snapshot of [...this.snapshots, ...generateFuzzySnapshots(committed, random, count)]) {
       const subject = `the snapshot ${hexText(snapshot.zxid)} of ${snapshot.server}`
       await this.replay(subject, snapshot).catch((error: unknown) => {
         if (error instanceof Violation) throw error

@@ -4,43 +4,43 @@
 
 import { asError } from '@tskeeper/protocol/basics'
 import type { Logger } from '@tskeeper/server'
-import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
-import { limitMemory } from '../invariants/catch-up-memory.ts'
+import { enforceCatchUpMemoryLimits } from '../invariants/catch-up-memory.ts'
+import { CliDiagnosisChecker } from '../invariants/cli-diagnosis-checker.ts'
 import { ClientGuarantees } from '../invariants/client-guarantees.ts'
 import { Invariants } from '../invariants/invariants.ts'
 import { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { MembershipFileChecker } from '../invariants/membership-files.ts'
 import { QueueMonitor } from '../invariants/queue-monitor.ts'
-import { ToolVerdictMonitor } from '../invariants/tool-verdict-monitor.ts'
+import { type InterruptedCallCounts, RetriedWriteChecker } from '../invariants/retried-write-checker.ts'
 import { Violation } from '../invariants/violation.ts'
-import { FilesOracle } from '../oracles/files.ts'
-import { attachProbe, databaseOf, detachProbe, listenToAudits, listenToMemberLists } from '../probe/observer.ts'
-import type { Hierarchy } from '../scenario/base-settings.ts'
+import { DurabilityOracle } from '../oracles/durability.ts'
+import { attachProbe, databaseOf, detachProbe, listenToAudits, listenToMemberLists } from '../probe/state-observer.ts'
+import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
-import { scheduleBurst } from '../workload/burst-workload.ts'
+import { scheduleWriteBurst } from '../workload/burst-workload.ts'
 import { WorkloadClient } from '../workload/client.ts'
 import { ReconfigClient } from '../workload/reconfig-client.ts'
 import { Machine } from '../world/machine.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import { NO_OP_TAP, VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { AvailabilityOracles, type AvailabilityReport } from './availability.ts'
-import { BackupOperator } from './backups.ts'
+import { AvailabilityOracles, type AvailabilityReport } from './availability-oracles.ts'
+import { BackupOperator } from './backup-operator.ts'
 import { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, Ensemble } from './ensemble.ts'
-import { FaultInjector } from './faults.ts'
-import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
+import { FaultInjector } from './fault-injector.ts'
+import { type ForeignClusterDisks, getForeignClusterDisks } from './foreign-cluster-disks.ts'
 import { proveLiveness } from './liveness.ts'
-import { writeRestrictedRoot } from './restricted-root.ts'
+import { writeRestrictedRootSnapshot } from './restricted-root-snapshot.ts'
 import {
-  inflateWrites,
+  inflateWriteBudgetCost,
   restoreInFlightWriteLimit,
   shortenEpochs,
-  shrinkLimits,
-  shrinkRecentPages,
-  shrinkWindow,
-  slowSnapshots,
+  shrinkCommittedWindow,
+  shrinkRecentChangesPages,
+  shrinkSchedulerLimits,
+  slowDownSnapshots,
 } from './small-limits.ts'
 import { Transcript } from './transcript.ts'
 import { comparePastTrees, compareTrees } from './tree-checks.ts'
@@ -73,7 +73,7 @@ export interface SimulationOutcome {
   readonly readsWithoutQuorum: number
   readonly epochCount: number
   /** The calls of the counting clients. */
-  readonly calls: CallCounts
+  readonly calls: InterruptedCallCounts
   /** The numbers of checked replies to clients of Keeper's extensions, by opcode. */
   readonly keeperReplies: ReadonlyMap<number, number>
   /** The number of past trees that were compared because of `isPastCompared`. */
@@ -101,17 +101,17 @@ export interface RunContext {
 /** Runs the scenario. It never rejects: the outcome contains the failure. */
 export async function simulate(scenario: Scenario, options: SimulationOptions = {}): Promise<SimulationOutcome> {
   const isForeignNeeded = scenario.faults.some(({ kind }) => kind === 'foreign-disk')
-  const simulation = new Simulation(scenario, options, isForeignNeeded ? await foreignDisks() : [])
+  const simulation = new Simulation(scenario, options, isForeignNeeded ? await getForeignClusterDisks() : [])
   const { seed, traits, settings = {} } = scenario
   const { hasSmallLimits = seed % 3 === 0 } = settings
-  const restoreLimits = hasSmallLimits ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
+  const restoreLimits = hasSmallLimits ? shrinkSchedulerLimits(simulation.world, sliceIntervalOf(scenario)) : null
   if (scenario.faults.some(isLastingDelay)) restoreInFlightWriteLimit(simulation.world)
   if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
-  const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
+  const restorePages = traits.recentPageCount === null ? null : shrinkRecentChangesPages()
   if (settings.snapshotPauseMs !== undefined)
-    slowSnapshots(simulation.world, settings.snapshotPauseMs, settings.keepsSlowSlices === true && hasSmallLimits)
-  const restoreWindow = settings.windowLength === undefined ? null : shrinkWindow(settings.windowLength)
-  const restoreCost = settings.writeCost === undefined ? null : inflateWrites(settings.writeCost)
+    slowDownSnapshots(simulation.world, settings.snapshotPauseMs, settings.keepsSlowSlices === true && hasSmallLimits)
+  const restoreWindow = settings.windowLength === undefined ? null : shrinkCommittedWindow(settings.windowLength)
+  const restoreCost = settings.writeCost === undefined ? null : inflateWriteBudgetCost(settings.writeCost)
   const restoreAudits = settings.isAudited === true ? listenToAudits() : null
   const restoreMembers = scenario.isReconfigEnabled ? simulation.watchMemberLists() : null
   const failure = await simulation.run(options)
@@ -149,17 +149,17 @@ class Simulation {
   private readonly invariants: Invariants
   private readonly promises: ClientGuarantees
   private readonly queue: QueueMonitor
-  private readonly calls: CallLedger
+  private readonly calls: RetriedWriteChecker
   private readonly disks: DiskFaultInjector
   private readonly network: VirtualNetwork
   private readonly service: LivenessMonitor
-  private readonly files: FilesOracle
+  private readonly files: DurabilityOracle
   private readonly availability: AvailabilityOracles
   private readonly lists = new MembershipFileChecker()
   private calmSinceMs = 0
   private pastTreeCount = 0
 
-  constructor(scenario: Scenario, options: SimulationOptions, foreign: ForeignDisks) {
+  constructor(scenario: Scenario, options: SimulationOptions, foreign: ForeignClusterDisks) {
     this.scenario = scenario
     const world = new World(scenario.seed)
     this.world = world
@@ -185,12 +185,12 @@ class Simulation {
       recordEvent,
       onViolation,
     })
-    for (const id of scenario.closedRoots ?? []) writeRestrictedRoot(this.ensemble.node(id))
+    for (const id of scenario.closedRoots ?? []) writeRestrictedRootSnapshot(this.ensemble.node(id))
     this.observe()
     this.promises = new ClientGuarantees(this.invariants.nodes)
     const locks = new LockMonitor(() => this.invariants.history.restoreZxid)
     this.queue = new QueueMonitor(this.invariants.nodes)
-    this.calls = new CallLedger(
+    this.calls = new RetriedWriteChecker(
       this.invariants.nodes,
       scenario.faults.some(({ kind }) => kind === 'full-memory'),
     )
@@ -228,7 +228,7 @@ class Simulation {
     })
     this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, recordEvent) : null
     const { ensemble, administrator, invariants } = this
-    this.files = new FilesOracle({
+    this.files = new DurabilityOracle({
       scenario,
       nodes: ensemble.nodes,
       isTampered: (server) => invariants.corruption.wasCorrupted(server) || invariants.disks.isForeign(server),
@@ -239,12 +239,12 @@ class Simulation {
     const { conditions } = availability
     this.disks = new DiskFaultInjector({ world, network, ensemble, invariants, foreign, conditions, recordEvent })
     this.backups = new BackupOperator({ history, recordEvent, onError: onViolation })
-    if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
+    if (scenario.memoryLimits !== undefined) enforceCatchUpMemoryLimits(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
     const service = new LivenessMonitor(network, ensemble.nodes, scenario, invariants)
     this.service = service
     service.start()
-    new ToolVerdictMonitor(network, ensemble.nodes, history, scenario.traits.tickMs).start()
+    new CliDiagnosisChecker(network, ensemble.nodes, history, scenario.traits.tickMs).start()
     this.faults = new FaultInjector({
       world,
       network,
@@ -315,7 +315,7 @@ class Simulation {
     machine.boot()
     network.addMachine(machine)
     const onViolation = (error: unknown): void => world.fail(error)
-    scheduleBurst(
+    scheduleWriteBurst(
       { machine, network, sessionTimeoutMs: traits.sessionTimeoutMs, onViolation },
       burst,
       ensemble.nodes.length,
@@ -621,7 +621,7 @@ function limitsOf({ traits, voterCount, isReconfigEnabled }: Scenario): Readonly
 }
 
 /** The quorum weights for the invariants. The server that the quorum oracle favours is a quorum by itself, and part of every quorum. */
-function hierarchyOf({ traits, settings }: Scenario): Hierarchy | null {
+function hierarchyOf({ traits, settings }: Scenario): QuorumGroupsAndWeights | null {
   const favoured = settings?.favouredServer
   return favoured === undefined ? traits.hierarchy : { groups: [[1, 2]], weights: [1, 2].map((id) => (id === favoured ? 2 : 1)) }
 }

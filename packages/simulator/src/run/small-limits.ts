@@ -8,7 +8,7 @@ import type { World } from '../world/world.ts'
 /** Enough for a few nodes. */
 const SNAPSHOT_SLICE_BYTES = 300
 /** The size of a page in the buffer of recent changes. */
-export const RECENT_PAGE_KIB = 128
+export const RECENT_CHANGES_PAGE_KIB = 128
 /** Enough for a few records. */
 const SMALL_PAGE_BYTES = 300
 
@@ -17,7 +17,7 @@ const SMALL_PAGE_BYTES = 300
  * packets and faults. Also, a connection yields after each request, only three writes are in progress at a time, each record for
  * an I/O thread is a separate message, and no server has memory for two trees. Returns a function that undoes this.
  */
-export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs: number = sliceIntervalMs): () => void {
+export function shrinkSchedulerLimits(world: World, sliceIntervalMs = 10, replyIntervalMs: number = sliceIntervalMs): () => void {
   world.limits = {
     ...DEFAULT_SCHEDULER_LIMITS,
     turnMs: 0,
@@ -42,13 +42,13 @@ export function restoreInFlightWriteLimit(world: World): void {
   world.limits = { ...world.limits, loadMax, auditedLoadMax }
 }
 
-/** Whether the race with this seed uses `shrinkChunks`. */
-export function hasSmallChunks(seed: number): boolean {
+/** Whether the race with this seed uses `shrinkSlabChunks`. */
+export function seedUsesSmallSlabChunks(seed: number): boolean {
   return seed % 3 === 1
 }
 
 /** Makes one freed large value trigger a compaction that moves all pages and blocks. Returns a function that undoes this. */
-export function shrinkChunks(): () => void {
+export function shrinkSlabChunks(): () => void {
   const slabStore = new CrossThreadTreeReader(0).nodes.slabs.constructor
   const undos = [
     patchMethod(slabStore, 'chunkBytes', () => () => 1 << 21),
@@ -60,20 +60,20 @@ export function shrinkChunks(): () => void {
 }
 
 /** Makes a page in the buffer of recent changes count as full after a few records. Returns a function that undoes this. */
-export function shrinkRecentPages(): () => void {
+export function shrinkRecentChangesPages(): () => void {
   return patchMethod(
     RecentChanges,
     'pageWithSpace',
     (original) =>
       function (this: RecentChanges, size: number): unknown {
         const isFull = (this.pages.at(-1)?.records.position ?? 0) > SMALL_PAGE_BYTES
-        return original.call(this, isFull ? RECENT_PAGE_KIB * 1024 : size)
+        return original.call(this, isFull ? RECENT_CHANGES_PAGE_KIB * 1024 : size)
       },
   )
 }
 
 /** Makes members keep only `length` committed transactions in memory. Returns a function that undoes this. */
-export function shrinkWindow(length: number): () => void {
+export function shrinkCommittedWindow(length: number): () => void {
   return patchMethod(
     CommittedWindow,
     'isOverfull',
@@ -85,12 +85,12 @@ export function shrinkWindow(length: number): () => void {
 }
 
 /** Makes each write take `cost` from its server's budget, so that a few small ones use it up. Returns a function that undoes this. */
-export function inflateWrites(cost: number): () => void {
+export function inflateWriteBudgetCost(cost: number): () => void {
   return patchMethod(WriteBudget, 'costOf', () => () => cost)
 }
 
 /** Makes a snapshot take seconds, so that it lasts across elections. */
-export function slowSnapshots(world: World, snapshotPauseMs: number, keepsSlices: boolean): void {
+export function slowDownSnapshots(world: World, snapshotPauseMs: number, keepsSlices: boolean): void {
   world.limits = { ...world.limits, snapshotPauseMs, ...(!keepsSlices && { snapshotSliceBytes: 1 }) }
 }
 

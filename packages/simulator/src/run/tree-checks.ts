@@ -4,10 +4,10 @@ import { NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, readTransaction } from '@tskeeper/protocol/server'
 import { OutOfReachError, openHistory, PastTree } from '@tskeeper/server/internals'
-import { lastDurable } from '../invariants/durable-log.ts'
+import { lastDurableZxidOn } from '../invariants/durable-log.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'
-import { databaseOf } from '../probe/observer.ts'
+import { databaseOf } from '../probe/state-observer.ts'
 import { DATA_DIRECTORY, LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 
 /**
@@ -20,7 +20,7 @@ export async function comparePastTrees(node: ServerNode, history: ReplicatedHist
   const source = openHistory(disk, DATA_DIRECTORY, disk.exists(LOG_DIRECTORY) ? LOG_DIRECTORY : null)
   let count = 0
   // A member can apply the last transactions before its own log has them.
-  const last = lastDurable(disk)
+  const last = lastDurableZxidOn(disk)
   for (const zxid of history.committed.filter((each) => each <= last)) {
     const transaction = history.transactions.get(zxid)
     if (transaction === undefined || transaction.restored !== null) continue

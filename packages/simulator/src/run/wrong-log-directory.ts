@@ -1,6 +1,6 @@
 // An operator starts a server with the wrong `dataLogDir`. Each step returns the function for its end, or null if it does nothing.
 
-import { lastLogged } from '../invariants/durable-log.ts'
+import { lastLoggedZxidIn } from '../invariants/durable-log.ts'
 import { Violation } from '../invariants/violation.ts'
 import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 
@@ -36,9 +36,9 @@ export function startWithStaleLogs(
   const { world, name: server } = node.machine
   if (!disk.exists(LOGS)) return null
   const files = disk.list(LOGS).map((name) => ({ name, bytes: disk.readFile(`${LOGS}/${name}`).slice() }))
-  const copiedZxid = lastLogged(disk, LOGS)
+  const copiedZxid = lastLoggedZxidIn(disk, LOGS)
   return () => {
-    if (node.disk.disk !== disk || wasCorrupted(node) || lastLogged(disk.lookAfterCrash(), LOGS) <= copiedZxid) return
+    if (node.disk.disk !== disk || wasCorrupted(node) || lastLoggedZxidIn(disk.lookAfterCrash(), LOGS) <= copiedZxid) return
     node.killProcess()
     // Use a clone, so that the disk's injected faults do not affect the operator's writes.
     const copy = disk.clone()

@@ -1,7 +1,7 @@
 // The settings of a run's servers and clients that every scenario states.
 
 /** A quorum consists of groups: more than half of the weight in more than half of the groups. */
-export interface Hierarchy {
+export interface QuorumGroupsAndWeights {
   /** The ids of the voters in each group. Each voter is in one group. */
   readonly groups: readonly (readonly number[])[]
   /** The weights of the voters, starting with server 1. A voter with weight 0 does not count. */
@@ -46,7 +46,7 @@ export interface BaseSettings {
   /** The buffer of recent changes has this number of pages, each for a few records; null for the real buffer. */
   readonly recentPageCount: number | null
   /** Null if a quorum is a majority of the voters. */
-  readonly hierarchy: Hierarchy | null
+  readonly hierarchy: QuorumGroupsAndWeights | null
 }
 
 /** No unusual settings. */

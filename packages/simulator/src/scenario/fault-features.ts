@@ -1,10 +1,10 @@
 // The faults of servers, links and clients, and the steps of operators.
 
-import type { PortBlock } from '../world/virtual-network.ts'
+import type { PortBlockMode } from '../world/virtual-network.ts'
 import { TICK_MS } from './base-settings.ts'
 import { CORRUPTION_KINDS, type Fault, type FileCorruption } from './scenario.ts'
-import type { FaultTiming, Feature, Features, ScenarioDraft } from './scenario-draft.ts'
-import { slowSnapshots } from './setting-features.ts'
+import type { FaultTiming, ScenarioDraft, ScenarioFeature, ScenarioFeatures } from './scenario-draft.ts'
+import { enableSlowSnapshots } from './setting-features.ts'
 
 /** Long enough for a leader to resign, enter read-only mode, and finish a slow snapshot. */
 const STRANDED_MS = 6000
@@ -13,19 +13,19 @@ const OBSTACLE_MS = 5500
 /** The size of a connect response plus one reply without a body. */
 const FIRST_REPLY_END = 41 + 20
 
-type Where = FaultTiming & { readonly server: number }
+type ServerFaultTiming = FaultTiming & { readonly server: number }
 
 /** Adds up to three faults, one after the other, so that each can aim at the preceding ones. */
-function fault(rate: number, make: (draft: ScenarioDraft, when: FaultTiming) => Fault | Fault[]): Feature {
+function fault(rate: number, make: (draft: ScenarioDraft, when: FaultTiming) => Fault | Fault[]): ScenarioFeature {
   return [rate, (d) => d.some(1, 3, () => d.add(...[make(d, d.when())].flat()))]
 }
 
-function atServer(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault | Fault[]): Feature {
+function atServer(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault | Fault[]): ScenarioFeature {
   return fault(rate, (d, when) => make(d, { ...when, server: d.server() }))
 }
 
 /** A fault that only matters in an election, usually with another fault that causes one. The highest server id wins among equal logs. */
-function obstacle(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
+function electionFault(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     const [atMs, durationMs] = [d.moment(), d.pick([d.duration(), OBSTACLE_MS])]
     d.add(make(d, { atMs, durationMs, server: d.pick([d.scenario.voterCount, d.scenario.voterCount, d.server()]) }))
@@ -40,7 +40,7 @@ function election(d: ScenarioDraft, atMs: number, durationMs: number): Fault {
 }
 
 /** Makes the server unavailable in one of several ways. */
-function loss(d: ScenarioDraft, { server, ...when }: Where): Fault {
+function loss(d: ScenarioDraft, { server, ...when }: ServerFaultTiming): Fault {
   if (d.chance(0.35)) return { ...when, kind: 'partition', servers: [server], isOneWay: d.chance(0.3) }
   return { ...when, kind: d.pick(['crash', 'crash', 'kill', 'pause']), server }
 }
@@ -49,7 +49,7 @@ function loss(d: ScenarioDraft, { server, ...when }: Where): Fault {
  * Picks how a port is blocked. Avoids `mute` with short ticks because of a known server bug: if `initLimit` ends before twice
  * `leader.silenceLimitMs`, the voters never exclude a silent election winner.
  */
-function portBlock(d: ScenarioDraft): PortBlock {
+function portBlock(d: ScenarioDraft): PortBlockMode {
   return d.pick(['refused', 'dropped', d.traits.tickMs > TICK_MS ? 'mute' : 'dropped'])
 }
 
@@ -64,12 +64,12 @@ function move(d: ScenarioDraft, when: FaultTiming): Fault {
 }
 
 /** Faults so mild or regular that the run can check stricter guarantees. */
-export const MILD_FAULTS: Features = {
+export const MILD_FAULTS: ScenarioFeatures = {
   'smooth-changes': [0.05, smoothChanges],
   stalls: [0.025, stalls],
 }
 
-export const SERVER_FAULTS: Features = {
+export const SERVER_FAULTS: ScenarioFeatures = {
   reconfigure: [0.16, reconfigurations],
   'failing-config': [0.09, failingConfig],
   depose: fault(0.15, (d, when) => ({ ...when, kind: 'depose', way: d.pick(['kill', 'stop']) })),
@@ -77,11 +77,11 @@ export const SERVER_FAULTS: Features = {
   blackout: fault(0.06, (_, when) => ({ ...when, kind: 'blackout' })),
   'rolling-restart': fault(0.03, (_, when) => ({ ...when, kind: 'rolling-restart' })),
   stranded: [0.03, stranded],
-  'blocked-port': obstacle(0.06, (d, where) => ({ ...where, kind: 'blocked-port', way: portBlock(d) })),
-  'taken-port': obstacle(0.03, (_, where) => ({ ...where, kind: 'taken-port' })),
-  'unknown-name': obstacle(0.03, (_, where) => ({ ...where, kind: 'unknown-name' })),
-  'forgotten-links': obstacle(0.04, (_, { atMs }) => ({ atMs, durationMs: 0, kind: 'forgotten-links' })),
-  'no-name-server': obstacle(0.03, (d, { server: _, ...when }) => ({
+  'blocked-port': electionFault(0.06, (d, where) => ({ ...where, kind: 'blocked-port', way: portBlock(d) })),
+  'taken-port': electionFault(0.03, (_, where) => ({ ...where, kind: 'taken-port' })),
+  'unknown-name': electionFault(0.03, (_, where) => ({ ...where, kind: 'unknown-name' })),
+  'forgotten-links': electionFault(0.04, (_, { atMs }) => ({ atMs, durationMs: 0, kind: 'forgotten-links' })),
+  'no-name-server': electionFault(0.03, (d, { server: _, ...when }) => ({
     ...when,
     kind: 'no-name-server',
     isHanging: d.chance(0.5),
@@ -137,7 +137,7 @@ export const SERVER_FAULTS: Features = {
   }),
 }
 
-export const DISK_CHANGES: Features = {
+export const DISK_TAMPERING_FAULTS: ScenarioFeatures = {
   'empty-disk': diskChange(0.14, (_, where) => ({ ...where, kind: 'empty-disk' })),
   'older-disk': diskChange(0.03, (_, where) => ({ ...where, kind: 'older-disk' })),
   'copied-disk': diskChange(0.05, (d, where) => ({
@@ -157,7 +157,7 @@ export const DISK_CHANGES: Features = {
   'late-repair': [0.015, lateRepair],
 }
 
-export const CLIENT_FAULTS: Features = {
+export const CLIENT_FAULTS: ScenarioFeatures = {
   'reset-client': atClient(0.15, (_, when) => ({ ...when, kind: 'reset-client', durationMs: 0 })),
   'cut-client': atClient(0.07, (d, when) => oneOrAll(d).map((server) => ({ ...when, kind: 'cut-client', server })), 2),
   // The next connection breaks in its handshake, between the requests that set its watches again, or in later replies.
@@ -178,7 +178,7 @@ export const CLIENT_FAULTS: Features = {
 const LASTING =
   /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|(full|hung)-disk)$/
 
-export const FINAL_PHASE_FEATURES: Features = {
+export const LASTING_FAULT_FEATURES: ScenarioFeatures = {
   lasting: [
     0.35,
     (d) => {
@@ -252,13 +252,13 @@ function failingConfig(d: ScenarioDraft): void {
 
 /** A leader is partitioned, and applies its uncommitted writes in read-only mode while it writes a snapshot. */
 function stranded(d: ScenarioDraft): void {
-  slowSnapshots(d)
+  enableSlowSnapshots(d)
   d.traits.isReadOnlyServed = true
   d.add({ kind: 'isolate', atMs: d.moment(), durationMs: STRANDED_MS, roles: ['leader'], way: 'both' })
 }
 
-/** Changes a disk: at a random time, on a newly elected leader, or together with the failures that `relay` adds. */
-function diskChange(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
+/** Changes a disk: at a random time, on a newly elected leader, or together with the failures that `addDiskFaultWithPeerFailures` adds. */
+function diskChange(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     const atMs = d.pick([d.moment(), d.endMs]) + 500 + d.below(d.pick([100, 1000]))
     const where = { atMs, durationMs: d.pick([20, 20, d.duration()]), server: d.server() }
@@ -270,7 +270,7 @@ function diskChange(rate: number, make: (draft: ScenarioDraft, where: Where) => 
       d.add(make(d, { ...where, target: 'leader' }))
     } else {
       const server = d.server(d.scenario.voterCount)
-      relay(d, make(d, { ...where, server }), server)
+      addDiskFaultWithPeerFailures(d, make(d, { ...where, server }), server)
     }
   }
   return [rate, (d) => d.some(1, 2, () => add(d))]
@@ -320,7 +320,7 @@ function corruptPast(d: ScenarioDraft): void {
  * Adds a disk fault for `server`. A second member misses the last writes, and a third, which has them, fails at the disk change or while
  * `server` rejoins.
  */
-function relay(d: ScenarioDraft, step: Fault, server: number): void {
+function addDiskFaultWithPeerFailures(d: ScenarioDraft, step: Fault, server: number): void {
   const backMs = step.atMs + step.durationMs
   const behind = d.server(server, d.scenario.voterCount)
   const third = Math.max(...d.voters.filter((id) => id !== server && id !== behind))
@@ -337,7 +337,7 @@ function atClient(
   rate: number,
   make: (draft: ScenarioDraft, when: FaultTiming & { client: number }) => Fault | Fault[],
   countMax = 5,
-): Feature {
+): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     for (const [client, plan] of d.clients.entries()) {
       const atMs = (): number => (plan.length === 0 ? d.moment() : d.pick(plan).waitMs + d.below(4))

@@ -1,14 +1,14 @@
 // The features that are never combined in a run, and why. All other combinations are allowed.
 
-import { CLIENT_FAULTS, DISK_CHANGES, SERVER_FAULTS } from './fault-features.ts'
-import { LOAD_FEATURES } from './load-features.ts'
+import { CLIENT_FAULTS, DISK_TAMPERING_FAULTS, SERVER_FAULTS } from './fault-features.ts'
 import { OUTAGE_FEATURES } from './outage-features.ts'
 import { SETTING_FEATURES } from './setting-features.ts'
+import { WORKLOAD_FEATURES } from './workload-features.ts'
 
 /** If a seed has features from both `kept` and `dropped`, those in `dropped` are switched off. */
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
 
-const DISKS = Object.keys(DISK_CHANGES)
+const DISKS = Object.keys(DISK_TAMPERING_FAULTS)
 const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting']
 const STRICT = ['smooth-changes', 'stalls']
 const PAIRS = Object.keys(OUTAGE_FEATURES)
@@ -18,7 +18,7 @@ const RECONFIGURING = ['reconfigure', 'failing-config']
 const FOREIGN = ['foreign-disk', 'strayed-disk']
 
 function loadsBut(...names: string[]): string[] {
-  return Object.keys(LOAD_FEATURES).filter((name) => !names.includes(name))
+  return Object.keys(WORKLOAD_FEATURES).filter((name) => !names.includes(name))
 }
 
 export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [

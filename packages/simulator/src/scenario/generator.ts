@@ -2,29 +2,29 @@
 // features would rarely reach a deep state, because one fault undoes what another has prepared.
 
 import { SeededRandom } from '@tskeeper/core'
-import { CLIENT_FAULTS, DISK_CHANGES, FINAL_PHASE_FEATURES, MILD_FAULTS, SERVER_FAULTS } from './fault-features.ts'
+import { CLIENT_FAULTS, DISK_TAMPERING_FAULTS, LASTING_FAULT_FEATURES, MILD_FAULTS, SERVER_FAULTS } from './fault-features.ts'
 import { FEATURE_EXCLUSIONS } from './feature-exclusions.ts'
-import { LOAD_FEATURES } from './load-features.ts'
 import { ORACLE_FEATURES, OUTAGE_FEATURES } from './outage-features.ts'
 import type { Scenario } from './scenario.ts'
-import { type Features, ScenarioDraft } from './scenario-draft.ts'
+import { ScenarioDraft, type ScenarioFeatures } from './scenario-draft.ts'
 import { SETTING_FEATURES } from './setting-features.ts'
+import { WORKLOAD_FEATURES } from './workload-features.ts'
 
 /**
  * The feature groups, in the order in which they are applied: client operations cluster around server faults, and client faults around
  * operations.
  */
-const GROUPS: readonly Features[] = [
+const GROUPS: readonly ScenarioFeatures[] = [
   SETTING_FEATURES,
-  { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...SERVER_FAULTS, ...DISK_CHANGES },
-  { ...FINAL_PHASE_FEATURES, ...ORACLE_FEATURES },
-  LOAD_FEATURES,
+  { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...SERVER_FAULTS, ...DISK_TAMPERING_FAULTS },
+  { ...LASTING_FAULT_FEATURES, ...ORACLE_FEATURES },
+  WORKLOAD_FEATURES,
   CLIENT_FAULTS,
 ]
 /** A seed multiplies the rates of each group by one of these. */
 const DENSITIES = [0.4, 0.8, 1, 1.6]
 
-export const FEATURES: readonly string[] = GROUPS.flatMap((group) => Object.keys(group))
+export const SCENARIO_FEATURE_NAMES: readonly string[] = GROUPS.flatMap((group) => Object.keys(group))
 
 /** Overrides the features that a seed would choose. */
 export interface FeatureOverrides {
@@ -37,8 +37,9 @@ export interface FeatureOverrides {
 }
 
 export function featuresOfSeed(seed: number, { with: forced = [], without = [] }: FeatureOverrides = {}): ReadonlySet<string> {
-  const unknown = [...forced, ...without].find((name) => !FEATURES.includes(name))
-  if (unknown !== undefined) throw new RangeError(`there is no feature "${unknown}": one of ${FEATURES.join(', ')} is expected`)
+  const unknown = [...forced, ...without].find((name) => !SCENARIO_FEATURE_NAMES.includes(name))
+  if (unknown !== undefined)
+    throw new RangeError(`there is no feature "${unknown}": one of ${SCENARIO_FEATURE_NAMES.join(', ')} is expected`)
   const random = new SeededRandom(seed).fork('features')
   const drawn = GROUPS.flatMap((group) => {
     const density = random.pick(DENSITIES)
@@ -50,7 +51,7 @@ export function featuresOfSeed(seed: number, { with: forced = [], without = [] }
     if (kept.some((name) => on.has(name))) for (const name of dropped) on.delete(name)
   }
   // Every run needs clients. `steady` adds none to an ensemble.
-  if (!Object.keys(LOAD_FEATURES).some((name) => on.has(name) && name !== 'steady'))
+  if (!Object.keys(WORKLOAD_FEATURES).some((name) => on.has(name) && name !== 'steady'))
     on.add(on.has('split-watches') ? 'watches' : 'mixed')
   return on
 }
@@ -68,10 +69,10 @@ export function scenarioOfSeed(seed: number, variation: FeatureOverrides = {}): 
     draft.random = new SeededRandom(seed).fork(name)
     add(draft)
   }
-  return { ...draft.finish(), features: FEATURES.filter((name) => on.has(name)) }
+  return { ...draft.finish(), features: SCENARIO_FEATURE_NAMES.filter((name) => on.has(name)) }
 }
 
 /** The scenario of a seed with only these features. */
-export function scenarioWith(seed: number, ...features: string[]): Scenario {
-  return scenarioOfSeed(seed, { with: features, without: FEATURES })
+export function scenarioWithFeatures(seed: number, ...features: string[]): Scenario {
+  return scenarioOfSeed(seed, { with: features, without: SCENARIO_FEATURE_NAMES })
 }

@@ -1,7 +1,7 @@
 // Scenario features that enable the availability and session oracles, or add two lasting failures with default timeouts.
 
 import type { Fault, Operation, SessionHolderPlan } from './scenario.ts'
-import type { Features, ScenarioDraft } from './scenario-draft.ts'
+import type { ScenarioDraft, ScenarioFeatures } from './scenario-draft.ts'
 
 /** The time by which a client has written through each member. */
 export const WARM_UP_MS = 3000
@@ -10,17 +10,17 @@ const RESTART_MS = 5000
 const LARGE_BYTES = 20_000
 export const LASTING_FAULT_TIMING = { durationMs: 0, isLasting: true } as const
 
-export const SESSION_HOLDERS: readonly SessionHolderPlan[] = [6000, 15_000, 30_000].flatMap((timeoutMs) =>
+export const SESSION_HOLDER_PLANS: readonly SessionHolderPlan[] = [6000, 15_000, 30_000].flatMap((timeoutMs) =>
   [false, true].map((isBusy) => ({ timeoutMs, isBusy })),
 )
 
 /** The oracles are not in every run, because their steady requests would hide the bugs of an idle ensemble. */
-export const ORACLE_FEATURES: Features = {
+export const ORACLE_FEATURES: ScenarioFeatures = {
   service: [0.15, (d) => (d.scenario.judgedMs ??= 10_000)],
-  sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: SESSION_HOLDERS })],
+  sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: SESSION_HOLDER_PLANS })],
 }
 
-export const OUTAGE_FEATURES: Features = {
+export const OUTAGE_FEATURES: ScenarioFeatures = {
   'outgrown-disk': [0.01, outgrownDisk],
   'hung-command': [0.015, hungCommand],
   shrink: [0.015, shrink],
@@ -32,7 +32,7 @@ export const OUTAGE_FEATURES: Features = {
 export function enableOutageOracles(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 2000, sessionTimeoutMs: 15_000 })
   d.settings.restartMs = RESTART_MS
-  Object.assign(d.scenario, { judgedMs: 60_000, holders: SESSION_HOLDERS })
+  Object.assign(d.scenario, { judgedMs: 60_000, holders: SESSION_HOLDER_PLANS })
 }
 
 /** The tree outgrows the disk of a stopped follower, which then cannot finish synchronising. Another member gets an empty disk. */
@@ -103,7 +103,7 @@ function slowReconnects(d: ScenarioDraft): void {
   const atMs = WARM_UP_MS + d.below(10_000)
   const kind = d.pick(['stop', 'kill', 'kill', 'power-off', 'pause'])
   d.add({ kind, atMs, durationMs: 1000, server: d.server(), isLasting: d.chance(0.5) })
-  for (const [holder, { timeoutMs }] of SESSION_HOLDERS.entries()) {
+  for (const [holder, { timeoutMs }] of SESSION_HOLDER_PLANS.entries()) {
     const extraMs = Math.floor(timeoutMs * d.pick([0.1, 0.2, 0.3, 0.3, 0.5]))
     const slow = { ...LASTING_FAULT_TIMING, atMs: WARM_UP_MS, holder, extraMs }
     const near = { atMs: atMs - 1000 + d.below(2000), durationMs: extraMs, holder }

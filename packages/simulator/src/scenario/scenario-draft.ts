@@ -3,18 +3,18 @@
 import { LEADERLESS_TIMEOUT_MS, SeededRandom } from '@tskeeper/core'
 import { type BaseSettings, DEFAULT_BASE_SETTINGS, INIT_LIMIT, SYNC_LIMIT } from './base-settings.ts'
 import {
+  FAULT_TRIGGER_EVENTS,
   type Fault,
   type FaultTrigger,
   faultEndMs,
   type Operation,
+  type OptionalScenarioSettings,
   type Scenario,
-  SERVER_EVENTS,
-  type Settings,
 } from './scenario.ts'
 
 /** A setting, fault or load. `rate` is the chance that a seed of average density switches it on. */
-export type Feature = readonly [rate: number, add: (draft: ScenarioDraft) => void]
-export type Features = Readonly<Record<string, Feature>>
+export type ScenarioFeature = readonly [rate: number, add: (draft: ScenarioDraft) => void]
+export type ScenarioFeatures = Readonly<Record<string, ScenarioFeature>>
 
 export type FaultTiming = Pick<Fault, 'atMs' | 'durationMs' | 'aim' | 'target'>
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
@@ -29,7 +29,7 @@ const AFTERMATH_MS = 500
 export class ScenarioDraft {
   readonly scenario: Mutable<Scenario>
   readonly traits: Mutable<BaseSettings> = { ...DEFAULT_BASE_SETTINGS }
-  readonly settings: Mutable<Settings> = { hasSmallLimits: false, isTreeWatched: false }
+  readonly settings: Mutable<OptionalScenarioSettings> = { hasSmallLimits: false, isTreeWatched: false }
   readonly faults: Fault[] = []
   /** Until `finish`, the `waitMs` of each operation counts from the start of the run. */
   readonly clients: Operation[][] = []
@@ -133,7 +133,7 @@ export class ScenarioDraft {
     return { atMs, durationMs, aim: this.aim(), target: this.pick(['subject', 'subject', 'leader']) }
   }
 
-  aim(events: readonly FaultTrigger['event'][] = SERVER_EVENTS): FaultTrigger {
+  aim(events: readonly FaultTrigger['event'][] = FAULT_TRIGGER_EVENTS): FaultTrigger {
     return { event: this.pick(events), withinMs: AFTERMATH_MS, delayMs: this.pick([0, 0, 0, 1, 3]) }
   }
 

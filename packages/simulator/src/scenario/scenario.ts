@@ -1,7 +1,7 @@
 // The complete plan of a run, made from its seed: the servers, the faults and the clients' operations. A plan stays valid if
 // items are removed from it, which the shrinker relies on.
 
-import type { PortBlock } from '../world/virtual-network.ts'
+import type { PortBlockMode } from '../world/virtual-network.ts'
 import type { BaseSettings } from './base-settings.ts'
 
 /** The number of keys that all clients write. */
@@ -11,7 +11,7 @@ export const SHARED_KEY_COUNT = 3
  * The events that can trigger a fault: a server sends a vote, accepts an epoch, acknowledges NEWLEADER, gets a quorum, begins to serve, is
  * asked to resume a session, moves or changes a stored snapshot, or proposes a transaction.
  */
-export const SERVER_EVENTS = [
+export const FAULT_TRIGGER_EVENTS = [
   'vote',
   'promise',
   'newleader',
@@ -21,12 +21,12 @@ export const SERVER_EVENTS = [
   'snapshot',
   'proposal',
 ] as const
-export type ServerEvent = (typeof SERVER_EVENTS)[number]
+export type FaultTriggerEvent = (typeof FAULT_TRIGGER_EVENTS)[number]
 
 /** A fault waits for the event, but at most for `withinMs`, and strikes `delayMs` later. */
 export interface FaultTrigger {
   /** `reply`: an operator's command is acknowledged. */
-  readonly event: ServerEvent | 'reply'
+  readonly event: FaultTriggerEvent | 'reply'
   /** Only this server's event counts. */
   readonly server?: number
   readonly withinMs: number
@@ -56,7 +56,7 @@ export function faultEndMs({ atMs, durationMs, aim }: Fault): number {
 export const CORRUPTION_KINDS = ['deleted', 'emptied', 'cut', 'flipped', 'zeroed'] as const
 
 /** The steps in which a server replaces or removes a file, each with the operation of the disk that can fail in it. */
-export const CONFIG_STEPS = {
+export const CONFIG_FILE_WRITE_STEPS = {
   create: 'open',
   write: 'write',
   datasync: 'sync',
@@ -166,7 +166,7 @@ export type Fault = Timing &
         readonly kind: 'failing-config'
         readonly server: number
         readonly file: string
-        readonly step: keyof typeof CONFIG_STEPS
+        readonly step: keyof typeof CONFIG_FILE_WRITE_STEPS
       }
     | { readonly kind: 'full-disk'; readonly server: number; readonly spareBytes: number }
     /** The running server finds that it may not write to its directories, which delays a repair. */
@@ -178,7 +178,7 @@ export type Fault = Timing &
     /** No server can resolve the server's name, itself included. */
     | { readonly kind: 'unknown-name'; readonly server: number }
     /** The server can listen on its quorum port, but neither new nor existing connections get through. */
-    | { readonly kind: 'blocked-port'; readonly server: number; readonly way: PortBlock }
+    | { readonly kind: 'blocked-port'; readonly server: number; readonly way: PortBlockMode }
     /** A firewall forgets the existing election connections and drops their packets forever. */
     | { readonly kind: 'forgotten-links' }
     /** Every lookup of a name fails, or gets no answer. */
@@ -216,7 +216,7 @@ export type Fault = Timing &
     | { readonly kind: 'copied-disk'; readonly server: number; readonly source: number; readonly isSwapped: boolean }
   )
 
-export const TREE_READS = [
+export const TREE_READ_KINDS = [
   'data',
   'exists',
   'children',
@@ -227,9 +227,9 @@ export const TREE_READS = [
   'usage',
   'multi',
 ] as const
-export type TreeRead = (typeof TREE_READS)[number]
+export type TreeReadKind = (typeof TREE_READ_KINDS)[number]
 
-export const COUNTING_WRITES = [
+export const COUNTER_WRITE_KINDS = [
   'set',
   'set-wrong-version',
   'create',
@@ -239,9 +239,9 @@ export const COUNTING_WRITES = [
   'multi',
   'multi-wrong-version',
 ] as const
-export type CountingWrite = (typeof COUNTING_WRITES)[number]
+export type CounterWriteKind = (typeof COUNTER_WRITE_KINDS)[number]
 
-export const LEASE_KINDS = ['read', 'write', 'downgrade', 'multi'] as const
+export const LOCK_MODES = ['read', 'write', 'downgrade', 'multi'] as const
 
 /** An operation of a client, `waitMs` after the start of the preceding one. */
 export type Operation = { readonly waitMs: number } & (
@@ -255,7 +255,7 @@ export type Operation = { readonly waitMs: number } & (
   /** Holds the lock of `keys`. Only `multi` has several keys. */
   | {
       readonly kind: 'lease'
-      readonly way: (typeof LEASE_KINDS)[number]
+      readonly way: (typeof LOCK_MODES)[number]
       readonly keys: readonly number[]
       readonly holdMs: number
     }
@@ -285,20 +285,20 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'tree-quota'; readonly countMax: number }
   /** Sets the data or ACL of a node from `tree-cycle`. `choice` selects the node. */
   | { readonly kind: 'tree-set' | 'tree-acl'; readonly choice: number }
-  | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeRead; readonly isWatched: boolean }
+  | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeReadKind; readonly isWatched: boolean }
   /** Requests with Keeper's extensions, or an ordinary write to the same nodes. `choice` is the seed for their details. */
   | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
   /** `count` changes of a few shared paths, or many calls at once on a node of the client's own. `choice` is the seed for them. */
   | { readonly kind: 'churn'; readonly choice: number; readonly count: number }
   | { readonly kind: 'pipeline'; readonly choice: number }
-  | RoamingStep
-  | LargeSession
+  | RoamingSessionOperation
+  | LargeSessionOperation
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
-  | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
+  | { readonly kind: 'count'; readonly write: CounterWriteKind; readonly deadlineMs: number | null }
 )
 
 /** The session creates ephemeral nodes, makes `writeCount` writes so that a snapshot begins, and ends. */
-export interface LargeSession {
+export interface LargeSessionOperation {
   readonly kind: 'large-session'
   readonly nodeCount: number
   readonly pathBytes: number
@@ -306,7 +306,7 @@ export interface LargeSession {
 }
 
 /** An operation of a raw session, which numbers its requests from 1 on each connection. A client can have several such sessions. */
-export type RoamingStep = {
+export type RoamingSessionOperation = {
   readonly session?: number
 } /** Abandons the connection, and moves to `server`. With `timeoutMs` it asks for that timeout, and sends no pings. */ & (
   | { readonly kind: 'roam-connect'; readonly server: number; readonly timeoutMs?: number }
@@ -317,8 +317,8 @@ export type RoamingStep = {
 )
 
 /** Optional settings. A missing one has the servers' default. */
-export interface Settings {
-  /** See `shrinkLimits`. In a saved scenario without this field, it follows from the seed. */
+export interface OptionalScenarioSettings {
+  /** See `shrinkSchedulerLimits`. In a saved scenario without this field, it follows from the seed. */
   readonly hasSmallLimits?: boolean
   /** The first client watches the whole tree. In a saved scenario without this field, it follows from the seed. */
   readonly isTreeWatched?: boolean
@@ -361,12 +361,12 @@ export interface Settings {
   readonly isLeaderIdle?: boolean
   /** A snapshot that nobody waits for sleeps this long after each node. */
   readonly snapshotPauseMs?: number
-  /** Slices that `shrinkLimits` has already slowed down keep their size. Otherwise `snapshotPauseMs` makes each slice one node. */
+  /** Slices that `shrinkSchedulerLimits` has already slowed down keep their size. Otherwise `snapshotPauseMs` makes each slice one node. */
   readonly keepsSlowSlices?: boolean
 }
 
 /** A writer connects to each of `servers`, and sends all its writes `waitMs` later. Every member has a quiet reader. */
-export interface Burst {
+export interface WriteBurstPlan {
   readonly connectMs: number
   readonly waitMs: number
   readonly servers: readonly number[]
@@ -389,10 +389,10 @@ export interface Scenario {
   /** The servers have configuration files of their own, and their members may change. */
   readonly isReconfigEnabled: boolean
   readonly traits: BaseSettings
-  readonly settings?: Settings
+  readonly settings?: OptionalScenarioSettings
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
-  readonly burst?: Burst
+  readonly burst?: WriteBurstPlan
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */
   readonly mustKeepConnections?: boolean
   /** No session that has been silent for this long may be alive when the faults are over. */

@@ -1,27 +1,27 @@
 // The shapes of ensembles, and the settings of servers and clients. Later rows may read what earlier ones have set.
 
-import type { BaseSettings, Hierarchy } from './base-settings.ts'
-import type { Scenario, Settings } from './scenario.ts'
-import type { Feature, Features, ScenarioDraft } from './scenario-draft.ts'
+import type { BaseSettings, QuorumGroupsAndWeights } from './base-settings.ts'
+import type { OptionalScenarioSettings, Scenario } from './scenario.ts'
+import type { ScenarioDraft, ScenarioFeature, ScenarioFeatures } from './scenario-draft.ts'
 
 /** The smallest `jute.maxbuffer` of `request-limits`. */
-export const REQUEST_BYTES_MIN = 2000
+export const SMALLEST_REQUEST_LIMIT_BYTES = 2000
 /** The time that new members get to copy the only disk with data, before the first fault. */
 const GROWTH_MS = 1500
 
-function shape(rate: number, make: (draft: ScenarioDraft) => Partial<Scenario>): Feature {
+function shape(rate: number, make: (draft: ScenarioDraft) => Partial<Scenario>): ScenarioFeature {
   return [rate, (draft) => Object.assign(draft.scenario, make(draft))]
 }
 
-function trait(rate: number, make: (draft: ScenarioDraft) => Partial<BaseSettings>): Feature {
+function trait(rate: number, make: (draft: ScenarioDraft) => Partial<BaseSettings>): ScenarioFeature {
   return [rate, (draft) => Object.assign(draft.traits, make(draft))]
 }
 
-function setting(rate: number, make: (draft: ScenarioDraft) => Settings): Feature {
+function setting(rate: number, make: (draft: ScenarioDraft) => OptionalScenarioSettings): ScenarioFeature {
   return [rate, (draft) => Object.assign(draft.settings, make(draft))]
 }
 
-export const SETTING_FEATURES: Features = {
+export const SETTING_FEATURES: ScenarioFeatures = {
   standalone: shape(0.06, () => ({ voterCount: 1 })),
   oracle: [0.04, oracle],
   'five-voters': shape(0.12, () => ({ voterCount: 5 })),
@@ -40,7 +40,7 @@ export const SETTING_FEATURES: Features = {
   'closed-roots': shape(0.05, (d) => ({ closedRoots: d.servers.filter(() => d.chance(0.4)) })),
   'many-snapshots': shape(0.45, (d) => ({ snapCount: d.pick([6, 20, 60]) })),
   'forced-snapshots': shape(0.06, () => ({ isSnapshotForced: true })),
-  snapshots: [0.07, slowSnapshots],
+  snapshots: [0.07, enableSlowSnapshots],
   purging: setting(0.2, () => ({ isPurged: true })),
   'logs-apart': trait(0.1, () => ({ areLogsApart: true })),
   'unlogged-observers': setting(0.4, () => ({ areObserversUnlogged: true })),
@@ -52,7 +52,7 @@ export const SETTING_FEATURES: Features = {
   reaper: trait(0.15, () => ({ isReaperQuick: true })),
   slices: setting(0.25, () => ({ hasSmallLimits: true })),
   'short-epochs': trait(0.05, (d) => ({ counterMax: d.pick([12, 30]) })),
-  'request-limits': trait(0.04, (d) => ({ requestBytesMax: d.servers.map(() => REQUEST_BYTES_MIN * d.pick([1, 6])) })),
+  'request-limits': trait(0.04, (d) => ({ requestBytesMax: d.servers.map(() => SMALLEST_REQUEST_LIMIT_BYTES * d.pick([1, 6])) })),
   'few-outcomes': trait(0.2, (d) => ({ recentPageCount: d.pick([2, 2, 40]) })),
   window: setting(0.1, (d) => ({ windowLength: d.pick([1, 3, 10]) })),
   budget: setting(0.07, (d) => ({ writeCost: d.pick([50_000, 1_000_000, 40_000_000]) })),
@@ -86,7 +86,7 @@ function masters(d: ScenarioDraft): void {
   d.traits.hasObserverMasters = true
 }
 
-function hierarchy(d: ScenarioDraft): Hierarchy {
+function hierarchy(d: ScenarioDraft): QuorumGroupsAndWeights {
   const groups = d.some(1, 3, (): number[] => [])
   for (const id of d.voters) d.pick(groups).push(id)
   // Server 1 always has a weight, so that some server can lead.
@@ -111,7 +111,7 @@ function initialize(d: ScenarioDraft): void {
   d.firstMs = d.settings.initializesAtMs + GROWTH_MS
 }
 
-export function slowSnapshots(d: ScenarioDraft): void {
+export function enableSlowSnapshots(d: ScenarioDraft): void {
   d.scenario.snapCount = d.pick([6, 20])
   d.settings.snapshotPauseMs = d.pick([100, 300, 900])
   // Keep the slice size: with one node per delayed slice, a learner could not store its leader's snapshot within `initLimit`.

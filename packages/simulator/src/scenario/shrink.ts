@@ -4,10 +4,10 @@
 import type { Scenario } from './scenario.ts'
 
 /** Whether this scenario still fails in the same way. */
-export type StillFails = (scenario: Scenario) => Promise<boolean>
+export type StillFailsPredicate = (scenario: Scenario) => Promise<boolean>
 
 /** Returns the shortest failing scenario that it finds within `runsMax` runs. */
-export async function shrink(scenario: Scenario, stillFails: StillFails, runsMax: number): Promise<Scenario> {
+export async function shrinkScenario(scenario: Scenario, stillFails: StillFailsPredicate, runsMax: number): Promise<Scenario> {
   let best = scenario
   let runs = 0
   const attempt = async (candidate: Scenario): Promise<boolean> => {

@@ -2,7 +2,7 @@
 
 import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeAcl } from '@tskeeper/protocol/server'
 import { Violation } from '../invariants/violation.ts'
-import type { Burst } from '../scenario/scenario.ts'
+import type { WriteBurstPlan } from '../scenario/scenario.ts'
 import { serverAddress } from '../world/server-node.ts'
 import { NO_SESSION, RawConnection, type RawConnectionDeps } from './raw-connection.ts'
 
@@ -12,7 +12,7 @@ const READ_PAUSE_MS = 250
 const SILENCE_SHARE = 2 / 3
 
 /** A session on one server. It must keep its connection, and get replies without errors and without long gaps. */
-export class SteadySession {
+export class LatencyCheckedSession {
   private readonly deps: RawConnectionDeps
   private readonly server: number
   private readonly connection: RawConnection
@@ -20,7 +20,7 @@ export class SteadySession {
   /** The time of the last reply, or of the request that ended an idle time. */
   private waitingSinceMs = 0
 
-  constructor(deps: RawConnectionDeps, server: number, onOpen: (session: SteadySession) => void) {
+  constructor(deps: RawConnectionDeps, server: number, onOpen: (session: LatencyCheckedSession) => void) {
     this.deps = deps
     this.server = server
     this.connection = new RawConnection(deps, {
@@ -71,12 +71,12 @@ export class SteadySession {
 }
 
 /** Connects a reader to each server, and the writers. Their writes must all have succeeded at `endMs`. */
-export function scheduleBurst(deps: RawConnectionDeps, burst: Burst, serverCount: number, endMs: number): void {
+export function scheduleWriteBurst(deps: RawConnectionDeps, burst: WriteBurstPlan, serverCount: number, endMs: number): void {
   const { machine, sessionTimeoutMs } = deps
-  const open = (server: number, onOpen: (session: SteadySession) => void): SteadySession =>
-    new SteadySession(deps, server, onOpen)
+  const open = (server: number, onOpen: (session: LatencyCheckedSession) => void): LatencyCheckedSession =>
+    new LatencyCheckedSession(deps, server, onOpen)
   let leftCount = burst.servers.length * burst.writeCount
-  const write = (session: SteadySession, writer: number): void => {
+  const write = (session: LatencyCheckedSession, writer: number): void => {
     for (let index = 0; index < burst.writeCount; index++)
       session.create(`/burst-${writer}-${index}`, burst.writeBytes, () => leftCount--)
   }

@@ -24,7 +24,7 @@ export interface ChurnClient {
 }
 
 /** Takes `count` steps in sequence. A few steps change one path and then leave it alone, so that a wrong replay stays visible. */
-export async function churn(client: ChurnClient, model: TreeModel, choice: number, count: number): Promise<string> {
+export async function runNodeChurn(client: ChurnClient, model: TreeModel, choice: number, count: number): Promise<string> {
   const random = new SeededRandom(choice)
   const steps = new Steps(client, model, random)
   let path = random.pick(PATHS)

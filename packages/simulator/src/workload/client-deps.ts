@@ -1,5 +1,5 @@
+import type { KeeperModel } from '../invariants/clickhouse-keeper-model.ts'
 import type { ClientGuarantees } from '../invariants/client-guarantees.ts'
-import type { KeeperModel } from '../invariants/keeper-model.ts'
 import type { LockMonitor } from '../invariants/lock-monitor.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
 import type { QueueMonitor } from '../invariants/queue-monitor.ts'

@@ -2,13 +2,13 @@
 // ones.
 
 import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type WatchEvent, ZooKeeper } from '@tskeeper/client'
-import { type RequestBaseline, SessionView } from '../invariants/client-guarantees.ts'
-import type { SeenNode } from '../invariants/node-history.ts'
+import { type ClientStateAtSend, SessionView } from '../invariants/client-guarantees.ts'
+import type { NodeSeenByClient } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
-import { type Operation, type RoamingStep, SHARED_KEY_COUNT } from '../scenario/scenario.ts'
+import { type Operation, type RoamingSessionOperation, SHARED_KEY_COUNT } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { accessProtectedNode, setRandomAcl } from './acl-workload.ts'
-import { churn } from './churn-workload.ts'
+import { runNodeChurn } from './churn-workload.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { CounterWorkload } from './counter-workload.ts'
 import { KeeperWorkload } from './keeper-workload.ts'
@@ -35,7 +35,7 @@ const OWNER_ACL = [
   { perms: 31, scheme: 'auth', id: '' },
 ]
 
-interface ReadManner {
+interface WorkloadReadOptions {
   readonly isWatched?: boolean
   readonly isLinearizable?: boolean
   /** The newest write that had been acknowledged to any client when the sync before this read began. */
@@ -239,7 +239,7 @@ export class WorkloadClient {
       case 'count':
         return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
       case 'churn':
-        return churn(this, this.deps.nodes.model, operation.choice, operation.count)
+        return runNodeChurn(this, this.deps.nodes.model, operation.choice, operation.count)
       case 'large-session':
         return endLargeSession(this, this.deps.machine, `/large-${this.newValue().slice(1)}`, operation)
       case 'pipeline':
@@ -282,7 +282,7 @@ export class WorkloadClient {
     }
   }
 
-  private roaming({ session = 0 }: RoamingStep): RoamingWorkload {
+  private roaming({ session = 0 }: RoamingSessionOperation): RoamingWorkload {
     this.rawSessions[session] ??= new RoamingWorkload(this.deps, () => this.newValue())
     return this.rawSessions[session]
   }
@@ -365,8 +365,8 @@ export class WorkloadClient {
     return `${paths.join(' ')} ${data}`
   }
 
-  private async get(session: Session, path: string, manner: ReadManner = {}): Promise<string> {
-    const value = await this.read(session, path, manner)
+  private async get(session: Session, path: string, options: WorkloadReadOptions = {}): Promise<string> {
+    const value = await this.read(session, path, options)
     return value === null ? `${path} is not there` : `${path} ${text(value)}`
   }
 
@@ -377,11 +377,11 @@ export class WorkloadClient {
     return this.get(session, path, { sinceSync: newestAcknowledged })
   }
 
-  private async read({ zk, view }: Session, path: string, manner: ReadManner): Promise<NodeValue | null> {
-    const { isWatched = false, isLinearizable = false } = manner
+  private async read({ zk, view }: Session, path: string, options: WorkloadReadOptions): Promise<NodeValue | null> {
+    const { isWatched = false, isLinearizable = false } = options
     const { promises } = this.deps
     const baseline = promises.beginRequest(view, false)
-    const sinceSync = isLinearizable ? baseline.newestAcknowledged : (manner.sinceSync ?? 0)
+    const sinceSync = isLinearizable ? baseline.newestAcknowledged : (options.sinceSync ?? 0)
     const watch = { path, mzxid: -1, hasFired: false }
     const listener = (event: WatchEvent): void => {
       watch.hasFired = true
@@ -410,7 +410,7 @@ export class WorkloadClient {
     return ''
   }
 
-  private wrote(baseline: RequestBaseline, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
+  private wrote(baseline: ClientStateAtSend, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
     this.acknowledgedCount++
     this.deps.promises.wrote(baseline, data, Number(zxid))
     for (const path of lastingPaths) this.deps.promises.mustLast({ path, data, zxid: Number(zxid) })
@@ -430,7 +430,7 @@ async function orNull(reading: Promise<NodeValue>): Promise<NodeValue | null> {
   }
 }
 
-function seenNode({ data, stat }: { readonly data: Uint8Array; readonly stat: Stat }): SeenNode {
+function seenNode({ data, stat }: { readonly data: Uint8Array; readonly stat: Stat }): NodeSeenByClient {
   return { data: Buffer.from(data).toString('latin1'), version: stat.version, mzxid: Number(stat.mzxid) }
 }
 

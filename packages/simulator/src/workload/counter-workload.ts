@@ -1,13 +1,13 @@
 // The writes of clients that count with `retryWrites`. Each write can be recognised in its transaction and has a predictable
-// error code, so that `CallLedger` can check its outcome.
+// error code, so that `RetriedWriteChecker` can check its outcome.
 
 import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
-import { type CallLedger, isOutcomeUnknown, type NodeResult } from '../invariants/call-ledger.ts'
 import type { SessionView } from '../invariants/client-guarantees.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
+import { isOutcomeUnknown, type NodeWriteResult, type RetriedWriteChecker } from '../invariants/retried-write-checker.ts'
 import { aclText } from '../invariants/transaction.ts'
 import { Violation } from '../invariants/violation.ts'
-import type { CountingWrite } from '../scenario/scenario.ts'
+import type { CounterWriteKind } from '../scenario/scenario.ts'
 
 const COUNTER_PATH = '/count'
 const CHILD_PREFIX = `${COUNTER_PATH}/n-`
@@ -16,7 +16,7 @@ const SEQUENTIAL = { mode: 'persistent-sequential' } as const
 
 export interface CounterWorkloadDeps {
   readonly nodes: NodeHistory
-  readonly calls: CallLedger
+  readonly calls: RetriedWriteChecker
   /**
    * Whether the last of `servers` ("host:port", as used by a client during one call) can report the outcomes of all the session's writes
    * after `zxid`.
@@ -27,7 +27,7 @@ export interface CounterWorkloadDeps {
 interface Write {
   readonly mark: string
   readonly code: string
-  readonly start: (zk: ZooKeeper, options: OperationOptions) => Promise<NodeResult[]>
+  readonly start: (zk: ZooKeeper, options: OperationOptions) => Promise<NodeWriteResult[]>
 }
 
 export class CounterWorkload {
@@ -45,7 +45,7 @@ export class CounterWorkload {
     this.newValue = newValue
   }
 
-  async carryOut(zk: ZooKeeper, view: SessionView, kind: CountingWrite, deadlineMs: number | null): Promise<string> {
+  async carryOut(zk: ZooKeeper, view: SessionView, kind: CounterWriteKind, deadlineMs: number | null): Promise<string> {
     const { nodes, calls } = this.deps
     const { mark, code, start } = this.writeOf(kind)
     const hasCounter = nodes.exists(COUNTER_PATH)
@@ -90,7 +90,7 @@ export class CounterWorkload {
     throw new Violation('outcomes are known', `${who} has no outcome for ${mark}, although ${server} can know it`)
   }
 
-  private writeOf(kind: CountingWrite): Write {
+  private writeOf(kind: CounterWriteKind): Write {
     const mark = this.newValue()
     const set = (code: string, version: number): Write => ({
       mark,
@@ -117,7 +117,7 @@ export class CounterWorkload {
     }
   }
 
-  private async create(zk: ZooKeeper, value: string, options: OperationOptions): Promise<NodeResult[]> {
+  private async create(zk: ZooKeeper, value: string, options: OperationOptions): Promise<NodeWriteResult[]> {
     const created = await zk.createWithStat(CHILD_PREFIX, value, { ...options, ...SEQUENTIAL })
     this.created.push(created.path)
     return [created]

@@ -21,7 +21,7 @@ import {
   type KeeperOperation,
   type KeeperOpResult,
   type KeeperRequest,
-} from '../invariants/keeper-model.ts'
+} from '../invariants/clickhouse-keeper-model.ts'
 import { latin1Text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
@@ -102,7 +102,7 @@ function writePart(out: ByteWriter, part: KeeperOperation, mayWatch: boolean): v
     return writeCreateRequest(out, { path, data: Buffer.from(data), acl: OPEN_ACL, flags: part.mode })
   out.writeString(path)
   const options = [mayWatch && part.isWatched, part.filter, part.wantsStats, part.wantsData]
-  const optionCount = READ_OPTION_COUNTS.get(type)
+  const optionCount = OPTION_BYTES_BY_READ_OP.get(type)
   if (optionCount !== undefined) return out.writeBytes(Uint8Array.from(options.slice(0, optionCount), Number))
   if (type === Op.setData) out.writeString(data)
   out.writeInt(version)
@@ -110,7 +110,7 @@ function writePart(out: ByteWriter, part: KeeperOperation, mayWatch: boolean): v
 }
 
 /** Maps each read opcode to the number of option bytes that follow the path. */
-export const READ_OPTION_COUNTS: ReadonlyMap<number, number> = new Map([
+export const OPTION_BYTES_BY_READ_OP: ReadonlyMap<number, number> = new Map([
   [Op.exists, 1],
   [Op.getData, 1],
   [Op.getChildren, 1],
@@ -136,7 +136,7 @@ function readBody(reply: ByteReader, type: number): Omit<KeeperOpResult, 'code'>
   if (type === Op.create || type === KeeperOp.createIfNotExists) return { path: readText() }
   if (type === Op.setData || type === Op.exists) return { stat: readStat(reply) }
   if (type === Op.getData) return { data: readText(), stat: readStat(reply) }
-  if (!READ_OPTION_COUNTS.has(type)) return {}
+  if (!OPTION_BYTES_BY_READ_OP.has(type)) return {}
   const sent = vector(readText)
   const names = sent.toSorted()
   if (type === Op.getChildren) return { names }

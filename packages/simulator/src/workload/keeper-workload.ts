@@ -3,11 +3,17 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
 import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/server'
-import { isMultiOp, isRead, type KeeperOperation, type KeeperRequest, tryWrite } from '../invariants/keeper-model.ts'
-import { deletion } from '../invariants/transaction.ts'
+import {
+  isKeeperReadOp,
+  isMultiOp,
+  type KeeperOperation,
+  type KeeperRequest,
+  predictKeeperWrite,
+} from '../invariants/clickhouse-keeper-model.ts'
+import { deleteChangeFor } from '../invariants/transaction.ts'
 import { parentOf, type TransactionStamp, type TreeModel } from '../invariants/tree-model.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
-import { KeeperSession, READ_OPTION_COUNTS } from './keeper-session.ts'
+import { KeeperSession, OPTION_BYTES_BY_READ_OP } from './keeper-session.ts'
 
 const ROOT = '/house'
 const PARENTS = [ROOT, ROOT, `${ROOT}/a`, `${ROOT}/b`]
@@ -15,7 +21,7 @@ const PATHS = ['a', 'b', 'c', 'd', 'a/a', 'a/b', 'b/a', 'b/b'].map((name) => `${
 const { checkNotExists, createIfNotExists, checkStat, tryRemove, filteredList, listWithData } = KeeperOp
 const WRITES = [checkNotExists, createIfNotExists, createIfNotExists, checkStat, checkStat, tryRemove, Op.setData]
 const MULTI_OPS = [...WRITES, ...WRITES, Op.create, Op.delete, Op.check]
-const MULTI_READ_OPS = [...READ_OPTION_COUNTS.keys(), listWithData, listWithData]
+const MULTI_READ_OPS = [...OPTION_BYTES_BY_READ_OP.keys(), listWithData, listWithData]
 const OPS = [...WRITES, Op.multi, Op.multi, Op.multi, filteredList, listWithData, listWithData, Op.multiRead, Op.multiRead]
 const MODES = [CreateMode.persistent, CreateMode.ephemeral]
 const RARE_MODES = [CreateMode.container, CreateMode.container, CreateMode.persistentSequential]
@@ -45,8 +51,8 @@ export class KeeperWorkload {
     let { model, stamp } = this.foresee(session.id)
     const replies = Array.from({ length: 2 + random.below(6) }, () => {
       const request = this.request(random, model, stamp)
-      if (!isRead(request.op)) {
-        model = tryWrite(model, stamp, request).after
+      if (!isKeeperReadOp(request.op)) {
+        model = predictKeeperWrite(model, stamp, request).after
         stamp = { ...stamp, zxid: stamp.zxid + 1 }
       }
       return session.sendRequest(request)
@@ -75,7 +81,7 @@ export class KeeperWorkload {
     const model = nodes.model.copy()
     let zxid = history.lastCommitted + 1
     for (let next = history.transactions.get(zxid); next !== undefined; next = history.transactions.get(++zxid)) {
-      const changes = next.type === Op.closeSession ? model.ephemerals(next.sessionId, zxid).map(deletion) : next.changes
+      const changes = next.type === Op.closeSession ? model.ephemerals(next.sessionId, zxid).map(deleteChangeFor) : next.changes
       for (const change of changes) model.apply(next, change)
     }
     return { model, stamp: { zxid, sessionId, timeMs: 0 } }
@@ -91,14 +97,14 @@ export class KeeperWorkload {
     const parts: KeeperOperation[] = []
     for (let left = 1 + random.below(5); left > 0; left--) {
       if (op === Op.multiRead) parts.push(this.part(random, random.pick(MULTI_READ_OPS), model))
-      else parts.push(this.part(random, random.pick(MULTI_OPS), tryWrite(model, stamp, { op, parts }).after))
+      else parts.push(this.part(random, random.pick(MULTI_OPS), predictKeeperWrite(model, stamp, { op, parts }).after))
     }
     return { op, parts }
   }
 
   private part(random: SeededRandom, type: number, model: TreeModel): KeeperOperation {
     const chance = (share: number): boolean => random.next() < share
-    const isOnParent = READ_OPTION_COUNTS.has(type) ? chance(0.8) : type === checkStat && chance(0.3)
+    const isOnParent = OPTION_BYTES_BY_READ_OP.has(type) ? chance(0.8) : type === checkStat && chance(0.3)
     const paths = isOnParent ? PARENTS : PATHS
     // Prefer paths for which the operation can succeed. Otherwise nearly every multi would fail.
     const needsNode = type !== createIfNotExists && type !== Op.create && type !== checkNotExists

@@ -1,6 +1,6 @@
 // A session ends with more bytes of ephemeral paths than a transaction can list, while the servers write a snapshot.
 
-import type { LargeSession } from '../scenario/scenario.ts'
+import type { LargeSessionOperation } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
 import type { ChurnClient } from './churn-workload.ts'
 
@@ -12,7 +12,7 @@ export async function endLargeSession(
   client: ChurnClient,
   machine: Machine,
   parent: string,
-  plan: LargeSession,
+  plan: LargeSessionOperation,
 ): Promise<string> {
   const { zk } = client
   const children = (count: number, mode: 'ephemeral' | 'persistent', pathBytes: number): Promise<string>[] =>

@@ -3,7 +3,7 @@
 
 import { internalChecks, isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
-import { type Call, DeliveryOrderChecker } from '../invariants/delivery-order.ts'
+import { DeliveryOrderChecker, type OrderedClientCall } from '../invariants/delivery-order.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
@@ -98,7 +98,7 @@ export class PipelineWorkload {
   }
 
   private async follow<T>(
-    call: Call,
+    call: OrderedClientCall,
     promise: Promise<T>,
     shown: (result: T) => Parameters<DeliveryOrderChecker['succeeded']>[1],
   ): Promise<void> {

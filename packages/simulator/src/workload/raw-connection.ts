@@ -3,7 +3,7 @@
 
 import type { TransportConnection } from '@tskeeper/client'
 import { type ByteReader, ByteWriter, Op, readConnectResponse, writeConnectRequest, Xid } from '@tskeeper/protocol/server'
-import { TappedFrameSplitter, TREE_INDEPENDENT_ERRORS } from '../invariants/client-connections.ts'
+import { TappedFrameSplitter, TREE_INDEPENDENT_ERRORS } from '../invariants/client-traffic-checker.ts'
 import { Violation } from '../invariants/violation.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT } from '../world/server-node.ts'
@@ -11,20 +11,20 @@ import type { WorkloadClientDeps } from './client-deps.ts'
 
 export type RawConnectionDeps = Pick<WorkloadClientDeps, 'machine' | 'network' | 'sessionTimeoutMs' | 'onViolation'>
 
-export interface SessionKey {
+export interface RawSessionCredentials {
   readonly sessionId: bigint
   readonly password: Uint8Array
 }
 
-export const NO_SESSION: SessionKey = { sessionId: 0n, password: new Uint8Array(16) }
+export const NO_SESSION: RawSessionCredentials = { sessionId: 0n, password: new Uint8Array(16) }
 
 export interface RawConnectionOptions {
   readonly address: string
   /** The session to resume, or `NO_SESSION`. */
-  readonly session: SessionKey
+  readonly session: RawSessionCredentials
   readonly lastZxidSeen: number
   /** Gets the granted session, or `NO_SESSION` if the requested one is over. */
-  readonly onResponse?: (session: SessionKey) => void
+  readonly onResponse?: (session: RawSessionCredentials) => void
   readonly onLost: () => void
   /** The connect request has been sent. */
   readonly onOpen?: () => void

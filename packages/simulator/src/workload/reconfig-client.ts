@@ -1,7 +1,7 @@
 // Changes the members of the ensemble through a client of its own, and makes sure that all members are back at the end.
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
-import { serverLine } from '../run/ensemble.ts'
+import { serverConfigLine } from '../run/ensemble.ts'
 import { SESSION_TIMEOUT_MS } from '../scenario/base-settings.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
@@ -29,7 +29,7 @@ export interface ReconfigClientDeps {
 type Change = { readonly joining: string[] } | { readonly leaving: number[] } | { readonly members: string[] }
 
 function memberLine(id: number, role: 'participant' | 'observer'): string {
-  return `server.${id}=${serverLine(id, role)}`
+  return `server.${id}=${serverConfigLine(id, role)}`
 }
 
 export class ReconfigClient {

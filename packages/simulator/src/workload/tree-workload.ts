@@ -4,7 +4,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import type { NodeHistory } from '../invariants/node-history.ts'
 import { parentOf } from '../invariants/tree-model.ts'
-import type { Operation, TreeRead } from '../scenario/scenario.ts'
+import type { Operation, TreeReadKind } from '../scenario/scenario.ts'
 
 const TOP_PATH = '/tree'
 const QUOTA_PATH = `/zookeeper/quota${TOP_PATH}`
@@ -92,7 +92,7 @@ export class TreeWorkload {
   }
 }
 
-function read(zk: ZooKeeper, kind: TreeRead, path: string, isWatched: boolean): Promise<unknown> {
+function read(zk: ZooKeeper, kind: TreeReadKind, path: string, isWatched: boolean): Promise<unknown> {
   const options = isWatched ? { watch: () => {} } : {}
   switch (kind) {
     case 'data':

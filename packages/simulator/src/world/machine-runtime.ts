@@ -5,7 +5,7 @@ import type { Clock, FanOut, NetworkConnection, Random, Timers } from '@tskeeper
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { ObservedRuntime } from '@tskeeper/server/internals'
 import { Scheduler } from '@tskeeper/server/internals'
-import { stateObserver } from '../probe/observer.ts'
+import { stateObserver } from '../probe/state-observer.ts'
 import type { Machine } from './machine.ts'
 import type { VirtualNetwork } from './virtual-network.ts'
 import { VirtualThreads } from './virtual-threads.ts'

@@ -2,9 +2,9 @@
 // collection, VM migration) delays all events until it ends.
 
 import type { SeededRandom } from '@tskeeper/core'
-import { type Incarnation, WORLD_START_MS, type World } from './world.ts'
+import { type ProcessIncarnation, WORLD_START_MS, type World } from './world.ts'
 
-export type { Incarnation } from './world.ts'
+export type { ProcessIncarnation } from './world.ts'
 
 export interface VirtualTimerHandle {
   cancel(): void
@@ -20,7 +20,7 @@ export class Machine {
   clockRate = 1
   /** The error of the wall clock, in milliseconds. */
   wallOffsetMs = 0
-  incarnation: Incarnation
+  incarnation: ProcessIncarnation
   /** The world's time at which the main thread returns from its blocking calls. Nothing that it sends leaves earlier. */
   blockedUntilMs = 0
   /** Whether a fault has paused the process, as opposed to a blocking call of its own. */
@@ -29,7 +29,7 @@ export class Machine {
   stallMs = 0
   private isStalled = false
   private paused: 'process' | 'main-thread' | null = null
-  private held: { readonly incarnation: Incarnation; readonly action: () => void }[] = []
+  private held: { readonly incarnation: ProcessIncarnation; readonly action: () => void }[] = []
 
   constructor(world: World, name: string, address: string) {
     this.world = world
@@ -53,7 +53,7 @@ export class Machine {
   }
 
   /** Starts a new process, which is the active one for the rest of this event. */
-  boot(): Incarnation {
+  boot(): ProcessIncarnation {
     this.incarnation = { isAlive: true, name: this.name }
     this.world.active = this.incarnation
     return this.incarnation
@@ -112,7 +112,7 @@ export class Machine {
   }
 
   /** Runs an action in a process, now or after its pause. Does nothing if the process is dead. */
-  deliver(incarnation: Incarnation, action: () => void): void {
+  deliver(incarnation: ProcessIncarnation, action: () => void): void {
     if (!incarnation.isAlive) return
     if (this.isHeldUp) {
       this.held.push({ incarnation, action })

@@ -134,7 +134,7 @@ export class ServerNode {
 
   /** Whether the server refused to start because it has left the ensemble and is missing from its own configuration. */
   get isOutsider(): boolean {
-    return this.options.hasConfigFile && this.exitError !== null && isForeignDiskError(this.exitError)
+    return this.options.hasConfigFile && this.exitError !== null && isNotInPeerListError(this.exitError)
   }
 
   /**
@@ -292,7 +292,7 @@ export class ServerNode {
   }
 }
 
-export function isForeignDiskError({ message }: Error): boolean {
+export function isNotInPeerListError({ message }: Error): boolean {
   return message.includes('not in the peer list')
 }
 

@@ -11,7 +11,7 @@ import type {
   Network,
   NetworkConnection,
 } from '@tskeeper/server'
-import type { Incarnation, Machine } from './machine.ts'
+import type { Machine, ProcessIncarnation } from './machine.ts'
 import type { World } from './world.ts'
 
 /** The behaviour of the network without faults. */
@@ -51,11 +51,11 @@ export const NO_OP_TAP: ConnectionTap = {
 }
 
 /** How a blocked port treats a new connection: it refuses it, drops its packets, or accepts it and stays silent. */
-export type PortBlock = 'refused' | 'dropped' | 'mute'
+export type PortBlockMode = 'refused' | 'dropped' | 'mute'
 
 interface Binding {
   readonly machine: Machine
-  readonly incarnation: Incarnation
+  readonly incarnation: ProcessIncarnation
   readonly accept: (connection: NetworkConnection) => void
   /** Other threads of the process listen on the same port. */
   readonly isShared: boolean
@@ -106,12 +106,12 @@ export class VirtualNetwork {
   /** The lookups that wait for a name server that hangs; null if it does not hang. */
   private hungLookups: (() => void)[] | null = null
   /** The blocked ports, by "address:port". */
-  private readonly blocks = new Map<string, PortBlock>()
+  private readonly blocks = new Map<string, PortBlockMode>()
   /** By address: the bytes that its next connection receives before it breaks. */
   private readonly fragile = new Map<string, number>()
   /** By address: one function for each of its next connections, which gets the connection's near end. */
-  private readonly interceptors = new Map<string, ((stream: Stream) => void)[]>()
-  private readonly streams = new Set<Stream>()
+  private readonly interceptors = new Map<string, ((stream: VirtualSocket) => void)[]>()
+  private readonly streams = new Set<VirtualSocket>()
   private nextPort = 40_000
 
   constructor(world: World) {
@@ -185,8 +185,8 @@ export class VirtualNetwork {
   }
 
   /** Blocks a port, including its existing connections. Returns a function that reopens it for new ones. */
-  block(address: string, port: number, way: PortBlock): () => void {
-    this.blocks.set(`${address}:${port}`, way)
+  block(address: string, port: number, mode: PortBlockMode): () => void {
+    this.blocks.set(`${address}:${port}`, mode)
     this.forgetConnections(port, address)
     return () => this.blocks.delete(`${address}:${port}`)
   }
@@ -255,7 +255,7 @@ export class VirtualNetwork {
       if (stream.peer !== null) stream.peer.isForgotten = true
       world.after(silentMs / 2, () => stream.strand(silentMs / 2))
     }
-    const holdHandshake = (stream: Stream): void => {
+    const holdHandshake = (stream: VirtualSocket): void => {
       held.push(stream)
       stream.strand(HELD_HANDSHAKE_MS)
     }
@@ -381,10 +381,15 @@ export class VirtualNetwork {
     }
   }
 
-  private join(machine: Machine, incarnation: Incarnation, binding: Binding, port: number): readonly [Stream, Stream] {
+  private join(
+    machine: Machine,
+    incarnation: ProcessIncarnation,
+    binding: Binding,
+    port: number,
+  ): readonly [VirtualSocket, VirtualSocket] {
     const nearPort = this.nextPort++
-    const near = new Stream(this, machine, incarnation, binding.machine.address, port)
-    const far = new Stream(this, binding.machine, binding.incarnation, machine.address, nearPort)
+    const near = new VirtualSocket(this, machine, incarnation, binding.machine.address, port)
+    const far = new VirtualSocket(this, binding.machine, binding.incarnation, machine.address, nearPort)
     const tap = this.tap(binding.machine, port, nearPort, machine)
     if (tap !== null) {
       near.tap = { sent: tap.clientSent, received: tap.clientReceived, closed: tap.clientClosed }
@@ -400,7 +405,7 @@ export class VirtualNetwork {
     return [near, far]
   }
 
-  forget(stream: Stream): void {
+  forget(stream: VirtualSocket): void {
     this.streams.delete(stream)
   }
 
@@ -416,25 +421,25 @@ export class VirtualNetwork {
 }
 
 /** A chunk of bytes in flight, or the end of the stream. */
-type Parcel = { readonly bytes: Uint8Array } | 'end'
+type StreamSegment = { readonly bytes: Uint8Array } | 'end'
 
 const NO_HANDLER: ConnectionHandler = { onData() {}, onDrain() {}, onEnd() {}, onClose() {} }
 
 /** One end of a connection. */
-export class Stream implements NetworkConnection {
+export class VirtualSocket implements NetworkConnection {
   handler: ConnectionHandler = NO_HANDLER
   readonly remoteAddress: string
   readonly remotePort: number
   readonly machine: Machine
-  peer: Stream | null = null
+  peer: VirtualSocket | null = null
   isForgotten = false
   bytesToBreak: number = Number.POSITIVE_INFINITY
   tap: { sent?(bytes: Uint8Array): void; received?: ((length: number) => void) | undefined; closes?(): void; closed?(): void } =
     {}
   private readonly network: VirtualNetwork
-  private readonly incarnation: Incarnation
+  private readonly incarnation: ProcessIncarnation
   /** Sent data that has not arrived yet. */
-  private readonly outbox: Parcel[] = []
+  private readonly outbox: StreamSegment[] = []
   private bytesUnderWay = 0
   /** The number of parcels at the start of the outbox that are in flight. */
   private movingCount = 0
@@ -446,7 +451,7 @@ export class Stream implements NetworkConnection {
   private busyUntilMs = 0
   private stuckSinceMs = -1
   /** Received data that the process has not read, because it has paused the connection or not accepted it yet. */
-  private readonly inbox: Parcel[] = []
+  private readonly inbox: StreamSegment[] = []
   private isOpen = false
   private isReading = true
   private owesDrain = false
@@ -455,7 +460,13 @@ export class Stream implements NetworkConnection {
   private isClosed = false
   private closeError: Error | null = null
 
-  constructor(network: VirtualNetwork, machine: Machine, incarnation: Incarnation, remoteAddress: string, remotePort: number) {
+  constructor(
+    network: VirtualNetwork,
+    machine: Machine,
+    incarnation: ProcessIncarnation,
+    remoteAddress: string,
+    remotePort: number,
+  ) {
     this.network = network
     this.machine = machine
     this.incarnation = incarnation
@@ -485,7 +496,7 @@ export class Stream implements NetworkConnection {
     return !this.owesDrain
   }
 
-  private parcels(bytes: Uint8Array): Parcel[] {
+  private parcels(bytes: Uint8Array): StreamSegment[] {
     const { random, weather } = this.network
     const size = SEGMENT_MS * (this.bytesPerMs() ?? Number.POSITIVE_INFINITY)
     if (bytes.length > size)
@@ -571,10 +582,11 @@ export class Stream implements NetworkConnection {
       return
     }
     this.stuckSinceMs = -1
-    for (; this.movingCount < this.outbox.length; this.movingCount++) this.dispatch(this.outbox[this.movingCount] as Parcel)
+    for (; this.movingCount < this.outbox.length; this.movingCount++)
+      this.dispatch(this.outbox[this.movingCount] as StreamSegment)
   }
 
-  private dispatch(parcel: Parcel): void {
+  private dispatch(parcel: StreamSegment): void {
     const { world } = this.network
     const { journey } = this
     const size = parcel === 'end' ? 1 : parcel.bytes.length
@@ -612,7 +624,7 @@ export class Stream implements NetworkConnection {
       this.wait()
       return
     }
-    const parcel = this.outbox.shift() as Parcel
+    const parcel = this.outbox.shift() as StreamSegment
     this.movingCount--
     if (parcel !== 'end') this.bytesUnderWay -= parcel.bytes.length
     this.peer?.receive(parcel)
@@ -636,7 +648,7 @@ export class Stream implements NetworkConnection {
     return this.network.latencyMs(this.machine.address, this.remoteAddress)
   }
 
-  private receive(parcel: Parcel): void {
+  private receive(parcel: StreamSegment): void {
     if (this.isClosed) return
     this.inbox.push(parcel)
     this.deliver(() => this.deliverInbox())

@@ -9,7 +9,7 @@ import { EventQueue, type ScheduledEvent } from './event-queue.ts'
 export const WORLD_START_MS = 1_750_000_000_000
 
 /** One run of a process, from its start to its end. */
-export interface Incarnation {
+export interface ProcessIncarnation {
   isAlive: boolean
   /** The machine of the process. */
   readonly name: string
@@ -25,7 +25,7 @@ export class World {
   /** The number of past events. */
   eventCount = 0
   /** The process that acts in the current event; null for an event of the world. At most one process acts in an event. */
-  active: Incarnation | null = null
+  active: ProcessIncarnation | null = null
   /** Called after each event, when its promises have settled, to check conditions that must always hold. */
   afterEvent: () => void = () => {}
   /**

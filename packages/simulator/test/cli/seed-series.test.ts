@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { runSeries } from '../../src/cli/seed-series.ts'
+import { runSeedSeries } from '../../src/cli/seed-series.ts'
 import { MUTANTS } from '../../src/mutants/mutants.ts'
-import { scenarioOfSeed, scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioOfSeed, scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -14,9 +14,9 @@ test(
     const asked: number[] = []
     const scenarioOf = (seed: number) => {
       asked.push(seed)
-      return scenarioWith(seed, 'standalone')
+      return scenarioWithFeatures(seed, 'standalone')
     }
-    const sum = await runSeries({ ...HERE, scenarioOf, from: 5, count: 12, mayGoOn: () => true })
+    const sum = await runSeedSeries({ ...HERE, scenarioOf, from: 5, count: 12, mayGoOn: () => true })
     expect(asked).toEqual(Array.from({ length: 12 }, (_, index) => 5 + index))
     expect(sum).toMatchObject({ from: 5, done: 12, failed: null })
     expect(sum.commits).toBeGreaterThan(50)
@@ -29,13 +29,13 @@ test(
   async () => {
     const remove = MUTANTS.find(({ name }) => name === 'no-accepted-epoch')?.plant()
     try {
-      const sum = await runSeries({ ...HERE, from: 1, count: 1000, mayGoOn: () => true })
+      const sum = await runSeedSeries({ ...HERE, from: 1, count: 1000, mayGoOn: () => true })
       expect(sum.failed?.seed).toBe(sum.done)
       expect(sum.failed?.summary).toContain('epoch promises')
     } finally {
       remove?.()
     }
-    expect(await runSeries({ ...HERE, from: 1, count: 1000, mayGoOn: () => false })).toMatchObject({ done: 0, failed: null })
+    expect(await runSeedSeries({ ...HERE, from: 1, count: 1000, mayGoOn: () => false })).toMatchObject({ done: 0, failed: null })
   },
   RUN_LIMIT_MS,
 )

@@ -1,11 +1,11 @@
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import { Ensemble } from '../../src/consensus/ensemble.ts'
-import { EMPTY_HISTORY } from '../../src/consensus/history.ts'
+import { ConsensusEnsemble } from '../../src/consensus/ensemble.ts'
 import { PLANTED_BUGS } from '../../src/consensus/planted-bugs.ts'
 import { runSchedule } from '../../src/consensus/schedule.ts'
+import { FAILOVER_STEP_EVENTS } from '../../src/consensus/schedule-context.ts'
 import { randomSettings } from '../../src/consensus/settings.ts'
-import { JOIN_EVENTS } from '../../src/consensus/shared-context.ts'
+import { EMPTY_HISTORY } from '../../src/consensus/storage-model.ts'
 
 function seeds(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index + 1)
@@ -20,7 +20,7 @@ test('elections and Zab keep their invariants, in schedules that reach every eve
   }
 
   for (const name of [
-    ...JOIN_EVENTS,
+    ...FAILOVER_STEP_EVENTS,
     'commits',
     'activates a change',
     'diff',
@@ -153,7 +153,7 @@ test('without the rule replaced-machine-stays-out, the old machine gets the new 
 test('servers that start together without faults elect the best of all in the first round', () => {
   for (const seed of seeds(60)) {
     const random = new SeededRandom(seed)
-    const ensemble = new Ensemble(randomSettings(random, random.pick([3, 5, 7])), random)
+    const ensemble = new ConsensusEnsemble(randomSettings(random, random.pick([3, 5, 7])), random)
     const { servers, transactions, settings } = ensemble
     const first = transactions.make(EMPTY_HISTORY, epochStart(1) + 1)
     const log = [first, transactions.make(first, first.zxid + 1)]

@@ -11,10 +11,10 @@ import { readHeartbeat } from '@tskeeper/storage/directory/heartbeat-file'
 import { Invariants } from '../../src/invariants/invariants.ts'
 import type { Transaction } from '../../src/invariants/transaction.ts'
 import { parentOf, type TreeModel } from '../../src/invariants/tree-model.ts'
-import { attachProbe } from '../../src/probe/observer.ts'
-import type { Backup } from '../../src/probe/probe.ts'
-import { BackupOperator } from '../../src/run/backups.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import type { RestoredBackupState } from '../../src/probe/probe.ts'
+import { attachProbe } from '../../src/probe/state-observer.ts'
+import { BackupOperator } from '../../src/run/backup-operator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../../src/world/server-node.ts'
 import { World } from '../../src/world/world.ts'
@@ -43,7 +43,7 @@ class CommitProbe extends Invariants {
   override applied(): void {}
 
   /** Does not compare the backup with the model, whose `cversion` does not follow the jump of a sequence counter. */
-  override restored(server: string, before: number, backup: Backup): void {
+  override restored(server: string, before: number, backup: RestoredBackupState): void {
     this.history.restored(server, before, backup)
   }
 }
@@ -96,7 +96,7 @@ export class RandomHistory {
     const voters = nodes.map(({ machine }) => machine.name)
     const onViolation = (error: unknown): void => world.fail(error)
     const probe = new CommitProbe({
-      ...{ world, scenario: scenarioWith(1) },
+      ...{ world, scenario: scenarioWithFeatures(1) },
       ...{ voters, onViolation, random: world.forkRandom(), hierarchy: null, areMembersChanged: false },
       requestBytesMax: new Map(),
       diskOf: (name) => (nodes.at(voters.indexOf(name)) as ServerNode).disk.disk,

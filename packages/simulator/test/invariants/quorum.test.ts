@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isInEveryQuorum, isQuorum, reachedByQuorum } from '../../src/invariants/quorum.ts'
+import { highestReachedByQuorum, isInEveryQuorum, isQuorum } from '../../src/invariants/quorum.ts'
 
 test('without groups a quorum is more than half of the voters', () => {
   expect(isQuorum(new Set([1, 2]), 3, null)).toBe(true)
@@ -29,7 +29,7 @@ test.each([
 })
 
 test('a transaction on a majority of disks counts as possibly acknowledged', () => {
-  expect(reachedByQuorum([9, 7, 0], null)).toBe(7)
-  expect(reachedByQuorum([9, 7, 9], null)).toBe(9)
-  expect(reachedByQuorum([9, 0, 0], null)).toBe(0)
+  expect(highestReachedByQuorum([9, 7, 0], null)).toBe(7)
+  expect(highestReachedByQuorum([9, 7, 9], null)).toBe(9)
+  expect(highestReachedByQuorum([9, 0, 0], null)).toBe(0)
 })

@@ -6,12 +6,12 @@ import { MUTANTS } from '../../src/mutants/mutants.ts'
 import { SEED_HINTS } from '../../src/mutants/seed-search.ts'
 import { TARGETED_SCENARIOS } from '../../src/mutants/targeted-scenarios.ts'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 /** Bugs that nearly every run reveals. `npm run sim:mutants` tests the others. */
 const OBVIOUS = ['no-accepted-epoch', 'history-not-synced', 'commit-without-quorum', 'follower-acks-unsynced', 'ephemerals-stay']
 
-const scenarioOf = (seed: number) => scenarioWith(seed, 'ephemerals', 'crash')
+const scenarioOf = (seed: number) => scenarioWithFeatures(seed, 'ephemerals', 'crash')
 const SEEDS_MAX = 40
 const COMMAND = fileURLToPath(new URL('../../dist/cli/run-mutants.js', import.meta.url))
 
@@ -24,7 +24,7 @@ test('at most 20 bugs have a scenario of their own, and the features for the oth
   expect(Object.keys(TARGETED_SCENARIOS).length).toBeLessThanOrEqual(20)
   expect(MUTANTS.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys({ ...TARGETED_SCENARIOS, ...SEED_HINTS })))
   for (const [, ...features] of Object.values(SEED_HINTS))
-    expect(scenarioWith(1, ...features).features).toEqual(expect.arrayContaining(features))
+    expect(scenarioWithFeatures(1, ...features).features).toEqual(expect.arrayContaining(features))
 })
 
 test.each(OBVIOUS)(

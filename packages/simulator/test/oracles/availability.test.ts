@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import { OUTAGE_FEATURES } from '../../src/scenario/outage-features.ts'
 import type { Fault } from '../../src/scenario/scenario.ts'
 
 const LASTING = { atMs: 3000, durationMs: 0, isLasting: true, server: 1 }
 
 async function run(...faults: Fault[]) {
-  const scenario = { ...scenarioWith(1, 'default-ticks', 'sessions'), faults, calmMs: 3000 }
+  const scenario = { ...scenarioWithFeatures(1, 'default-ticks', 'sessions'), faults, calmMs: 3000 }
   const { failure, availability } = await simulate(scenario)
   expect(failure).toBeNull()
   return availability ?? expect.unreachable()
@@ -16,7 +16,7 @@ async function run(...faults: Fault[]) {
 test.each(Object.keys(OUTAGE_FEATURES))('runs with %s pass, and some must serve to their end and keep sessions', async (name) => {
   const reports = []
   for (const seed of [1, 2, 3, 4]) {
-    const { failure, availability } = await simulate(scenarioWith(seed, name))
+    const { failure, availability } = await simulate(scenarioWithFeatures(seed, name))
     expect(failure).toBeNull()
     reports.push(availability)
   }

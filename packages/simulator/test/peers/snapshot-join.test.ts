@@ -4,7 +4,7 @@ import { beginSnapshot, Database } from '@tskeeper/core'
 import { ByteWriter, Op, QuorumPacketType, SNAPSHOT_SIGNATURE } from '@tskeeper/protocol/server'
 import { Replica } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { shrinkLimits } from '../../src/run/small-limits.ts'
+import { shrinkSchedulerLimits } from '../../src/run/small-limits.ts'
 import { agree, EPOCH, FakePeers, intBytes, lead, learnerInfo, sendEpoch, transaction } from './fake-peers.ts'
 
 /** An empty tree without sessions, in the format of the link. */
@@ -56,7 +56,7 @@ test('a follower that has dropped its tree for a snapshot reloads it if the tran
   const yieldedLeadership = vi.spyOn(Replica.prototype, 'freeMemoryForTree')
   onTestFinished(() => yieldedLeadership.mockRestore())
   const peers = new FakePeers()
-  onTestFinished(shrinkLimits(peers.world))
+  onTestFinished(shrinkSchedulerLimits(peers.world))
   const first = await lead(peers, 1)
   await peers.until(() => first.has(QuorumPacketType.ack))
   first.send([QuorumPacketType.upToDate, -1])

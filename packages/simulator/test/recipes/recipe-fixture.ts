@@ -15,7 +15,7 @@ import {
   ZooKeeper,
 } from '@tskeeper/client'
 import { type RoleContext, sleep, TOP } from '../../../recipes/test/table/roles.ts'
-import { memoryMeter } from '../../src/run/ensemble.ts'
+import { simulatedMemoryMeter } from '../../src/run/ensemble.ts'
 import { Machine } from '../../src/world/machine.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode, serverAddress } from '../../src/world/server-node.ts'
@@ -54,7 +54,7 @@ export class RecipeFixture {
     this.network = network
     this.node = nodes.at(0) as ServerNode
     this.node.isAlone = true
-    this.node.runtimeExtras = memoryMeter(() => (this.isMemoryFull ? 0 : 3_000))
+    this.node.runtimeExtras = simulatedMemoryMeter(() => (this.isMemoryFull ? 0 : 3_000))
     this.world.after(0, () => this.node.start())
     this.operatorAddress = clientMachine.address
     this.operator = new ZooKeeper(ADDRESS, { runtime: machineClientRuntime(clientMachine, network), logger: silentLogger })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { EXTRA_FEATURES } from '../../src/cli/feature-flags.ts'
 import { type RunContext, simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
-import { SERVER_EVENTS } from '../../src/scenario/scenario.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
+import { FAULT_TRIGGER_EVENTS } from '../../src/scenario/scenario.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -33,7 +33,7 @@ test.each([
   async (names, effect) => {
     let log = ''
     for (let seed = 1; seed <= 10 && !effect.test(log); seed++) {
-      const scenario = scenarioWith(seed, ...names.split(','))
+      const scenario = scenarioWithFeatures(seed, ...names.split(','))
       const { failure, transcript } = await simulate(scenario, { isTranscriptKept: true, areLogsKept: true })
       expect(failure).toBeNull()
       log = transcript.join('\n')
@@ -46,7 +46,7 @@ test.each([
 test(
   'a run with all extras passes, and can be repeated',
   async () => {
-    const scenario = scenarioWith(1, 'roaming', ...EXTRA_FEATURES)
+    const scenario = scenarioWithFeatures(1, 'roaming', ...EXTRA_FEATURES)
     const { failure, hash } = await simulate(scenario)
     expect(failure).toBeNull()
     expect((await simulate(scenario)).hash).toBe(hash)
@@ -57,19 +57,19 @@ test(
 test('purging removes the first log, and the run passes', async () => {
   let nodes: RunContext['nodes'] = []
   const { failure } = await simulate(
-    { ...scenarioWith(1, 'purging'), snapCount: 6, calmMs: 4000 },
+    { ...scenarioWithFeatures(1, 'purging'), snapCount: 6, calmMs: 4000 },
     { onStart: (parts) => ({ nodes } = parts) },
   )
   expect(failure).toBeNull()
   expect(nodes.map(({ disk }) => disk.disk.exists('/data/version-2/log.100000001'))).toEqual([false, false, false])
 })
 
-test.each(SERVER_EVENTS)('a fault that aims at the event %s strikes its server at that moment', async (event) => {
+test.each(FAULT_TRIGGER_EVENTS)('a fault that aims at the event %s strikes its server at that moment', async (event) => {
   const faults = [
     { kind: 'blackout', atMs: 600, durationMs: 20 },
     { kind: 'crash', atMs: 601, durationMs: 50, server: 1, target: 'subject', aim: { event, withinMs: 1000, delayMs: 0 } },
   ] as const
-  const scenario = { ...scenarioWith(1, 'forced-snapshots'), clients: [[]], faults, calmMs: 1700 }
+  const scenario = { ...scenarioWithFeatures(1, 'forced-snapshots'), clients: [[]], faults, calmMs: 1700 }
   const { failure, transcript } = await simulate(scenario, { isTranscriptKept: true })
   expect(failure).toBeNull()
   expect(transcript.join('\n')).toMatch(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import { catchUpScenario } from '../../src/scenario/large-data-scenarios.ts'
 
 test.each([1, 2, 3, 4])('a member with little memory catches up (seed %i)', { timeout: 60_000 }, async (seed) => {
@@ -8,5 +8,5 @@ test.each([1, 2, 3, 4])('a member with little memory catches up (seed %i)', { ti
 })
 
 test.each([1, 2, 3, 4])('members with different first roots end with equal trees (seed %i)', async (seed) => {
-  expect((await simulate(scenarioWith(seed, 'closed-roots', 'observer', 'early-faults', 'kill'))).failure).toBeNull()
+  expect((await simulate(scenarioWithFeatures(seed, 'closed-roots', 'observer', 'early-faults', 'kill'))).failure).toBeNull()
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
-import { LEASE_KINDS } from '../../src/scenario/scenario.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
+import { LOCK_MODES } from '../../src/scenario/scenario.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -11,13 +11,13 @@ test(
   async () => {
     let lines = ''
     for (let seed = 1; seed <= (lines.includes('was lost') ? 3 : 20); seed++) {
-      const { failure, transcript } = await simulate(scenarioWith(seed, 'leases', 'late-replies', 'failing-link'), {
+      const { failure, transcript } = await simulate(scenarioWithFeatures(seed, 'leases', 'late-replies', 'failing-link'), {
         isTranscriptKept: true,
       })
       expect(failure).toBe(null)
       lines += transcript.join('\n')
     }
-    for (const way of LEASE_KINDS) expect(lines).toMatch(new RegExp(`lease ${way} .* was held`))
+    for (const way of LOCK_MODES) expect(lines).toMatch(new RegExp(`lease ${way} .* was held`))
     expect(lines).toContain('was lost')
   },
   RUN_LIMIT_MS,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { foreignDisks } from '../../src/run/foreign-disks.ts'
+import { getForeignClusterDisks } from '../../src/run/foreign-cluster-disks.ts'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -16,12 +16,12 @@ test(
 )
 
 test('the foreign disks have increasing epochs', async () => {
-  const epochs = (await foreignDisks()).map((disk) => disk.readDurable('/data/version-2/currentEpoch'))
+  const epochs = (await getForeignClusterDisks()).map((disk) => disk.readDurable('/data/version-2/currentEpoch'))
   expect(epochs.map((bytes) => (bytes === null ? 0 : Number(Buffer.from(bytes).toString())))).toEqual([...Array(17).keys()])
 })
 
 function withForeignDisk(seed: number) {
-  const scenario = scenarioWith(seed, 'crash')
+  const scenario = scenarioWithFeatures(seed, 'crash')
   const step = { kind: 'foreign-disk', atMs: 1000, durationMs: 100, server: 1, epochsAhead: 2 } as const
   return { ...scenario, faults: [step, ...scenario.faults] }
 }

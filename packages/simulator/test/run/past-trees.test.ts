@@ -2,10 +2,10 @@ import { PastTree } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../../src/probe/patch-method.ts'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 const run = (seed: number) =>
-  simulate(scenarioWith(seed, 'mixed', 'ephemerals', 'many-snapshots', 'crash', 'depose'), { isPastCompared: true })
+  simulate(scenarioWithFeatures(seed, 'mixed', 'ephemerals', 'many-snapshots', 'crash', 'depose'), { isPastCompared: true })
 
 test('after crashes and elections the files of a server give the recorded tree at each zxid', async () => {
   let count = 0

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
 import { DEFAULT_BASE_SETTINGS } from '../../src/scenario/base-settings.ts'
-import { FEATURES, scenarioOfSeed, scenarioWith } from '../../src/scenario/generator.ts'
+import { SCENARIO_FEATURE_NAMES, scenarioOfSeed, scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 function withChanges(seed: number, changeCount: number) {
-  return scenarioOfSeed(seed, { with: ['reconfigure'], without: FEATURES, changeCount })
+  return scenarioOfSeed(seed, { with: ['reconfigure'], without: SCENARIO_FEATURE_NAMES, changeCount })
 }
 
 test('reconfigurations are sequential, and a server fails near each of their steps', () => {
@@ -34,7 +34,7 @@ test('a reconfiguration that lasts until all faults end may end local sessions, 
   const calmMs = 1500
   const change = { kind: 'reconfigure', atMs: 700, durationMs: 1800, server: 3, becomesObserver: true } as const
   for (const seed of [11, 73]) {
-    const scenario = scenarioWith(seed)
+    const scenario = scenarioWithFeatures(seed)
     const traits = { ...DEFAULT_BASE_SETTINGS, areSessionsLocal: true }
     const clients = Array.from({ length: 8 }, () => [])
     const silent = {
@@ -57,6 +57,6 @@ test('a member that hears of a newer configuration while it opens its client por
     { kind: 'reconfigure', atMs: 500, durationMs: 700, server: 2, becomesObserver: false },
     { kind: 'depose', atMs: 2001, durationMs: 500, way: 'kill' },
   ] as const
-  const scenario = { ...scenarioWith(1, 'reconfigure', 'threads'), clients: [[]], faults, calmMs: 2600 }
+  const scenario = { ...scenarioWithFeatures(1, 'reconfigure', 'threads'), clients: [[]], faults, calmMs: 2600 }
   expect((await simulate(scenario)).failure).toBeNull()
 })

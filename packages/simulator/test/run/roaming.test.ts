@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { Violation } from '../../src/invariants/violation.ts'
-import { ROAMING_MUTANTS } from '../../src/mutants/roaming-clients.ts'
+import { ROAMING_CLIENT_MUTANTS } from '../../src/mutants/roaming-clients.ts'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -12,7 +12,7 @@ const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]
 async function failures(): Promise<Error[]> {
   const found: Error[] = []
   for (const seed of SEEDS) {
-    const { failure } = await simulate(scenarioWith(seed, 'roaming'))
+    const { failure } = await simulate(scenarioWithFeatures(seed, 'roaming'))
     if (failure !== null) found.push(failure)
   }
   return found
@@ -22,7 +22,7 @@ test(
   'a read after a sync is fresh beside clients that restart their xids, unless members remember abandoned writes',
   async () => {
     expect(await failures()).toEqual([])
-    const removals = ROAMING_MUTANTS.map((bug) => bug.plant())
+    const removals = ROAMING_CLIENT_MUTANTS.map((bug) => bug.plant())
     try {
       const invariants = (await failures()).map((failure) => (failure instanceof Violation ? failure.invariant : failure.message))
       expect(invariants).toContain('linearizable sync')

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
 
 const COUNTER_MAX = 12
@@ -28,7 +28,7 @@ async function roll(scenarios: readonly Scenario[]): Promise<{ counter: number; 
 }
 
 function ensembles(...faults: string[]): Scenario[] {
-  return [1, 2, 3].map((seed) => scenarioWith(seed, 'mixed', 'ephemerals', ...faults))
+  return [1, 2, 3].map((seed) => scenarioWithFeatures(seed, 'mixed', 'ephemerals', ...faults))
 }
 
 test('I20: when the counter of an epoch is used up a new one begins, and every proposed write is answered', async () => {

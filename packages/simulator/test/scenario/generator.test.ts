@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { featureConflictsIn, featureOverridesOf, validateFeatureNames } from '../../src/cli/feature-flags.ts'
 import { FEATURE_EXCLUSIONS } from '../../src/scenario/feature-exclusions.ts'
-import { FEATURES, featuresOfSeed, scenarioOfSeed, scenarioWith } from '../../src/scenario/generator.ts'
+import { featuresOfSeed, SCENARIO_FEATURE_NAMES, scenarioOfSeed, scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import { faultEndMs } from '../../src/scenario/scenario.ts'
 
 const seeds = (length: number): number[] => Array.from({ length }, (_, index) => index + 1)
@@ -13,10 +13,10 @@ test('a seed makes the same scenario each time, which survives being saved', () 
 
 test('seeds reach every feature, and none has a pair from the table of exclusions', () => {
   const drawn = seeds(4000).map((seed) => featuresOfSeed(seed))
-  expect(FEATURES.filter((name) => !drawn.some((on) => on.has(name)))).toEqual([])
-  expect(new Set(FEATURES).size).toBe(FEATURES.length)
+  expect(SCENARIO_FEATURE_NAMES.filter((name) => !drawn.some((on) => on.has(name)))).toEqual([])
+  expect(new Set(SCENARIO_FEATURE_NAMES).size).toBe(SCENARIO_FEATURE_NAMES.length)
   for (const [kept, dropped, reason] of FEATURE_EXCLUSIONS) {
-    expect([...kept, ...dropped].filter((name) => !FEATURES.includes(name))).toEqual([])
+    expect([...kept, ...dropped].filter((name) => !SCENARIO_FEATURE_NAMES.includes(name))).toEqual([])
     expect(
       drawn.find((on) => [kept, dropped].every((names) => names.some((name) => on.has(name)))),
       reason,
@@ -33,7 +33,7 @@ test('every scenario has clients, and its faults are over in time', () => {
 })
 
 test('a feature that is asked for is on, whatever the dice say', () => {
-  for (const name of FEATURES)
+  for (const name of SCENARIO_FEATURE_NAMES)
     expect(
       seeds(10).filter((seed) => !featuresOfSeed(seed, { with: [name] }).has(name)),
       name,
@@ -45,7 +45,7 @@ test('the options of the command switch features, and unknown names are refused'
   expect(validateFeatureNames(options)).toBeNull()
   expect(scenarioOfSeed(1, featureOverridesOf(1, options)).features).toEqual(['audit', 'reconfigure', 'crash', 'keeper'])
   expect(validateFeatureNames({ with: 'crash,carsh' })).toMatch(/^--with carsh: some of standalone, /)
-  expect(() => scenarioWith(1, 'carsh')).toThrow('there is no feature "carsh"')
+  expect(() => scenarioWithFeatures(1, 'carsh')).toThrow('there is no feature "carsh"')
 })
 
 test('options that exclude each other are reported with the reason', () => {

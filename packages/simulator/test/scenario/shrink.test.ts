@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
-import { shrink } from '../../src/scenario/shrink.ts'
+import { shrinkScenario } from '../../src/scenario/shrink.ts'
 
 /** A scenario with many faults, clients and operations. */
 function busy(): Scenario {
   for (let seed = 1; ; seed++) {
-    const scenario = scenarioWith(seed, 'mixed', 'locks', 'crash', 'pause', 'cut', 'lag')
+    const scenario = scenarioWithFeatures(seed, 'mixed', 'locks', 'crash', 'pause', 'cut', 'lag')
     const hasLock = scenario.clients.some((plan, index) => index > 0 && plan.some((operation) => operation.kind === 'lock'))
     if (scenario.faults.length > 8 && scenario.clients.length > 2 && hasLock) return scenario
   }
@@ -21,14 +21,14 @@ test('shrinking keeps only the faults and operations that the failure needs', as
         candidate.faults.includes(needed) &&
         candidate.clients.some((plan) => plan.some((operation) => operation.kind === 'lock')),
     )
-  const short = await shrink(scenario, needsBoth, 1000)
+  const short = await shrinkScenario(scenario, needsBoth, 1000)
   expect(short.faults).toEqual([needed])
   expect(short.clients.flat().map((operation) => operation.kind)).toEqual(['lock'])
 })
 
 test('removing a client removes its faults, and the other faults still refer to the same clients', async () => {
   const scenario: Scenario = {
-    ...scenarioWith(1),
+    ...scenarioWithFeatures(1),
     faults: [
       { kind: 'reset-client', atMs: 1, durationMs: 1, client: 0 },
       { kind: 'reset-client', atMs: 2, durationMs: 1, client: 1 },
@@ -39,13 +39,13 @@ test('removing a client removes its faults, and the other faults still refer to 
     Promise.resolve(
       candidate.clients.flat().some(({ kind }) => kind === 'close') && candidate.faults.some(({ atMs }) => atMs === 2),
     )
-  const short = await shrink(scenario, needsClose, 100)
+  const short = await shrinkScenario(scenario, needsClose, 100)
   expect(short.clients).toEqual([[{ kind: 'close', waitMs: 0 }]])
   expect(short.faults).toEqual([{ kind: 'reset-client', atMs: 2, durationMs: 1, client: 0 }])
 })
 
 test('shrinking respects the limit on runs', async () => {
   let runs = 0
-  await shrink(busy(), () => Promise.resolve(++runs < 0), 17)
+  await shrinkScenario(busy(), () => Promise.resolve(++runs < 0), 17)
   expect(runs).toBe(17)
 })

@@ -3,9 +3,9 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, CreateMode, ErrorCode, KeeperOp, ListFilter, Op, type Stat } from '@tskeeper/protocol/server'
-import { TREE_INDEPENDENT_ERRORS } from './client-connections.ts'
+import { TREE_INDEPENDENT_ERRORS } from './client-traffic-checker.ts'
 import { checkEqual } from './model-comparison.ts'
-import { type Change, deletion, type Transaction } from './transaction.ts'
+import { type DecodedNodeChange, deleteChangeFor, type Transaction } from './transaction.ts'
 import { type ModelNode, parentOf, type TransactionStamp, type TreeModel } from './tree-model.ts'
 
 const WRITES = "Keeper's writes equal the model"
@@ -57,7 +57,7 @@ export class KeeperModel {
   }
 
   requested(sessionId: bigint, xid: number, request: KeeperRequest): void {
-    if (!isRead(request.op)) this.writes.set(`${sessionId} ${xid}`, { request, due: null })
+    if (!isKeeperReadOp(request.op)) this.writes.set(`${sessionId} ${xid}`, { request, due: null })
   }
 
   /** Checks the changes of a committed transaction. Call it before the model gets them. */
@@ -68,8 +68,9 @@ export class KeeperModel {
     if (write === undefined || type === Op.createSession) return
     if (type === Op.error && TREE_INDEPENDENT_ERRORS.has(new ByteReader(bytes.subarray(TRANSACTION_HEADER_BYTES)).readInt()))
       return
-    const { results, changes } = tryWrite(this.model, transaction, write.request)
-    const brief = (list: readonly Change[]) => list.map((one) => [one.kind, one.path, one.data, one.isEphemeral, one.ttlMs])
+    const { results, changes } = predictKeeperWrite(this.model, transaction, write.request)
+    const brief = (list: readonly DecodedNodeChange[]) =>
+      list.map((one) => [one.kind, one.path, one.data, one.isEphemeral, one.ttlMs])
     checkEqual(
       WRITES,
       () => `${hexText(zxid)} turns ${describeKeeperRequest(write.request)} into`,
@@ -100,7 +101,7 @@ export class KeeperModel {
   }
 }
 
-export function isRead(op: number): boolean {
+export function isKeeperReadOp(op: number): boolean {
   return op === Op.multiRead || op === KeeperOp.filteredList || op === KeeperOp.listWithData
 }
 
@@ -114,14 +115,14 @@ export function describeKeeperRequest({ op, parts }: KeeperRequest): string {
 }
 
 /** The results and changes of a write, and a copy of the model after it. */
-export function tryWrite(
+export function predictKeeperWrite(
   before: TreeModel,
   stamp: TransactionStamp,
   { op, parts }: KeeperRequest,
-): { readonly results: KeeperOpResult[]; readonly changes: Change[]; readonly after: TreeModel } {
+): { readonly results: KeeperOpResult[]; readonly changes: DecodedNodeChange[]; readonly after: TreeModel } {
   const after = before.copy()
   const results: KeeperOpResult[] = []
-  const changes: Change[] = []
+  const changes: DecodedNodeChange[] = []
   for (const [index, part] of parts.entries()) {
     const { type, path } = part
     const effect = effectOf(after, part)
@@ -144,21 +145,21 @@ export function tryWrite(
 }
 
 /** The change that an operation makes, or its result code if it makes none. */
-function effectOf(model: TreeModel, part: KeeperOperation): Change | number {
+function effectOf(model: TreeModel, part: KeeperOperation): DecodedNodeChange | number {
   const { type, path, data, version } = part
   if (type === Op.create || type === KeeperOp.createIfNotExists) return creationOf(model, part)
   const stat = model.at(path)?.stat
   const isMatch = stat !== undefined && (version === -1 || version === stat.version)
   if (type === KeeperOp.checkNotExists) return isMatch ? ErrorCode.NODE_EXISTS : ErrorCode.OK
-  if (type === KeeperOp.tryRemove) return isMatch && stat.numChildren === 0 ? deletion(path) : ErrorCode.OK
+  if (type === KeeperOp.tryRemove) return isMatch && stat.numChildren === 0 ? deleteChangeFor(path) : ErrorCode.OK
   if (!isMatch) return stat === undefined ? ErrorCode.NO_NODE : ErrorCode.BAD_VERSION
-  if (type === Op.setData) return { ...deletion(path), kind: 'set', data }
-  if (type === Op.delete) return stat.numChildren === 0 ? deletion(path) : ErrorCode.NOT_EMPTY
+  if (type === Op.setData) return { ...deleteChangeFor(path), kind: 'set', data }
+  if (type === Op.delete) return stat.numChildren === 0 ? deleteChangeFor(path) : ErrorCode.NOT_EMPTY
   const differs = ([field, value]: [string, unknown]): boolean => Number(value) !== -1 && value !== stat[field as keyof Stat]
   return type === KeeperOp.checkStat && Object.entries(part.stat).some(differs) ? ErrorCode.BAD_VERSION : ErrorCode.OK
 }
 
-function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperation): Change | number {
+function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperation): DecodedNodeChange | number {
   // The workload sends the sequential mode only with `createIfNotExists` (opcode 502), which rejects it.
   if (mode === CreateMode.persistentSequential) return ErrorCode.BAD_ARGUMENTS
   if (model.at(path) !== null) return type === Op.create ? ErrorCode.NODE_EXISTS : ErrorCode.OK
@@ -166,7 +167,7 @@ function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperatio
   if (parent === null && parentOf(path) !== '/') return ErrorCode.NO_NODE
   if (parent?.stat.ephemeralOwner) return ErrorCode.NO_CHILDREN_FOR_EPHEMERALS
   const ttlMs = mode === CreateMode.container ? 0 : null
-  return { ...deletion(path), kind: 'create', data, isEphemeral: mode === CreateMode.ephemeral, ttlMs }
+  return { ...deleteChangeFor(path), kind: 'create', data, isEphemeral: mode === CreateMode.ephemeral, ttlMs }
 }
 
 function readPart(

@@ -13,7 +13,7 @@ export interface BackupOperatorDeps {
 }
 
 /** The data operations of the admin commands `snapshot` and `restore`. */
-export interface DataCommands {
+export interface BackupCommands {
   describe(): { readonly restoredAt: number }
   takeSnapshot(): Promise<{ readonly zxid: number; read(): AsyncIterable<Uint8Array> }>
   restore(
@@ -55,7 +55,7 @@ export class BackupOperator {
   }
 
   /** `countBefore` is the number of restores before the backup was created. */
-  private async restore(data: DataCommands, chunks: readonly Uint8Array[], countBefore: number): Promise<string> {
+  private async restore(data: BackupCommands, chunks: readonly Uint8Array[], countBefore: number): Promise<string> {
     // Force the restore, because the backup may have the same content as the previous one.
     const zxid = await data.restore(toAsyncChunks(chunks), { isAnew: true, ending: 'changed' })
     if (this.deps.history.restoreCount === countBefore)
@@ -64,7 +64,7 @@ export class BackupOperator {
   }
 
   /** Records a failure in the transcript, as an operator would see it. */
-  private command(node: ServerNode, name: string, run: (data: DataCommands) => Promise<string>): void {
+  private command(node: ServerNode, name: string, run: (data: BackupCommands) => Promise<string>): void {
     const { recordEvent, onError } = this.deps
     const { machine, server } = node
     if (server === null) {
@@ -74,7 +74,7 @@ export class BackupOperator {
     const command = { incarnation: machine.incarnation }
     this.running.add(command)
     machine.deliver(machine.incarnation, () => {
-      const running = run(dataCommandsOf(server))
+      const running = run(backupCommandsOf(server))
       running.then(
         (outcome) => recordEvent('operator', `${name} ${outcome}`),
         (error: unknown) => {
@@ -92,6 +92,6 @@ export async function* toAsyncChunks(chunks: readonly Uint8Array[]): AsyncGenera
   yield* chunks
 }
 
-export function dataCommandsOf(server: RunningServer): DataCommands {
-  return (server as unknown as { readonly endpoints: { readonly data: DataCommands } }).endpoints.data
+export function backupCommandsOf(server: RunningServer): BackupCommands {
+  return (server as unknown as { readonly endpoints: { readonly data: BackupCommands } }).endpoints.data
 }

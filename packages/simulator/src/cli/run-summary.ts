@@ -1,9 +1,9 @@
 import { Violation } from '../invariants/violation.ts'
-import type { AvailabilityReport } from '../run/availability.ts'
+import type { AvailabilityReport } from '../run/availability-oracles.ts'
 import type { SimulationOutcome } from '../run/simulation.ts'
 
 /** Summarises a run in a few lines. */
-export function summaryOf(outcome: SimulationOutcome): string {
+export function formatRunSummary(outcome: SimulationOutcome): string {
   const { scenario, failure, hash, virtualMs, eventCount, committedCount, acknowledgedCount, epochCount } = outcome
   const verdict =
     failure === null ? 'passed' : failure instanceof Violation ? `VIOLATION: ${failure.message}` : `FAILS: ${failure.stack}`

@@ -1,9 +1,9 @@
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { afterEach, expect, test, vi } from 'vitest'
 import { REPLAY_MUTANTS } from '../../src/mutants/replay.ts'
-import { FilesOracle } from '../../src/oracles/files.ts'
+import { DurabilityOracle } from '../../src/oracles/durability.ts'
 import { simulate } from '../../src/run/simulation.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 const DATA = '/data/version-2'
 
@@ -13,7 +13,7 @@ test.each([
   ['mismatch-refuses-start', /^untouched files start: .* server 1 exits/],
   ['snapshot-misses-session-end', /^replay is exact/],
 ])('a large session that ends during a snapshot shows the bug %s, and passes without it', async (name, verdict) => {
-  const failureOf = async (seed: number) => (await simulate(scenarioWith(seed, 'standalone', 'large-session'))).failure
+  const failureOf = async (seed: number) => (await simulate(scenarioWithFeatures(seed, 'standalone', 'large-session'))).failure
   const remove = REPLAY_MUTANTS.find((mutant) => mutant.name === name)?.plant()
   let [seed, message] = [0, '']
   while (seed < 30 && !verdict.test(message)) message = (await failureOf(++seed))?.message ?? ''
@@ -27,13 +27,13 @@ test('files that start without an acknowledged write fail the run', async () => 
   vi.spyOn(MemoryDisk.prototype, 'crash').mockImplementation(function (this: MemoryDisk) {
     for (const name of this.list(DATA)) this.damage(`${DATA}/${name}`, null)
   })
-  const { failure } = await simulate(scenarioWith(1, 'mixed'))
+  const { failure } = await simulate(scenarioWithFeatures(1, 'mixed'))
   expect(failure?.message).toMatch(/^the files hold every acknowledged write: .* lacks the write/)
 })
 
 test('the oracle changes no event of a run', async () => {
-  const scenario = scenarioWith(1, 'mixed', 'crash', 'audit', 'reconfigure')
+  const scenario = scenarioWithFeatures(1, 'mixed', 'crash', 'audit', 'reconfigure')
   const { failure, hash } = await simulate(scenario)
-  vi.spyOn(FilesOracle.prototype, 'copyDisks').mockImplementation(() => {})
+  vi.spyOn(DurabilityOracle.prototype, 'copyDisks').mockImplementation(() => {})
   expect([failure, hash]).toEqual([null, (await simulate(scenario)).hash])
 })

@@ -1,6 +1,6 @@
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test } from 'vitest'
-import { DiskLedger, type DiskOrigin } from '../../src/invariants/disk-ledger.ts'
+import { type DiskOrigin, DiskReplacementTracker } from '../../src/invariants/disk-replacement-tracker.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 
 /** A disk with a snapshot of `zxid`, whose server has followed in `epoch`. */
@@ -20,15 +20,15 @@ function diskAt(zxid: number, epoch = 1): MemoryDisk {
 }
 
 /** Servers `a`, `b` and so on with these disks; 7 is committed. */
-function ledgerOf(...disks: readonly MemoryDisk[]): DiskLedger {
+function ledgerOf(...disks: readonly MemoryDisk[]): DiskReplacementTracker {
   return ledgerWith(disks, false)
 }
 
-function ledgerWith(disks: readonly MemoryDisk[], areMembersChanged: boolean): DiskLedger {
+function ledgerWith(disks: readonly MemoryDisk[], areMembersChanged: boolean): DiskReplacementTracker {
   const voters = disks.map((_, index) => String.fromCharCode(97 + index))
   const history = new ReplicatedHistory()
   history.committed.push(7)
-  return new DiskLedger({
+  return new DiskReplacementTracker({
     voters,
     hierarchy: null,
     areMembersChanged,

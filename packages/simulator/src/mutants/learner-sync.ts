@@ -2,7 +2,7 @@
 
 import { type LearnerHistory, LearnerSync } from '@tskeeper/core'
 import { LeaderRole, LearnerRole, LearnerSyncSender, MemoryGuard, Replica, SnapshotService } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
 interface LearnerRoleFields {
   readonly deps: {
@@ -21,7 +21,7 @@ interface ReplicaFields {
 }
 
 export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
-  mutant(
+  methodMutant(
     'failed-snapshot-ends',
     'a periodic snapshot that does not fit ends the server',
     SnapshotService,
@@ -31,7 +31,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         this.fail(error)
       },
   ),
-  mutant(
+  methodMutant(
     'failed-snapshot-counts',
     'a learner acknowledges a leader’s snapshot for which its disk had no room',
     Replica,
@@ -41,7 +41,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         original.call(this, done, () => this.deps.runtime.timers.soon(done))
       },
   ),
-  mutant(
+  methodMutant(
     'no-truncate',
     'a learner ignores TRUNC',
     Replica,
@@ -53,13 +53,13 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         return true
       },
   ),
-  mutant('diff-one-short', 'the last transaction of a DIFF is left out', LearnerSyncSender, 'committed', (original) => {
+  methodMutant('diff-one-short', 'the last transaction of a DIFF is left out', LearnerSyncSender, 'committed', (original) => {
     type Call = readonly [zxid: number, bytes: Uint8Array, start: number, end: number]
     return function (this: object & { readonly window: { readonly maxCommitted: number | null } }, ...call: Call): void {
       if (call[0] !== this.window.maxCommitted) original.apply(this, call)
     }
   }),
-  mutant(
+  methodMutant(
     'epoch-before-history',
     'a learner adopts the epoch before its log is synced',
     LearnerRole,
@@ -71,7 +71,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         original.call(this)
       },
   ),
-  mutant(
+  methodMutant(
     'history-not-synced',
     'a learner acknowledges NEWLEADER without syncing its log',
     LearnerRole,
@@ -84,7 +84,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         })
       },
   ),
-  mutant(
+  methodMutant(
     'snapshot-not-written',
     'a learner acknowledges a snapshot that is in memory only',
     LearnerRole,
@@ -97,7 +97,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         })
       },
   ),
-  mutant(
+  methodMutant(
     'diff-at-once',
     'a leader copies the whole difference into its link',
     LearnerSync,
@@ -107,21 +107,21 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         return this.window.committedCount
       },
   ),
-  mutant(
+  methodMutant(
     'holds-whole-diff',
     'a learner keeps the whole difference in memory',
     LearnerRole,
     'backlogBytesMax',
     () => () => Number.POSITIVE_INFINITY,
   ),
-  mutant(
+  methodMutant(
     'window-ignores-limit',
     'the window does not count as memory',
     MemoryGuard,
     'windowCapacity',
     () => () => Number.POSITIVE_INFINITY,
   ),
-  mutant(
+  methodMutant(
     'roots-not-compared',
     'a leader assumes that each learner began with the open root',
     LeaderRole,

@@ -1,12 +1,12 @@
 import { ByteWriter, ErrorCode, EventType, Op, type Stat, writeStat, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ClientTrafficChecker } from '../../src/invariants/client-connections.ts'
+import { ClientTrafficChecker } from '../../src/invariants/client-traffic-checker.ts'
 import { ConnectionRetentionChecker } from '../../src/invariants/connection-retention.ts'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 import { SessionExpiryChecker } from '../../src/invariants/session-lifetimes.ts'
 import type { TransactionBytes } from '../../src/probe/probe.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import type { ServerNode } from '../../src/world/server-node.ts'
 import { World } from '../../src/world/world.ts'
 import { createBytes, deleteBytes, expiryBytes, sessionBytes, setDataBytes } from './sample-transaction.ts'
@@ -47,8 +47,8 @@ function setting(isReadOnly = false) {
     history.leaderCommits('server', bytes.zxid)
   }
   for (const bytes of [sessionBytes(1, Op.createSession), createBytes(2, '/p'), createBytes(3, '/p/a')]) commit(bytes)
-  const retention = new ConnectionRetentionChecker(new World(1), scenarioWith(1), nodes, history)
-  const lifetimes = new SessionExpiryChecker(new World(1), scenarioWith(1), nodes)
+  const retention = new ConnectionRetentionChecker(new World(1), scenarioWithFeatures(1), nodes, history)
+  const lifetimes = new SessionExpiryChecker(new World(1), scenarioWithFeatures(1), nodes)
   const connections = new ClientTrafficChecker(history, nodes, retention, lifetimes, (action) => action())
   const tap = connections.opened({ machine: { name: 'server' } } as ServerNode, PORT)
   const handshake = (isRequest: boolean): Uint8Array =>

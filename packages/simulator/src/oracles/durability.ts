@@ -27,7 +27,7 @@ const RETRY_MS = 100
 /** Disables the state observer, because the playground may already be observing its next run. */
 const UNOBSERVED: object = { stateObserver: undefined }
 
-export interface FilesOracleDeps {
+export interface DurabilityOracleDeps {
   readonly scenario: Scenario
   readonly nodes: readonly ServerNode[]
   /** Whether the disk has content that no server of this ensemble has written. */
@@ -42,12 +42,12 @@ interface Copies {
   readonly writes: readonly PersistentWrite[]
 }
 
-export class FilesOracle {
-  private readonly deps: FilesOracleDeps
+export class DurabilityOracle {
+  private readonly deps: DurabilityOracleDeps
   private readonly random: SeededRandom
   private readonly copies: Copies[] = []
 
-  constructor(deps: FilesOracleDeps) {
+  constructor(deps: DurabilityOracleDeps) {
     this.deps = deps
     this.random = new SeededRandom(deps.scenario.seed).fork('files')
   }

@@ -2,15 +2,15 @@
 
 import type { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
-import { CONFIG_STEPS, type Fault, type ServerEvent } from '../scenario/scenario.ts'
+import { CONFIG_FILE_WRITE_STEPS, type Fault, type FaultTriggerEvent } from '../scenario/scenario.ts'
 import type { ReconfigClient } from '../workload/reconfig-client.ts'
 import type { Machine } from '../world/machine.ts'
 import { HEALTHY_DISK_LATENCY } from '../world/machine-disk.ts'
 import { CONFIG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
-import type { AvailabilityOracles } from './availability.ts'
-import type { BackupOperator } from './backups.ts'
+import type { AvailabilityOracles } from './availability-oracles.ts'
+import type { BackupOperator } from './backup-operator.ts'
 import type { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, type Ensemble, QUORUM_PORT } from './ensemble.ts'
 import { startWithoutLogDirectory, startWithStaleLogs } from './wrong-log-directory.ts'
@@ -56,7 +56,7 @@ export class FaultInjector {
   }
 
   /** Triggers the first fault that waits for this event. */
-  happened(event: ServerEvent, server: string): void {
+  happened(event: FaultTriggerEvent, server: string): void {
     const subject = this.deps.ensemble.named(server)
     for (const fault of this.armed) {
       if (fault.aim?.event === event && (fault.aim.server ?? subject?.id) === subject?.id) return this.release(fault, subject)
@@ -520,7 +520,7 @@ function failConfig(node: ServerNode, { file, step }: Extract<Fault, { readonly 
     // The sync of the directory belongs to the file that has just changed.
     if (path !== CONFIG_DIRECTORY) lastFile = path
     if (operation !== step || !lastFile.includes(file)) return
-    node.disk.disk.failNext({ operation: CONFIG_STEPS[step], code: 'EROFS', pathPart: path, partialBytes: 20 })
+    node.disk.disk.failNext({ operation: CONFIG_FILE_WRITE_STEPS[step], code: 'EROFS', pathPart: path, partialBytes: 20 })
   }
   node.changeListeners.add(listener)
   return () => node.changeListeners.delete(listener)

@@ -1,16 +1,16 @@
 // Connects the oracles for service and for sessions to a run.
 
 import type { ClientGuarantees } from '../invariants/client-guarantees.ts'
-import { type AcknowledgedWrite, ServiceOracle, type ServiceReport } from '../oracles/service.ts'
 import type { EnsembleConditions } from '../oracles/service-expectation.ts'
-import { SessionOracle, type SessionReport } from '../oracles/sessions.ts'
+import { SessionOracle, type SessionSurvivalReport } from '../oracles/sessions.ts'
+import { type AcknowledgedWrite, WriteAvailabilityOracle, type WriteAvailabilityReport } from '../oracles/write-availability.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { Ensemble } from './ensemble.ts'
 import { FaultConditions } from './fault-conditions.ts'
 
-export type AvailabilityReport = ServiceReport & SessionReport
+export type AvailabilityReport = WriteAvailabilityReport & SessionSurvivalReport
 
 export interface AvailabilityDeps {
   readonly network: VirtualNetwork
@@ -22,7 +22,7 @@ export interface AvailabilityDeps {
 
 export class AvailabilityOracles {
   readonly conditions: FaultConditions
-  readonly service: ServiceOracle
+  readonly service: WriteAvailabilityOracle
   readonly holders: readonly SessionHolder[]
   /** The end of the period that the oracles check. Lasting faults stay at least until then. */
   readonly untilMs: number
@@ -40,7 +40,7 @@ export class AvailabilityOracles {
       deps.promises.acknowledged.set(write.data, write.zxid)
       deps.promises.mustLast(write)
     }
-    this.service = new ServiceOracle({ network, conditions: () => this.conditions.read(), onWritten, recordEvent })
+    this.service = new WriteAvailabilityOracle({ network, conditions: () => this.conditions.read(), onWritten, recordEvent })
     const ids = ensemble.nodes.map(({ id }) => id)
     this.holders = (scenario.holders ?? []).map((plan, index) => new SessionHolder(network, ids, index, plan))
   }

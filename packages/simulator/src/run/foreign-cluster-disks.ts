@@ -4,7 +4,7 @@
 import { ZooKeeper } from '@tskeeper/client'
 import { silentLogger } from '@tskeeper/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { detachProbe } from '../probe/observer.ts'
+import { detachProbe } from '../probe/state-observer.ts'
 import { DEFAULT_BASE_SETTINGS, SESSION_TIMEOUT_MS } from '../scenario/base-settings.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { SHARED_KEY_COUNT } from '../scenario/scenario.ts'
@@ -15,7 +15,7 @@ import { World } from '../world/world.ts'
 import { Ensemble } from './ensemble.ts'
 
 /** The disks, indexed by their last epoch. Index 0 is the standalone server's. */
-export type ForeignDisks = readonly MemoryDisk[]
+export type ForeignClusterDisks = readonly MemoryDisk[]
 
 const SEED = 0xf0e16
 const EPOCHS = 16
@@ -23,14 +23,14 @@ const WRITES_IN_EPOCH = 12
 /** A generous limit for creating the disks. */
 const LIMIT_MS = 120_000
 
-let library: Promise<ForeignDisks> | null = null
+let library: Promise<ForeignClusterDisks> | null = null
 
-export function foreignDisks(): Promise<ForeignDisks> {
+export function getForeignClusterDisks(): Promise<ForeignClusterDisks> {
   library ??= makeLibrary()
   return library
 }
 
-async function makeLibrary(): Promise<ForeignDisks> {
+async function makeLibrary(): Promise<ForeignClusterDisks> {
   detachProbe()
   const alone = await new Installation(1).disksOfEpochs(1)
   return [...alone, ...(await new Installation(3).disksOfEpochs(EPOCHS))]

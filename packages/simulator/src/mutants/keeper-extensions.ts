@@ -3,10 +3,10 @@
 import { ClickHouseKeeperPreparer, TransactionPreparer } from '@tskeeper/core'
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { PointInTimeDataWalk, ReadHandler } from '@tskeeper/server/internals'
-import { type Mutant, mutant } from './mutant.ts'
+import { type Mutant, methodMutant } from './mutant.ts'
 
-export const KEEPER_MUTANTS: readonly Mutant[] = [
-  mutant(
+export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
+  methodMutant(
     'stat-of-committed-tree',
     'checkStat ignores pending changes of its node',
     ClickHouseKeeperPreparer,
@@ -16,7 +16,7 @@ export const KEEPER_MUTANTS: readonly Mutant[] = [
         return original.call(this, node === 0 ? 0 : this.changes.view.treeNodeOf(node) || node, input)
       },
   ),
-  mutant(
+  methodMutant(
     'bare-check',
     'a write without effect is logged as a check outside a multi',
     ClickHouseKeeperPreparer,
@@ -29,21 +29,21 @@ export const KEEPER_MUTANTS: readonly Mutant[] = [
         return code
       },
   ),
-  mutant(
+  methodMutant(
     'reply-of-logged-types',
     "a multi's reply has the types of its transaction",
     TransactionPreparer,
     'requestedOps',
     () => () => null,
   ),
-  mutant(
+  methodMutant(
     'list-shows-later-child',
     'a sliced list shows later changes of a child',
     PointInTimeDataWalk,
     'nodeChanging',
     () => () => {},
   ),
-  mutant(
+  methodMutant(
     'parts-ignore-children',
     'a sliced multiRead does not answer a list early when a child changes',
     ReadHandler,

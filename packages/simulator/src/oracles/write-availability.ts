@@ -21,7 +21,7 @@ export interface AcknowledgedWrite {
   readonly zxid: number
 }
 
-export interface ServiceReport {
+export interface WriteAvailabilityReport {
   /** The virtual time for which each verdict held. */
   readonly verdictMs: Readonly<Record<ServiceExpectation['kind'], number>>
   readonly lastVerdict: ServiceExpectation['kind']
@@ -31,15 +31,15 @@ export interface ServiceReport {
   readonly longestOutageMs: number
 }
 
-export interface ServiceOracleDeps {
+export interface WriteAvailabilityOracleDeps {
   readonly network: VirtualNetwork
   readonly conditions: () => EnsembleConditions
   readonly onWritten: (write: AcknowledgedWrite) => void
   readonly recordEvent: (who: string, what: string) => void
 }
 
-export class ServiceOracle {
-  private readonly deps: ServiceOracleDeps
+export class WriteAvailabilityOracle {
+  private readonly deps: WriteAvailabilityOracleDeps
   private writers: readonly Writer[] = []
   private readonly verdictMs = { serve: 0, refuse: 0, wait: 0 }
   private verdict: ServiceExpectation = { kind: 'wait' }
@@ -54,11 +54,11 @@ export class ServiceOracle {
   /** The highest outage limit since the last write. It never drops, because a slow sync or message outlasts the fault that slowed it. */
   private limitMs = 0
 
-  constructor(deps: ServiceOracleDeps) {
+  constructor(deps: WriteAvailabilityOracleDeps) {
     this.deps = deps
   }
 
-  get report(): ServiceReport {
+  get report(): WriteAvailabilityReport {
     return {
       verdictMs: this.verdictMs,
       lastVerdict: this.verdict.kind,

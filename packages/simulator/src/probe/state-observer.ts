@@ -7,11 +7,11 @@ import { AuditLog, EnsembleMembership, type ObservedReplica, OpenLog, type State
 import { Violation } from '../invariants/violation.ts'
 import type { World } from '../world/world.ts'
 import { patchMethod } from './patch-method.ts'
-import type { Probe } from './probe.ts'
+import type { ServerEventProbe } from './probe.ts'
 
 interface Run {
   readonly world: World
-  readonly probe: Probe
+  readonly probe: ServerEventProbe
   /** The names of the machines whose servers the probe observes. */
   readonly members: ReadonlySet<string>
   /** The data of each server, kept after its role has ended. */
@@ -21,7 +21,7 @@ interface Run {
 let run: Run | null = null
 
 /** Sends the events of the machines named in `members` to `probe` from now on. */
-export function attachProbe(world: World, probe: Probe, members: readonly string[]): void {
+export function attachProbe(world: World, probe: ServerEventProbe, members: readonly string[]): void {
   run = { world, probe, members: new Set(members), replicas: new Map() }
 }
 
@@ -92,19 +92,19 @@ export function databaseOf(server: string): Database | null {
 }
 
 /** The size of the transactions that a server has in memory; 0 if it has not served yet. */
-export function windowBytesOf(server: string, areProposalsCounted = true): number {
+export function transactionWindowBytesOf(server: string, areProposalsCounted = true): number {
   const window = run?.replicas.get(server)?.window
   return window === undefined ? 0 : window.bytes - (areProposalsCounted ? 0 : window.countProposedBytes())
 }
 
 /** Reports an event of the running process. A killed process runs to the end of its current event, but its reports are ignored. */
-function report(send: (probe: Probe, server: string) => void): void {
+function report(send: (probe: ServerEventProbe, server: string) => void): void {
   const active = run?.world.active ?? null
   if (run !== null && active?.isAlive === true && run.members.has(active.name)) send(run.probe, active.name)
 }
 
 /** Like `report`, and remembers the server's replica for `databaseOf`. */
-function reportServing(replica: ObservedReplica, send: (probe: Probe, server: string) => void): void {
+function reportServing(replica: ObservedReplica, send: (probe: ServerEventProbe, server: string) => void): void {
   report((probe, server) => {
     run?.replicas.set(server, replica)
     send(probe, server)

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest'
-import { CloseReasonChecker, ObservedConnection } from '../../src/invariants/closing-reasons.ts'
+import { CloseReasonChecker, ObservedConnection } from '../../src/invariants/close-reason-checker.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
-import { scenarioWith } from '../../src/scenario/generator.ts'
-import type { Settings } from '../../src/scenario/scenario.ts'
+import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
+import type { OptionalScenarioSettings } from '../../src/scenario/scenario.ts'
 import type { ServerNode } from '../../src/world/server-node.ts'
 import { World } from '../../src/world/world.ts'
 
 const REASONS = 'opening local expiring leaderless readOnly master off notServing unlogged keeper refused silent'.split(' ')
 
 /** A connection to server 1, which follows server 3. Its session has a timeout of 9 s. */
-function setting(settings: Settings = {}) {
+function setting(settings: OptionalScenarioSettings = {}) {
   const [world, history] = [new World(1), new ReplicatedHistory()]
-  const reasons = new CloseReasonChecker(world, { ...scenarioWith(1), settings }, history)
+  const reasons = new CloseReasonChecker(world, { ...scenarioWithFeatures(1), settings }, history)
   history.established('server 3', 1, 0)
   reasons.serving('server 1', 1)
   const connection = new ObservedConnection({ id: 1, machine: { name: 'server 1' } } as ServerNode, 0)

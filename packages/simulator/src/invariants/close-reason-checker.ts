@@ -4,7 +4,7 @@
 import type { Database } from '@tskeeper/core'
 import { LEADERLESS_TIMEOUT_MS } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import { databaseOf } from '../probe/observer.ts'
+import { databaseOf } from '../probe/state-observer.ts'
 import { faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
@@ -44,7 +44,7 @@ export class ObservedConnection {
   }
 }
 
-class MemberFacts {
+class ObservedMemberState {
   isServing = false
   adoptedEpoch = 0
   servedEpoch = 0
@@ -63,7 +63,7 @@ export class CloseReasonChecker {
   private readonly world: World
   private readonly scenario: Scenario
   private readonly history: ReplicatedHistory
-  private readonly members = new Map<string, MemberFacts>()
+  private readonly members = new Map<string, ObservedMemberState>()
   /** The last time at which any role ended. */
   private roleEndedMs = Number.NEGATIVE_INFINITY
 
@@ -73,8 +73,8 @@ export class CloseReasonChecker {
     this.history = history
   }
 
-  private member(server: string): MemberFacts {
-    const member = this.members.get(server) ?? new MemberFacts()
+  private member(server: string): ObservedMemberState {
+    const member = this.members.get(server) ?? new ObservedMemberState()
     this.members.set(server, member)
     return member
   }
@@ -123,7 +123,7 @@ export class CloseReasonChecker {
     return hasLostLeader && this.isTrueAfterLoss(connection, member, reason)
   }
 
-  private isTrueAfterLoss(connection: ObservedConnection, member: MemberFacts, reason: string): boolean {
+  private isTrueAfterLoss(connection: ObservedConnection, member: ObservedMemberState, reason: string): boolean {
     const { traits, voterCount, isReconfigEnabled, settings = {} } = this.scenario
     const { id, machine } = connection.node
     const hasLed = this.history.leaderOf(member.servedEpoch) === machine.name
@@ -182,12 +182,12 @@ export class CloseReasonChecker {
     return this.hasPassed(timeoutMs / 3, leasedMs) && !this.hasPassed(3 * timeoutMs, Math.max(this.roleEndedMs, ...ends))
   }
 
-  private isBehind({ isServing, database }: MemberFacts): boolean {
+  private isBehind({ isServing, database }: ObservedMemberState): boolean {
     return !isServing && [...this.history.transactions.keys()].some((zxid) => zxid > (database?.lastTransactionZxid ?? 0))
   }
 
   /** Whether an observer may be ahead of its new master, and so must truncate its log. */
-  private isAhead({ database, laggingZxid }: MemberFacts): boolean {
+  private isAhead({ database, laggingZxid }: ObservedMemberState): boolean {
     return (database?.lastTransactionZxid ?? 0) > laggingZxid
   }
 
@@ -196,13 +196,13 @@ export class CloseReasonChecker {
   }
 
   /** Whether the leaderless timeout has passed since any leader loss in this epoch. A rejoining member serves only after a sync. */
-  private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: MemberFacts): boolean {
+  private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: ObservedMemberState): boolean {
     return losses.some(
       ({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_TIMEOUT_MS, atMs),
     )
   }
 
-  private mayLackResumptions({ servedEpoch, adoptedEpoch }: MemberFacts): boolean {
+  private mayLackResumptions({ servedEpoch, adoptedEpoch }: ObservedMemberState): boolean {
     // A leader that has just started does not know whether the leaders of the missed epochs have logged resumptions.
     if (adoptedEpoch > servedEpoch + 1) return true
     const closing = this.scenario.settings?.closingServer

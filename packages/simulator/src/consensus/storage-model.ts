@@ -15,19 +15,19 @@ export const EMPTY_HISTORY: Transaction = { zxid: 0, bytes: new Uint8Array(0), p
 
 const scratch = new ByteWriter(1024)
 
-export function encode(write: (out: ByteWriter) => void): Uint8Array {
+export function encodeToBytes(write: (out: ByteWriter) => void): Uint8Array {
   scratch.reset()
   write(scratch)
   return scratch.bytes.slice(0, scratch.position)
 }
 
 /** All transactions of a schedule. The session id of each is its index. */
-export class Transactions {
+export class TransactionRegistry {
   private readonly all: Transaction[] = []
 
   /** Creates a transaction. With `configText`, it is a reconfiguration. */
   make(previous: Transaction, zxid: number, configText: string | null = null): Transaction {
-    const bytes = encode((out) => {
+    const bytes = encodeToBytes((out) => {
       out.writeNumber(this.all.length)
       out.writeInt(0)
       out.writeNumber(zxid)
@@ -59,7 +59,7 @@ export function historyContains(history: Transaction, transaction: Transaction):
 }
 
 /** What a data directory holds. Only the end of the log can be lost in a crash. */
-export class Disk {
+export class ModelDisk {
   acceptedEpoch = 0
   currentEpoch = 0
   clusterId = 0
@@ -84,8 +84,8 @@ export class Disk {
     return this.log.at(-1 - this.unsyncedCount) ?? this.snapshot
   }
 
-  copy(): Disk {
-    return Object.assign(new Disk(), this, { log: [...this.log], unsyncedCount: 0 })
+  copy(): ModelDisk {
+    return Object.assign(new ModelDisk(), this, { log: [...this.log], unsyncedCount: 0 })
   }
 
   crash(lostCount: number): void {

@@ -5,7 +5,7 @@ import { machineClock } from '../world/machine-runtime.ts'
 import { DATA_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 
 /** Gives a server that has never run an empty tree with the ACLs of `tskeeper init`. */
-export function writeRestrictedRoot({ disk: { disk }, machine }: ServerNode): void {
+export function writeRestrictedRootSnapshot({ disk: { disk }, machine }: ServerNode): void {
   const database = new Database({ hashSeed: 1, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
   database.createReservedNodes()
   restrictInitialRootAcl(database)

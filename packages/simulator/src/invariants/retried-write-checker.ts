@@ -4,20 +4,20 @@ import { isZooKeeperError, type Stat } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { SessionView } from './client-guarantees.ts'
 import type { NodeHistory } from './node-history.ts'
-import type { Change, Transaction } from './transaction.ts'
+import type { DecodedNodeChange, Transaction } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 /** The errors that a client reports without a result from a server. */
 const CLIENT_ERRORS: ReadonlySet<string> = new Set(['CONNECTION_LOSS', 'SESSION_EXPIRED', 'CLOSED', 'TIMEOUT'])
 
 /** The result of a call for one changed node. */
-export interface NodeResult {
+export interface NodeWriteResult {
   readonly path: string
   /** Null if the reply has none. */
   readonly stat: Stat | null
 }
 
-export interface Call {
+export interface RetryableWriteCall {
   readonly session: SessionView
   /** Identifies the call's transaction: see `markOf`. No two calls have the same mark. */
   readonly mark: string
@@ -26,10 +26,10 @@ export interface Call {
   /** Whether the session lost a connection while the call was pending. */
   isInterrupted: boolean
   /** Null while the call is pending. */
-  outcome: { readonly results: readonly NodeResult[] } | { readonly error: unknown } | null
+  outcome: { readonly results: readonly NodeWriteResult[] } | { readonly error: unknown } | null
 }
 
-export interface CallCounts {
+export interface InterruptedCallCounts {
   /** The calls that were pending when a connection was lost. */
   readonly interrupted: number
   /** The interrupted calls that were rejected with `mayHaveBeenApplied`. */
@@ -37,15 +37,15 @@ export interface CallCounts {
 }
 
 /** The value that a change writes, the ACL that it sets, or the path that it deletes. */
-function markOf({ kind, data, acl, path }: Change): string {
+function markOf({ kind, data, acl, path }: DecodedNodeChange): string {
   if (kind === 'delete') return path
   return kind === 'acl' ? acl : data
 }
 
-export class CallLedger {
+export class RetriedWriteChecker {
   private readonly nodes: NodeHistory
   /** In the order of the calls. */
-  private readonly calls: Call[] = []
+  private readonly calls: RetryableWriteCall[] = []
   /** The codes with which a server may refuse any write. */
   private readonly refusals: readonly string[]
 
@@ -54,13 +54,13 @@ export class CallLedger {
     this.nodes = nodes
   }
 
-  get counts(): CallCounts {
+  get counts(): InterruptedCallCounts {
     const interrupted = this.calls.filter((call) => call.isInterrupted)
     const unknown = interrupted.filter(({ outcome }) => outcome !== null && 'error' in outcome && isOutcomeUnknown(outcome.error))
     return { interrupted: interrupted.length, unknown: unknown.length }
   }
 
-  begin(session: SessionView, mark: string, codes: readonly string[]): Call {
+  begin(session: SessionView, mark: string, codes: readonly string[]): RetryableWriteCall {
     const call = { session, mark, codes: [...codes, ...this.refusals], isInterrupted: false, outcome: null }
     this.calls.push(call)
     return call
@@ -92,7 +92,7 @@ export class CallLedger {
   }
 
   /** Describes what is wrong with the call's outcome; null if it is correct. */
-  private faultOf({ outcome, codes }: Call, applied: Transaction | null): string | null {
+  private faultOf({ outcome, codes }: RetryableWriteCall, applied: Transaction | null): string | null {
     if (outcome === null) return 'has not settled'
     if ('results' in outcome) {
       if (applied === null) return 'has succeeded, but was not applied'
@@ -108,7 +108,7 @@ export class CallLedger {
     return `has failed with ${error.code}, but ${codes.join(' or ')} is due`
   }
 
-  private faultOfResults(results: readonly NodeResult[], { zxid, changes }: Transaction): string | null {
+  private faultOfResults(results: readonly NodeWriteResult[], { zxid, changes }: Transaction): string | null {
     const [reported, changed] = [results, changes].map((list) => list.map(({ path }) => path).join(' and '))
     if (reported !== changed) return `reports ${reported}, but ${hexText(zxid)} changed ${changed}`
     for (const { path, stat } of results) {
@@ -128,6 +128,6 @@ export function isOutcomeUnknown(error: unknown): boolean {
   return isZooKeeperError(error) && error.mayHaveBeenApplied
 }
 
-function nameOf({ session, mark }: Call): string {
+function nameOf({ session, mark }: RetryableWriteCall): string {
   return `the call of ${session.who} for ${mark}`
 }

@@ -16,10 +16,10 @@ import {
 import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
 import type { AuditMonitor } from './audit-monitor.ts'
-import type { ObservedConnection } from './closing-reasons.ts'
+import type { ObservedConnection } from './close-reason-checker.ts'
 import type { ConnectionRetentionChecker } from './connection-retention.ts'
 import { ExpectedWatchEvents } from './expected-watch-events.ts'
-import { checkRead, READ_NAMES } from './model-comparison.ts'
+import { checkReadAgainstModel, READ_OP_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import type { SessionExpiryChecker } from './session-lifetimes.ts'
@@ -222,22 +222,22 @@ class Connection {
     if (this.isReadOnly) return
     if (!TREE_INDEPENDENT_ERRORS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
     if (code === ErrorCode.OK) this.succeeded(op, zxid, askedMs)
-    const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
+    const name = op === Op.ping ? 'ping' : READ_OP_NAMES.get(op)
     if (name !== undefined && (code === ErrorCode.OK || code === ErrorCode.NO_NODE)) {
       // `expiredBy` is null for an I/O thread's reply. Those are sent at once, so the session's current state applies.
       this.checkSession(name, sessionId, expiredBy ?? nodes.expiryOf(sessionId))
       if (!this.history.isCommitted(zxid))
         throw new Violation('reads are committed', `${server} answers a ${name} at ${hexText(zxid)}, which is not committed`)
     }
-    if (READ_NAMES.has(op) && !TREE_INDEPENDENT_ERRORS.has(code) && !this.isKeeper)
-      checkRead(nodes.model, { server, sessionId, op, request: new ByteReader(body), zxid, code, reply })
+    if (READ_OP_NAMES.has(op) && !TREE_INDEPENDENT_ERRORS.has(code) && !this.isKeeper)
+      checkReadAgainstModel(nodes.model, { server, sessionId, op, request: new ByteReader(body), zxid, code, reply })
     events.replySent(zxid)
     events.answered(op, new ByteReader(body), zxid, code)
   }
 
   private succeeded(op: number, zxid: number, askedMs: number): void {
     this.info.heardMs = askedMs
-    if (op === Op.ping || READ_NAMES.has(op)) this.info.leasedMs = askedMs
+    if (op === Op.ping || READ_OP_NAMES.has(op)) this.info.leasedMs = askedMs
     this.audit?.succeeded(this.server, op, zxid)
   }
 

@@ -5,10 +5,10 @@
 // elected. It does count if every quorum must also include a member that still has its history.
 
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import type { Hierarchy } from '../scenario/base-settings.ts'
+import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 import { isDurable } from './durable-log.ts'
 import { durableEpochIn, type EpochFile } from './epoch-durability.ts'
-import { isInEveryQuorum, reachedByQuorum } from './quorum.ts'
+import { highestReachedByQuorum, isInEveryQuorum } from './quorum.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 
 /**
@@ -23,18 +23,18 @@ export interface DiskChange {
   readonly disk: MemoryDisk
 }
 
-export interface DiskLedgerDeps {
+export interface DiskReplacementTrackerDeps {
   /** The voters' names, starting with server 1. */
   readonly voters: readonly string[]
-  readonly hierarchy: Hierarchy | null
+  readonly hierarchy: QuorumGroupsAndWeights | null
   /** Voters leave and return in this run. */
   readonly areMembersChanged: boolean
   readonly diskOf: (server: string) => MemoryDisk
   readonly history: ReplicatedHistory
 }
 
-export class DiskLedger {
-  private readonly deps: DiskLedgerDeps
+export class DiskReplacementTracker {
+  private readonly deps: DiskReplacementTrackerDeps
   /** Servers whose disk is new to the ensemble, until they have a leader's history. */
   private readonly newcomers = new Map<string, DiskOrigin>()
   /** Servers that have not served since their disk was replaced. They may still treat it as new. */
@@ -47,7 +47,7 @@ export class DiskLedger {
    */
   private readonly epochsBefore = new Map<EpochFile, number>()
 
-  constructor(deps: DiskLedgerDeps) {
+  constructor(deps: DiskReplacementTrackerDeps) {
     this.deps = deps
   }
 
@@ -129,7 +129,7 @@ export class DiskLedger {
   private epochOfQuorum(file: EpochFile): number {
     const { voters, hierarchy, diskOf } = this.deps
     const epochs = voters.map((server) => (this.newcomers.has(server) ? 0 : durableEpochIn(diskOf(server), file)))
-    return Math.max(this.epochsBefore.get(file) ?? 0, reachedByQuorum(epochs, hierarchy))
+    return Math.max(this.epochsBefore.get(file) ?? 0, highestReachedByQuorum(epochs, hierarchy))
   }
 
   private isInEveryQuorum(holders: ReadonlySet<number>, newcomers: ReadonlySet<number>): boolean {

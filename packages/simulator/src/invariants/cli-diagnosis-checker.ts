@@ -17,7 +17,7 @@ interface Answer extends SyncReport {
   readonly view: ServerView
 }
 
-export class ToolVerdictMonitor {
+export class CliDiagnosisChecker {
   private readonly network: VirtualNetwork
   private readonly nodes: readonly ServerNode[]
   private readonly history: ReplicatedHistory
@@ -40,8 +40,8 @@ export class ToolVerdictMonitor {
       if (world.nowMs < this.nextCheckMs) return
       this.nextCheckMs = world.nowMs + CHECK_INTERVAL_MS
       const answers = this.nodes.flatMap(answerOf)
-      const untruth = this.untruthOfSync(answers) ?? untruthOfDigests(answers)
-      if (untruth !== null) world.fail(new Violation('tools tell the truth', untruth))
+      const wrongDiagnosis = this.untruthOfSync(answers) ?? findFalseDigestAlarm(answers)
+      if (wrongDiagnosis !== null) world.fail(new Violation('tools tell the truth', wrongDiagnosis))
     }
   }
 
@@ -84,7 +84,7 @@ export class ToolVerdictMonitor {
 }
 
 /** Describes a digest mismatch, or returns null. No simulated fault corrupts a tree, so every mismatch is a false alarm. */
-function untruthOfDigests(answers: readonly Answer[]): string | null {
+function findFalseDigestAlarm(answers: readonly Answer[]): string | null {
   const seen = new Map<number, bigint>()
   for (const { zxid, digest } of answers.flatMap(({ view }) => view.presentDigests())) {
     if ((seen.get(zxid) ?? digest) !== digest) return `doctor finds different data at ${hexText(zxid)}`

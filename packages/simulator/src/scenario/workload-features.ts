@@ -3,9 +3,9 @@
 import type { BaseSettings } from './base-settings.ts'
 import { partitionWithLinkReset } from './fault-features.ts'
 import { burstScenario } from './large-data-scenarios.ts'
-import { COUNTING_WRITES, type Fault, LEASE_KINDS, type Operation, SHARED_KEY_COUNT, TREE_READS } from './scenario.ts'
-import type { Feature, Features, ScenarioDraft } from './scenario-draft.ts'
-import { REQUEST_BYTES_MIN } from './setting-features.ts'
+import { COUNTER_WRITE_KINDS, type Fault, LOCK_MODES, type Operation, SHARED_KEY_COUNT, TREE_READ_KINDS } from './scenario.ts'
+import type { ScenarioDraft, ScenarioFeature, ScenarioFeatures } from './scenario-draft.ts'
+import { SMALLEST_REQUEST_LIMIT_BYTES } from './setting-features.ts'
 
 const OPERATIONS_MIN = 8
 const OPERATIONS_MAX = 30
@@ -14,7 +14,7 @@ const LEASE_KEYS = [0, 1, 2]
 type Maker = (draft: ScenarioDraft, waitMs: number, client: number) => Operation | Operation[]
 
 /** A workload with `clientCount` clients or one more. `traits` are the settings that they need. */
-function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): Feature {
+function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     Object.assign(d.traits, traits)
     const times = (): number[] => d.workTimes(OPERATIONS_MIN + d.below(OPERATIONS_MAX - OPERATIONS_MIN))
@@ -23,7 +23,7 @@ function load(rate: number, clientCount: number, make: Maker, traits: Partial<Ba
   return [rate, add]
 }
 
-export const LOAD_FEATURES: Features = {
+export const WORKLOAD_FEATURES: ScenarioFeatures = {
   watches: load(0.1, 2, (d, waitMs, client) => ({ waitMs, kind: client === 1 ? 'set' : 'get-watched', key: key(d) })),
   mixed: load(0.35, 2, mixed),
   // Only client 0 writes, because a write to a partitioned member would block its client's later reads.
@@ -31,7 +31,7 @@ export const LOAD_FEATURES: Features = {
     return { waitMs, kind: client === 0 ? 'set' : d.pick(['get', 'sync-get', 'linearizable-get']), key: 0 }
   }),
   ephemerals: load(0.18, 2, (d, waitMs) => ({ waitMs, kind: d.chance(0.1) ? 'close' : 'create-ephemeral' })),
-  large: load(0.05, 1, (d, waitMs) => ({ waitMs, kind: 'create-large', bytes: d.below(7 * REQUEST_BYTES_MIN) })),
+  large: load(0.05, 1, (d, waitMs) => ({ waitMs, kind: 'create-large', bytes: d.below(7 * SMALLEST_REQUEST_LIMIT_BYTES) })),
   counting: load(0.1, 1, (d, waitMs) => d.some(1, 3, () => count(d, waitMs)), { areWritesRetried: true }),
   tree: load(0.07, 1, tree),
   acls: load(0.06, 2, (d, waitMs) => ({
@@ -88,7 +88,7 @@ function mixed(d: ScenarioDraft, waitMs: number): Operation {
 }
 
 function count(d: ScenarioDraft, waitMs: number): Operation {
-  const write = d.chance(0.5) ? d.pick(['set', 'create']) : d.pick(COUNTING_WRITES)
+  const write = d.chance(0.5) ? d.pick(['set', 'create']) : d.pick(COUNTER_WRITE_KINDS)
   return { waitMs, kind: 'count', write, deadlineMs: d.chance(0.03) ? 1 + d.below(100) : null }
 }
 
@@ -100,7 +100,7 @@ function tree(d: ScenarioDraft, waitMs: number): Operation {
   if (dice < 16) return { waitMs, kind: 'tree-quota', countMax: 20 + d.below(100) }
   if (dice < 18) return { waitMs, kind: 'close' }
   if (dice < 34) return { waitMs, kind: d.pick(['tree-set', 'tree-acl']), choice }
-  return { waitMs, kind: 'tree-read', choice, read: d.pick(TREE_READS), isWatched: d.chance(0.5) }
+  return { waitMs, kind: 'tree-read', choice, read: d.pick(TREE_READ_KINDS), isWatched: d.chance(0.5) }
 }
 
 function reaped(d: ScenarioDraft, waitMs: number): Operation {
@@ -109,7 +109,7 @@ function reaped(d: ScenarioDraft, waitMs: number): Operation {
 }
 
 function lease(d: ScenarioDraft, waitMs: number): Operation {
-  const [way, omitted] = [d.pick(LEASE_KINDS), d.below(LEASE_KEYS.length + 1)]
+  const [way, omitted] = [d.pick(LOCK_MODES), d.below(LEASE_KEYS.length + 1)]
   const keys = way === 'multi' ? LEASE_KEYS.filter((one) => one !== omitted) : [d.below(2)]
   return { waitMs, kind: 'lease', way, keys, holdMs: holdTime(d) }
 }
@@ -130,11 +130,11 @@ function churn(d: ScenarioDraft): void {
 /** A small `jute.maxbuffer` makes a few paths too long for the transaction that ends their session. */
 function largeSession(d: ScenarioDraft): void {
   const { scenario, settings, traits } = d
-  traits.requestBytesMax ??= d.servers.map(() => REQUEST_BYTES_MIN)
+  traits.requestBytesMax ??= d.servers.map(() => SMALLEST_REQUEST_LIMIT_BYTES)
   scenario.snapCount = Math.min(scenario.snapCount, 30)
   settings.snapshotPauseMs ??= d.pick([8, 20])
   settings.keepsSlowSlices = true
-  const pathBytes = REQUEST_BYTES_MIN / 2
+  const pathBytes = SMALLEST_REQUEST_LIMIT_BYTES / 2
   const nodeCount = (2 * Math.min(...traits.requestBytesMax)) / pathBytes + 1
   const waitMs = Math.max(0, d.moment() - d.below(600))
   d.clients.push([{ waitMs, kind: 'large-session', nodeCount, pathBytes, writeCount: 10 + d.below(30) }])
@@ -254,7 +254,9 @@ function tornWrites(d: ScenarioDraft): void {
     for (const server of d.servers) d.add({ kind: 'slow-disk', atMs: atMs - 20, durationMs: 20, server, syncMs: 100 })
     d.add({ kind: 'blackout', atMs, durationMs: 20 })
   }
-  d.clients.push(times.map((atMs) => ({ waitMs: atMs - 5 - d.below(10), kind: 'create-large', bytes: REQUEST_BYTES_MIN })))
+  d.clients.push(
+    times.map((atMs) => ({ waitMs: atMs - 5 - d.below(10), kind: 'create-large', bytes: SMALLEST_REQUEST_LIMIT_BYTES })),
+  )
 }
 
 /** Adds hundreds of writes with fast syncs, after which a standalone server switches to blocking syncs. Ensemble members never do. */
