@@ -5,11 +5,11 @@
 // lines. Its size is limited, and it turns itself off after a disk error. Each session adds a few lines; node changes add none.
 
 import { asError, type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
-import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
+import { encodeHeartbeatFile, HEARTBEAT_FILE_NAME, type Heartbeat } from '@tskeeper/storage/directory/heartbeat-file'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { fileNames, LOG_PREFIX, listFilesWithPrefix } from '@tskeeper/storage/disk/file-names'
+import { LOG_PREFIX, listFilesWithPrefix, listRegularFilesJob } from '@tskeeper/storage/disk/file-names'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
 import { truncateMiddle } from './truncate-text.ts'
 
@@ -114,14 +114,14 @@ export class EventJournal {
     if (this.state !== 'open' || this.isWritingHeartbeat) return
     this.isWritingHeartbeat = true
     // Errors are ignored, because the previous heartbeat is still true.
-    this.queue.run(this.writeHeartbeat(heartbeatBytes(heartbeat)), () => {
+    this.queue.run(this.writeHeartbeat(encodeHeartbeatFile(heartbeat)), () => {
       this.isWritingHeartbeat = false
       if (this.state === 'over') this.release(this.heartbeatFile)
     })
   }
 
   private *writeHeartbeat(bytes: Uint8Array): DiskJob {
-    this.heartbeatFile ??= yield* io(this.deps.disk, 'open', `${this.deps.directory}/${HEARTBEAT_NAME}`, 'create')
+    this.heartbeatFile ??= yield* io(this.deps.disk, 'open', `${this.deps.directory}/${HEARTBEAT_FILE_NAME}`, 'create')
     yield* io(this.heartbeatFile, 'write', bytes, 0, bytes.length, 0)
   }
 
@@ -134,7 +134,7 @@ export class EventJournal {
 
   private writeNow(): void {
     try {
-      runNow(this.write())
+      runBlocking(this.write())
     } catch (error) {
       // No journal error may interrupt a start or a shutdown.
       this.fail(asError(error))
@@ -232,7 +232,7 @@ export class EventJournal {
 
   private release(file: DiskFile | null): void {
     if (file === null) return
-    if (this.state === 'over') runNow(orNull(io(file, 'close')))
+    if (this.state === 'over') runBlocking(nullOnError(io(file, 'close')))
     else this.queue.run(io(file, 'close'))
   }
 
@@ -264,12 +264,12 @@ export function newestLogStartZxid(disk: Disk, directory: string): number {
 
 /** The paths of the journal files in a directory, oldest first. */
 export function listJournalFiles(disk: Disk, directory: string): string[] {
-  return runNow(journalPaths(disk, directory))
+  return runBlocking(journalPaths(disk, directory))
 }
 
 function* journalPaths(disk: Disk, directory: string): DiskJob<string[]> {
   const begun = (name: string): number => Number(name.slice(JOURNAL_PREFIX.length))
-  return (yield* fileNames(disk, directory))
+  return (yield* listRegularFilesJob(disk, directory))
     .filter((name) => name.startsWith(JOURNAL_PREFIX) && /^\d{1,15}$/.test(name.slice(JOURNAL_PREFIX.length)))
     .sort((left, right) => begun(left) - begun(right))
     .map((name) => `${directory}/${name}`)

@@ -2,9 +2,9 @@
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-history'
-import { listQuarantineJob } from '@tskeeper/storage/directory/quarantine-folder'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
-import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
+import { listQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine-folder'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
+import { directoryOf, LOG_PREFIX, listStoredFilesJob, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'
 
 /** The snapshots and logs of one segment. A replay must not cross from one segment into the next. */
@@ -22,7 +22,7 @@ export interface HistorySegment extends HistorySource {
 
 /** The segments, oldest first. The last is `source` itself. */
 export function historySegments(source: HistorySource): HistorySegment[] {
-  return runNow(historySegmentsJob(source))
+  return runBlocking(historySegmentsJob(source))
 }
 
 export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegment[]> {
@@ -32,7 +32,9 @@ export function* historySegmentsJob(source: HistorySource): DiskJob<HistorySegme
   let lastZxid = Number.POSITIVE_INFINITY
   const earlierSegments = yield* readEarlierSegments(disk, directories)
   const folders = new Map(
-    earlierSegments.length === 0 ? [] : (yield* listQuarantineJob(disk, directories)).map(({ name, paths }) => [name, paths]),
+    earlierSegments.length === 0
+      ? []
+      : (yield* listQuarantineFoldersJob(disk, directories)).map(({ name, paths }) => [name, paths]),
   )
   const segments: HistorySegment[] = []
   for (const earlier of earlierSegments.reverse()) {
@@ -58,7 +60,7 @@ export function dataDirectoriesOfSource({ snapshotDirectory, logDirectory }: His
 
 function* segmentOf(source: HistorySource, lastZxid: number, resumedZxid: number): DiskJob<HistorySegment> {
   const isInPart = ({ zxid }: StoredFile): boolean => zxid <= lastZxid
-  const logs = (yield* storedFiles(source.disk, source.logDirectory, LOG_PREFIX)).filter(isInPart)
-  const snapshots = (yield* storedFiles(source.disk, source.snapshotDirectory, SNAPSHOT_PREFIX)).filter(isInPart)
+  const logs = (yield* listStoredFilesJob(source.disk, source.logDirectory, LOG_PREFIX)).filter(isInPart)
+  const snapshots = (yield* listStoredFilesJob(source.disk, source.snapshotDirectory, SNAPSHOT_PREFIX)).filter(isInPart)
   return { ...source, logs, snapshots, lastZxid, resumedZxid }
 }

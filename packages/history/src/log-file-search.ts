@@ -5,8 +5,8 @@ import { DIGEST_VERSION, Op, RESUMPTION_CXID, TXN_HEADER_SIZE, txnCxid, txnSessi
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { LOG_HEADER_SIZE, type LogBuffer, type LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
-import { readLogNow } from '@tskeeper/storage/log/read-log'
-import { beginsWithPath } from '@tskeeper/storage/log/transaction-fields'
+import { readLogBlocking } from '@tskeeper/storage/log/read-log'
+import { isSinglePathTxnType } from '@tskeeper/storage/log/transaction-fields'
 import type { EncodedPathMatcher } from './encoded-path-matcher.ts'
 
 /** The digest at the end of an entry: an int version and a long value. */
@@ -74,7 +74,7 @@ export function searchLogFile(
   // Skipping must not pass `zxidMax`.
   const maySkip = !Number.isFinite(zxidMax) || (nextZxid >= 0 && nextZxid <= zxidMax)
   const ending = maySkip ? (wanted?.ending ?? NO_PATH_SUFFIX) : null
-  const corruption = readLogNow({ disk, path, buffer }, (cursor) => {
+  const corruption = readLogBlocking({ disk, path, buffer }, (cursor) => {
     if (cursor.next() && cursor.zxid <= zxidMax) {
       Object.assign(found, { firstZxid: cursor.zxid, firstMs: cursor.timeMs, lastZxid: cursor.zxid - 1 })
       collect(cursor, wanted, ending, zxidMax, found)
@@ -109,7 +109,7 @@ function collect(
 function mayName({ type, buffer: { view }, start, end }: LogCursor, wanted: EncodedPathMatcher): boolean {
   const record = start + TXN_HEADER_SIZE
   if (type === Op.createSession || type === Op.error) return false
-  return beginsWithPath(type) ? wanted.mayBeAt(view, record, end) : wanted.mayBeIn(view, record, end)
+  return isSinglePathTxnType(type) ? wanted.mayBeAt(view, record, end) : wanted.mayBeIn(view, record, end)
 }
 
 function isResumption({ buffer: { view }, start }: LogCursor): boolean {

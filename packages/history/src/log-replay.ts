@@ -4,7 +4,7 @@ import { byteAreaOf, type Database } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
-import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
+import { EpochGapDetector } from '@tskeeper/storage/log/epoch-gaps'
 import { ANY_ENTRY_LENGTH } from '@tskeeper/storage/log/log-cursor'
 import { type OnLogEntry, type ReadLogsOptions, type ReadLogsResult, readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
 import type { HistorySource } from './history-source.ts'
@@ -19,7 +19,7 @@ export interface ReplayObserver {
 /** The transactions in (`afterZxid`, `untilZxid`]. The source's snapshots reveal gaps between epochs. */
 export function logRangeOf(source: HistorySource, afterZxid: number, untilZxid: number): LogRange {
   const { disk, logDirectory: directory, snapshotDirectory } = source
-  return { disk, directory, afterZxid, untilZxid, epochGaps: new EpochGaps(disk, snapshotDirectory) }
+  return { disk, directory, afterZxid, untilZxid, epochGaps: new EpochGapDetector(disk, snapshotDirectory) }
 }
 
 /** Throws `CorruptLogError` if a transaction is corrupt or missing. */

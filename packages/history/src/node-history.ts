@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, DecodeError, readTransaction, type Transaction } from '@tskeeper/protocol/server'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { ANY_ENTRY_LENGTH, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { historySegments } from './history-segments.ts'
@@ -83,7 +83,7 @@ export class NodeHistory {
   private *search(): Generator<Change, void, undefined> {
     const { source } = this.options
     const segments = historySegments(source)
-    const isGap = runNow(createLogGapDetector(segments))
+    const isGap = runBlocking(createLogGapDetector(segments))
     for (const { logs, lastZxid: zxidMax, resumedZxid } of segments.toReversed()) {
       for (const { path } of logs.toReversed()) {
         const { isEnough } = this
@@ -96,7 +96,7 @@ export class NodeHistory {
         // A log may end anywhere after a crash, so also check for a gap between this log and the next.
         const ends = Number.isFinite(nextZxid) ? [[lastZxid, nextZxid, end] as const] : []
         for (const [afterZxid, beforeZxid, offset] of [...ends, ...jumps.toReversed()])
-          if (runNow(isGap(afterZxid, beforeZxid))) this.gaps.push({ afterZxid, beforeZxid, path, offset })
+          if (runBlocking(isGap(afterZxid, beforeZxid))) this.gaps.push({ afterZxid, beforeZxid, path, offset })
         yield* this.changesIn(path, findings)
       }
     }

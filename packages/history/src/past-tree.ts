@@ -13,7 +13,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { nativeCrc32 } from '@tskeeper/storage/disk/native-crc32'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
-import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { isPlausibleSnapshot, snapshotFormatOfFileName } from '@tskeeper/storage/snapshot/snapshot-format'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { snapshotDigestZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
@@ -277,7 +277,7 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
   for (const [index, file] of candidates.entries()) {
     // If a newer snapshot also began before `wanted`, this one was complete by then.
     const isFinished = index > 0 || wanted === Number.POSITIVE_INFINITY
-    const statedEnd = formatOfName(file.name) === 'plain' ? snapshotDigestZxidOf(disk, file) : null
+    const statedEnd = snapshotFormatOfFileName(file.name) === 'plain' ? snapshotDigestZxidOf(disk, file) : null
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
       const needsDigest = hasDigest || epochOf(segment.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)

@@ -12,8 +12,8 @@ import { CorruptLogError, LogGapError } from '@tskeeper/storage/log/corrupt-log-
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { findTruncatedLogs, type OnLogEntry } from '@tskeeper/storage/log/txn-log-reader'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
-import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
-import { DISCARDING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { isPlausibleSnapshot, snapshotFormatOfFileName } from '@tskeeper/storage/snapshot/snapshot-format'
+import { DISCARDING_SNAPSHOT_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
@@ -120,7 +120,7 @@ class SegmentCheck {
       this.tree.database.createReservedNodes()
     }
     while (this.tree !== null) this.tree = await this.follow(this.tree)
-    for (const file of snapshots) await this.readSnapshot(file, () => loadSnapshot(disk, file, DISCARDING_TARGET))
+    for (const file of snapshots) await this.readSnapshot(file, () => loadSnapshot(disk, file, DISCARDING_SNAPSHOT_TARGET))
     for (const { path } of logs) if (!this.readPaths.has(path)) this.checkLog(path, false)
     return this.period
   }
@@ -365,7 +365,7 @@ class SegmentCheck {
     let isSealed = false
     try {
       bytes = disk.size(file.path)
-      isSealed = formatOfName(file.name) === 'plain' && isPlausibleSnapshot(disk, file)
+      isSealed = snapshotFormatOfFileName(file.name) === 'plain' && isPlausibleSnapshot(disk, file)
       return { ...(await load()), bytes }
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return null

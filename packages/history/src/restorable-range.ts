@@ -10,8 +10,8 @@ import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { LOG_HEADER_SIZE, LogBuffer, type LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { readLog } from '@tskeeper/storage/log/read-log'
 import { SnapshotDecoder } from '@tskeeper/storage/snapshot/snapshot-decoder'
-import { formatOfName, isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
-import { DISCARDING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { isPlausibleSnapshotJob, snapshotFormatOfFileName } from '@tskeeper/storage/snapshot/snapshot-format'
+import { DISCARDING_SNAPSHOT_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historySegmentsJob } from './history-segments.ts'
@@ -132,12 +132,12 @@ export class RestorableRangeSearch {
   /** A compressed snapshot must be read in full to find the last transaction that it may hold. */
   private *verifiedEndOf(snapshot: StoredFile): DiskJob<SnapshotEnd> {
     const { name, path, zxid } = snapshot
-    if (formatOfName(name) === 'gz') return this.gzipEndOf(snapshot)
+    if (snapshotFormatOfFileName(name) === 'gz') return this.gzipEndOf(snapshot)
     let end = this.ends.get(path)
     if (end !== undefined) return end
     const { disk } = this.source
-    const parser = new SnapshotParser(DISCARDING_TARGET)
-    const decoder = new SnapshotDecoder(formatOfName(name), parser)
+    const parser = new SnapshotParser(DISCARDING_SNAPSHOT_TARGET)
+    const decoder = new SnapshotDecoder(snapshotFormatOfFileName(name), parser)
     try {
       for (let position = 0, size = yield* io(disk, 'size', path); position < size; position += STEP_BYTES)
         decoder.push(yield* sliceOf(disk, path, position))
@@ -160,7 +160,7 @@ export class RestorableRangeSearch {
     }
     if (end !== undefined) return end
     this.gzipEnds.set(file.path, 'pending')
-    loadSnapshotStream(this.slicesOf(file.path), DISCARDING_TARGET).then(
+    loadSnapshotStream(this.slicesOf(file.path), DISCARDING_SNAPSHOT_TARGET).then(
       (summary) => this.gzipEnds.set(file.path, endOf(summary)),
       (error: unknown) => this.gzipEnds.set(file.path, error instanceof DiskError ? error : 'corrupt'),
     )

@@ -4,7 +4,7 @@ import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -31,7 +31,7 @@ export interface Retention {
 
 /** Returns the paths of the surplus files to keep: those that rebuild every moment of the period, or the newest that fit. */
 export function retainedHistory(retention: Retention, surplus: SurplusFiles): Set<string> {
-  return runNow(findRetainedFiles(retention, surplus))
+  return runBlocking(findRetainedFiles(retention, surplus))
 }
 
 export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): DiskJob<Set<string>> {
@@ -71,7 +71,7 @@ export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surpl
     }
   }
 
-  // A snapshot between two epochs can be the only evidence of a gap in the logs (see `EpochGaps`). An older log is kept only
+  // A snapshot between two epochs can be the only evidence of a gap in the logs (see `EpochGapDetector`). An older log is kept only
   // together with it.
   const lastLogs = new Map(logs.map(({ zxid }) => [epochOf(zxid), zxid]))
   const isEvidence = ({ zxid }: StoredFile): boolean =>
@@ -138,7 +138,7 @@ function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJo
  * a segment, because a time is resolved to that write.
  */
 export function historySegmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
-  return runNow(historySegmentRetentionHoursJob(store, retainHours))
+  return runBlocking(historySegmentRetentionHoursJob(store, retainHours))
 }
 
 export function* historySegmentRetentionHoursJob(

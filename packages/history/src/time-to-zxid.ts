@@ -3,14 +3,14 @@
 
 import { epochOf, epochStart, hexText, isEpochStart, isSuccessor, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
-import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat-file'
+import { HEARTBEAT_FILE_NAME, HEARTBEAT_INTERVAL_MS, readHeartbeat } from '@tskeeper/storage/directory/heartbeat-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
-import { SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
+import { listStoredFilesJob, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
-import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
+import { EpochGapDetector } from '@tskeeper/storage/log/epoch-gaps'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
-import { firstEntry, readLogNow } from '@tskeeper/storage/log/read-log'
+import { readFirstLogEntry, readLogBlocking } from '@tskeeper/storage/log/read-log'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './point-in-time.ts'
@@ -26,7 +26,7 @@ const POLL_MS = 50
 /** The first transaction of the logs; null if there is none. */
 export function firstLoggedTransaction(source: HistorySource): HistoryPoint | null {
   for (const { path } of historySegments(source).flatMap(({ logs }) => logs)) {
-    const first = runNow(firstTransactionInLogFile(source.disk, path))
+    const first = runBlocking(firstTransactionInLogFile(source.disk, path))
     if (first !== null) return first
   }
   return null
@@ -34,7 +34,7 @@ export function firstLoggedTransaction(source: HistorySource): HistoryPoint | nu
 
 /** The first transaction of a log; null if the log is empty or that entry is corrupt. */
 export function* firstTransactionInLogFile(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
-  const first = (yield* io(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
+  const first = (yield* io(disk, 'size', path)) === 0 ? null : yield* readFirstLogEntry({ disk, path })
   return first instanceof CorruptLogError ? null : first
 }
 
@@ -42,9 +42,11 @@ export function* firstTransactionInLogFile(disk: Disk, path: string): DiskJob<Hi
 export function* createLogGapDetector(
   segments: readonly HistorySegment[],
 ): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
-  const epochGaps: EpochGaps[] = []
+  const epochGaps: EpochGapDetector[] = []
   for (const { disk, snapshotDirectory } of segments)
-    epochGaps.push(new EpochGaps(disk, snapshotDirectory, [], yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)))
+    epochGaps.push(
+      new EpochGapDetector(disk, snapshotDirectory, [], yield* listStoredFilesJob(disk, snapshotDirectory, SNAPSHOT_PREFIX)),
+    )
   return function* (previous, next) {
     if (next <= previous + 1) return false
     if (segments.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && lastZxid < resumedZxid && resumedZxid < next))
@@ -84,7 +86,7 @@ function isSilent(source: HistorySource): boolean {
   if (clock === undefined) return false
   const heartbeat = readHeartbeat(source)
   // A power failure can leave the file empty.
-  if (heartbeat === null) return disk.exists(`${source.logDirectory}/${HEARTBEAT_NAME}`)
+  if (heartbeat === null) return disk.exists(`${source.logDirectory}/${HEARTBEAT_FILE_NAME}`)
   return Math.abs(clock.nowMs() - heartbeat.timeMs) > HEARTBEAT_AGE_MAX_MS
 }
 
@@ -98,7 +100,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   // Only an ensemble member can be outdated. A standalone server commits all that it logs, and misses nothing while it is down.
   const isOutdated = isSilent(source) && source.disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
   const segments = historySegments(source)
-  const isGap = runNow(createLogGapDetector(segments))
+  const isGap = runBlocking(createLogGapDetector(segments))
   const nowMs = source.clock?.nowMs() ?? Number.POSITIVE_INFINITY
   const search = new MomentSearch(moment ?? { zxid: ZXID_MAX }, nowMs + SKEW_MAX_MS)
   search.run(source.disk, segments)
@@ -117,7 +119,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
     return { ...reached, missing: isOutdated || isCut ? 'end' : null }
   }
   if (before === null) return { ...found, missing: 'start' }
-  if (runNow(isGap(before.zxid, after?.zxid ?? ZXID_MAX))) return { ...found, missing: 'gap' }
+  if (runBlocking(isGap(before.zxid, after?.zxid ?? ZXID_MAX))) return { ...found, missing: 'gap' }
   if (reached.missing !== null) return reached
   if ('zxid' in moment) {
     if (after === null) return { ...found, missing: 'end' }
@@ -164,7 +166,7 @@ class MomentSearch {
    */
   run(disk: Disk, segments: readonly HistorySegment[]): void {
     const files = segments.flatMap(({ logs, lastZxid }) =>
-      logs.map(({ path }) => ({ path, lastZxid, first: runNow(firstTransactionInLogFile(disk, path)) })),
+      logs.map(({ path }) => ({ path, lastZxid, first: runBlocking(firstTransactionInLogFile(disk, path)) })),
     )
     const isLater = files.map(({ first }) => (first === null ? null : isAfter(first, this.moment)))
     const holds = (index: number): boolean =>
@@ -187,7 +189,7 @@ class MomentSearch {
       }
       // A crash can leave an empty file.
       if (disk.size(path) === 0) continue
-      const corruption = readLogNow({ disk, path, buffer }, (cursor) => {
+      const corruption = readLogBlocking({ disk, path, buffer }, (cursor) => {
         while ((isTime || this.after === null) && cursor.next() && cursor.zxid <= lastZxid) {
           this.take({ zxid: cursor.zxid, timeMs: cursor.timeMs })
           cursor.skipInOrder(Math.min(lastZxid, zxidMax), cursor.timeMs <= timeMs ? timeMs : this.futureMs)

@@ -1,7 +1,7 @@
 // Resolving times to zxids, with wrong clocks and incomplete logs.
 
 import { Op, type Transaction } from '@tskeeper/protocol/server'
-import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
+import { encodeHeartbeatFile, HEARTBEAT_FILE_NAME } from '@tskeeper/storage/directory/heartbeat-file'
 import { expect, test } from 'vitest'
 import type { HistorySource } from '../src/history-source.ts'
 import { resolveMoment, resolveQueryMoment } from '../src/time-to-zxid.ts'
@@ -88,7 +88,7 @@ test('a moment outside the logs or in a gap is marked', () => {
 test('times after the last transaction are covered up to the last heartbeat', async () => {
   const { disk, source } = directoryWith([at(1, 1), at(2, 2)])
   const sign = (zxid: number, seconds: number) =>
-    disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid, timeMs: timeOf(seconds) }))
+    disk.writeFile(`${DIRECTORY}/${HEARTBEAT_FILE_NAME}`, encodeHeartbeatFile({ zxid, timeMs: timeOf(seconds) }))
   const missing = async (seconds: number | null, now: number, sleep?: () => Promise<void>) =>
     (await resolveQueryMoment(withClock(source, now, sleep), seconds === null ? null : { timeMs: timeOf(seconds) }))?.missing ??
     null
@@ -97,7 +97,7 @@ test('times after the last transaction are covered up to the last heartbeat', as
   // A standalone server misses nothing while it is down.
   expect(await missing(null, 200)).toBe(null)
   // It does miss transactions if its log was truncated.
-  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid: 3, timeMs: timeOf(100), committedZxid: 3 }))
+  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_FILE_NAME}`, encodeHeartbeatFile({ zxid: 3, timeMs: timeOf(100), committedZxid: 3 }))
   expect(await missing(null, 200)).toBe('end')
   sign(2, 100)
   disk.writeFile(`${DIRECTORY}/currentEpoch`, Buffer.from('1'))
@@ -109,7 +109,7 @@ test('times after the last transaction are covered up to the last heartbeat', as
   sign(3, 100)
   expect(await missing(90, 200)).toBe('end')
   // A power failure has left the file empty.
-  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, new Uint8Array(0))
+  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_FILE_NAME}`, new Uint8Array(0))
   expect(await missing(null, 200)).toBe('end')
 })
 
@@ -118,7 +118,7 @@ test('proposals are marked if a stopped member did not see them committed', () =
   const moments = [{ zxid: 2 }, { zxid: 3 }, ...[15, 22, 27, 35].map((seconds) => ({ timeMs: timeOf(seconds) }))]
   const marks = (now: number) => moments.map((moment) => resolveMoment(withClock(source, now), moment).missing)
   const none = moments.map(() => null)
-  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid: 2, timeMs: timeOf(25), committedZxid: 2 }))
+  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_FILE_NAME}`, encodeHeartbeatFile({ zxid: 2, timeMs: timeOf(25), committedZxid: 2 }))
   // A standalone server commits all that it logs.
   expect(marks(200)).toEqual(none)
   disk.writeFile(`${DIRECTORY}/currentEpoch`, Buffer.from('1'))

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { makeQuorumVerifier, parseMembershipText } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { DynamicConfigFiles } from '../src/config/dynamic-config-files.ts'
@@ -31,9 +31,9 @@ function modeOf(path: string): string {
 function modesAfterReconfiguration(text: string, mode: number): Record<string, string> {
   const files = new DynamicConfigFiles({ disk, logger: silentLogger, configPath: make('zoo.cfg', text, mode), serverId: 1 })
   const verifier = makeQuorumVerifier(parseMembershipText('server.1=a:2888:3888\nserver.2=b:2888:3888\nversion=5', true))
-  runNow(files.backUpMainFile())
-  runNow(files.proposed(verifier))
-  runNow(files.activated(verifier))
+  runBlocking(files.backUpMainFile())
+  runBlocking(files.proposed(verifier))
+  runBlocking(files.activated(verifier))
   return Object.fromEntries(readdirSync(directory).map((name) => [name.slice('zoo.'.length), modeOf(`${directory}/${name}`)]))
 }
 

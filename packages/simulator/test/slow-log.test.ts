@@ -2,7 +2,7 @@
 
 import { Leader } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { LeaderDiskCheck, LogSyncScheduler, MemoryGuard, OpenLog, TxnLog } from '@tskeeper/server/internals'
+import { ActiveLogFile, LeaderDiskCheck, LogSyncScheduler, MemoryGuard, TxnLog } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
@@ -99,10 +99,10 @@ test('with forceSync=no, killed processes lose no acknowledged write', () => los
 /** The log goes on without waiting for these writes. */
 function forgetWrites(kind: 'entries' | 'zeros'): void {
   plant(
-    OpenLog,
+    ActiveLogFile,
     'write',
     (original) =>
-      function (this: OpenLog, bytes: Uint8Array, length: number, position: number, done: (error: null) => void) {
+      function (this: ActiveLogFile, bytes: Uint8Array, length: number, position: number, done: (error: null) => void) {
         const copy = bytes.slice(0, length)
         if (!this.isNamed || copy.some(Boolean) !== (kind === 'entries'))
           return void original.call(this, bytes, length, position, done)

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { directoryNames } from '@tskeeper/server/internal/config/index'
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
-import { isAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
+import { isPidAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
@@ -49,7 +49,7 @@ export function readPid(path: string): number | null {
  */
 export function readRunningServerPid(path: string, settings: LaunchSettings, environment: Environment): number | null {
   const pid = readPid(path)
-  if (pid === null || !isAlive(pid)) return null
+  if (pid === null || !isPidAlive(pid)) return null
   // `readPropertiesFile` tolerates a broken configuration, so that a server with ZOOPIDFILE can still be stopped.
   const dataDir = readPropertiesFile(settings.configPath)?.get('dataDir')
   const names = dataDir === undefined ? [] : directoryNames(dataDir, existsSync)

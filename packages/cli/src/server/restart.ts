@@ -1,4 +1,4 @@
-import { isAlive } from '@tskeeper/storage/disk/lock-holder'
+import { isPidAlive } from '@tskeeper/storage/disk/lock-holder'
 import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'
 import { locatePidFile, readRunningServerPid } from './pid-file.ts'
@@ -16,7 +16,7 @@ export async function restart(settings: LaunchSettings, environment: Environment
   const pid = pidFile === null ? null : readRunningServerPid(pidFile, settings, environment)
   await stop(settings, environment)
   await environment.sleep(PAUSE_MS)
-  for (let waitedMs = PAUSE_MS; pid !== null && isAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS)
+  for (let waitedMs = PAUSE_MS; pid !== null && isPidAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS)
     await environment.sleep(STEP_MS)
   return start(settings, environment)
 }

@@ -1,5 +1,5 @@
 import { rmSync } from 'node:fs'
-import { isAlive } from '@tskeeper/storage/disk/lock-holder'
+import { isPidAlive } from '@tskeeper/storage/disk/lock-holder'
 import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'
 import { locatePidFile, readPid, readRunningServerPid } from './pid-file.ts'
@@ -21,7 +21,7 @@ export async function stop(settings: LaunchSettings, environment: Environment): 
   }
   const pid = readRunningServerPid(pidFile, settings, environment)
   if (pid === null) {
-    const what = isAlive(writtenPid) ? 'is another program now' : 'has ended'
+    const what = isPidAlive(writtenPid) ? 'is another program now' : 'has ended'
     environment.out(`no zookeeper to stop (process ${writtenPid} in ${pidFile} ${what})\n`)
     rmSync(pidFile, { force: true })
     return 0
@@ -35,7 +35,8 @@ export async function stop(settings: LaunchSettings, environment: Environment): 
   }
   rmSync(pidFile, { force: true })
   await environment.sleep(PAUSE_MS)
-  for (let waitedMs = PAUSE_MS; isAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS) await environment.sleep(STEP_MS)
+  for (let waitedMs = PAUSE_MS; isPidAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS)
+    await environment.sleep(STEP_MS)
   environment.out('STOPPED\n')
   return 0
 }

@@ -11,7 +11,7 @@
 
 import { isArchive, type Member, membershipLines, type QuorumVerifier } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
+import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
@@ -44,7 +44,10 @@ export class DynamicConfigFiles {
   *backUpMainFile(): DiskJob {
     const { disk, configPath, logger } = this.options
     // Mark the backup as secret, because it keeps comments and overridden lines, which may hold passwords.
-    yield* replaceFile(disk, `${configPath}.bak`, yield* io(disk, 'readFile', configPath), { like: configPath, isSecret: true })
+    yield* writeFileAtomicallyJob(disk, `${configPath}.bak`, yield* io(disk, 'readFile', configPath), {
+      like: configPath,
+      isSecret: true,
+    })
     logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
   }
 
@@ -87,7 +90,7 @@ export class DynamicConfigFiles {
     if (this.written.get(path) === text && (yield* io(disk, 'exists', path)) && bytes.equals(yield* io(disk, 'readFile', path)))
       return
     this.written.delete(path)
-    yield* replaceFile(disk, path, bytes, { like: configPath, isSecret })
+    yield* writeFileAtomicallyJob(disk, path, bytes, { like: configPath, isSecret })
     this.written.set(path, text)
     logger.info(`Wrote ${path}`)
   }

@@ -7,7 +7,7 @@ import { type Logger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
 import { type Disk } from '@tskeeper/storage/disk/disk'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { readText } from '@tskeeper/storage/disk/text-file'
@@ -106,7 +106,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const standaloneEnabled = settings.boolean('standaloneEnabled')
   const quorum = readQuorumSettings(settings, workingDirectory)
   const dynamicConfigFile = emptyAsNull(settings.text('dynamicConfigFile'))
-  const listed = runNow(
+  const listed = runBlocking(
     readMembership({
       disk,
       workingDirectory,

@@ -2,7 +2,7 @@
 
 import { ConfigError, formatMembership, type Membership, parseMembershipText } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
+import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 
@@ -36,7 +36,7 @@ export function writeMembershipRecord(disk: Disk, dataDir: string, { inFiles, co
     committed: formatMembership(committed),
     proposed: proposed === null ? null : formatMembership(proposed),
   }
-  return replaceFile(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
+  return writeFileAtomicallyJob(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
 }
 
 /** Throws `ConfigError` for a corrupt file: a member that ignored it could count the wrong quorum. */

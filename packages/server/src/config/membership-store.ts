@@ -8,7 +8,7 @@
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
 import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runBlocking, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { type TxnLog } from '@tskeeper/storage/log/txn-log'
@@ -66,7 +66,7 @@ export class MembershipStore {
     this.next = next
     this.mayHaveNext = next !== null || deps.disk.exists(this.files.nextPath)
     this.record = readMembershipRecord(deps.disk, deps.dataDir)
-    this.inFiles = this.record === null ? committed : (runNow(this.listInFiles()) ?? this.record.inFiles)
+    this.inFiles = this.record === null ? committed : (runBlocking(this.listInFiles()) ?? this.record.inFiles)
   }
 
   /** Syncs the directories at startup, and backs up the main file if it lists the members itself (`isInline`). */
@@ -75,11 +75,11 @@ export class MembershipStore {
     // Sync the directory, because a killed process may have left a rename only in the page cache.
     const sync = io(disk, 'syncDirectory', directoryOf(configPath))
     // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
-    runNow(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
-    runNow(failureOf(io(disk, 'syncDirectory', dataDir)))
+    runBlocking(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
+    runBlocking(failureOf(io(disk, 'syncDirectory', dataDir)))
     this.needsBackup = isInline
     // A failure is reported later, when the main file has to be rewritten.
-    runNow(failureOf(this.backUp()))
+    runBlocking(failureOf(this.backUp()))
   }
 
   stop(): void {
@@ -112,7 +112,7 @@ export class MembershipStore {
 
   private run(job: DiskJob): void {
     const log = this.deps.servingLog()
-    if (this.jobs.length === 0 && log === null) runNow(job)
+    if (this.jobs.length === 0 && log === null) runBlocking(job)
     else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
   }
 
@@ -126,7 +126,7 @@ export class MembershipStore {
       log.release()
       for (const onIdle of this.waiters.splice(0)) this.whenIdle(onIdle)
     }
-    runLater(all(), done, (call, answer) => {
+    runNonBlocking(all(), done, (call, answer) => {
       log.hold()
       this.onProgress()
       call.later((...outcome) => this.isStopped || answer(...outcome))

@@ -14,7 +14,7 @@ import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
+import { readDirectoryPointers } from '@tskeeper/storage/directory/log-location'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -132,7 +132,7 @@ export async function openBackup(
 
 /** Returns the log directory of a data directory. A copy is a point-in-time backup, so it must not use the original's logs. */
 export function ownLogDirectory(disk: Disk, directory: string): string {
-  const recorded = recordedDirectories(disk, directory)
+  const recorded = readDirectoryPointers(disk, directory)
   return recorded !== null && isSameDirectory(recorded.snapshots, directory) ? recorded.logs : directory
 }
 

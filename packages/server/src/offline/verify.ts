@@ -10,11 +10,11 @@ import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
 import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
-import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
+import { readDirectoryPointers } from '@tskeeper/storage/directory/log-location'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
-import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
+import { LOG_PREFIX, listRegularFiles, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { configFromProperties } from '../config/load-config.ts'
@@ -144,7 +144,7 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   const isOriginal = isConfigured(disk, directory, options, lines)
   const ownLogs = isApart && isOriginal ? resolvePath(workingDirectory, logs) : ownLogDirectory(disk, directory)
   const source = openHistory(disk, path, logPath ?? ownLogs)
-  const elsewhere = isApart ? logs : recordedDirectories(disk, directory)?.logs
+  const elsewhere = isApart ? logs : readDirectoryPointers(disk, directory)?.logs
   if (
     elsewhere &&
     !isOriginal &&
@@ -178,7 +178,7 @@ function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap
   const disk = new OverlayDisk(source.disk)
   const [dataDir = '', dataLogDir = ''] = [source.snapshotDirectory, source.logDirectory].map((directory) => {
     if (basename(directory) === VERSION_DIRECTORY) return dirname(directory)
-    for (const name of filesIn(source.disk, directory))
+    for (const name of listRegularFiles(source.disk, directory))
       disk.link(`${directory}/${name}`, `${directory}/${VERSION_DIRECTORY}/${name}`)
     return directory
   })

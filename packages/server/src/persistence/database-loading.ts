@@ -14,7 +14,7 @@ import {
 import type { Logger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { type RecoveryResult, salvage } from '@tskeeper/storage/directory/recovery'
+import { type RecoveryResult, recoverUpToCorruption } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -63,7 +63,7 @@ export async function recoverDatabase(
     if (lacksFirstSnapshot && record !== null && config.superDigest !== null) restrictSystemNodeAcls(database)
     return database
   }
-  const recovery = await salvage<Database>({
+  const recovery = await recoverUpToCorruption<Database>({
     disk: runtime.disk,
     directories,
     target: {

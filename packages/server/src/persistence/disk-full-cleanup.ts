@@ -3,16 +3,19 @@
 import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/history-switch'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
-import { freeSpace, removableBytes } from '@tskeeper/storage/directory/quarantine-removal'
+import { removableQuarantineBytes, removeOldestQuarantineFolder } from '@tskeeper/storage/directory/quarantine-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
-import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
+import { parseSnapshotCompression } from '@tskeeper/storage/snapshot/snapshot-format'
 import type { ServerConfig } from '../config/server-config.ts'
 
 export function registerDiskFullCleanup(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
-    store.disk.whenFull?.(base, () => isOwn() && (deleteRetainedHistory(config, store) || freeSpace(store, base)))
+    store.disk.whenFull?.(
+      base,
+      () => isOwn() && (deleteRetainedHistory(config, store) || removeOldestQuarantineFolder(store, base)),
+    )
 }
 
 /** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
@@ -46,11 +49,12 @@ export function freeSpaceForSnapshot(
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
     while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
-    const quarantinedBytes = removableBytes(store, directories.dataDir)
+    const quarantinedBytes = removableQuarantineBytes(store, directories.dataDir)
     if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
     // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
     return (
-      lackingBytes() <= quarantinedBytes || (quarantinedBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
+      lackingBytes() <= quarantinedBytes ||
+      (quarantinedBytes === 0 && parseSnapshotCompression(config.snapshotCompression) !== 'plain')
     )
   } catch (error) {
     // Ignore disk errors here: writing the snapshot will report them.

@@ -18,20 +18,25 @@ import { readClusterId, repairClusterId } from '@tskeeper/storage/directory/clus
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import {
   diskFindingsOf,
+  firstEntryOfNewestLog,
   formatDataLoss,
   type InspectedDisk,
   loadDiskRecord,
-  newestLogOf,
 } from '@tskeeper/storage/directory/disk-inspection'
-import { claimDisk, disownDisk, lastDiskUserOf, recordOwner } from '@tskeeper/storage/directory/disk-owner'
-import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
+import { claimDisk, disownDisk, lastDiskUserOf, recordDiskOwner } from '@tskeeper/storage/directory/disk-owner'
+import {
+  ACCEPTED_EPOCH_FILE,
+  CURRENT_EPOCH_FILE,
+  readEpochFileIfIntact,
+  repairEpochs,
+} from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/history-switch'
-import type { LogLocation } from '@tskeeper/storage/directory/log-location'
-import { joinOlderLogs } from '@tskeeper/storage/directory/logs-behind-snapshot'
+import type { LogLocationCheck } from '@tskeeper/storage/directory/log-location'
+import { reconcileLogsBehindSnapshot } from '@tskeeper/storage/directory/logs-behind-snapshot'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
-import { CORRUPT_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from '@tskeeper/storage/directory/quarantine-text'
+import { CORRUPT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX } from '@tskeeper/storage/directory/quarantine-messages'
 import { type RecoveryResult, syncLogs } from '@tskeeper/storage/directory/recovery'
-import { formatSwapWarning, quarantineForeignFiles } from '@tskeeper/storage/directory/swapped-directory'
+import { formatSwappedDirectoryWarning, quarantineForeignFiles } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-queue'
@@ -88,7 +93,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   private readonly inspected: InspectedDisk
   private readonly scrubber: FileScrubber
   /** The startup check of the log directory's location. Null once the disk has been found intact. */
-  private logLocation: LogLocation | null
+  private logLocation: LogLocationCheck | null
   private replica: RepairableReplica | null = null
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
@@ -99,7 +104,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   /** For each new log file that is not yet renamed, maps its first zxid to the last zxid of the previous log. */
   private readonly predecessors = new Map<number, number>()
 
-  constructor(deps: DiskIntegrityMonitorDeps, directories: DataDirectories, logLocation: LogLocation) {
+  constructor(deps: DiskIntegrityMonitorDeps, directories: DataDirectories, logLocation: LogLocationCheck) {
     const { config, runtime, logger, metrics, ownFiles } = deps
     const { disk, clock } = runtime
     const local = config.isDistributed ? localMember(config) : null
@@ -143,7 +148,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   /** Describes the foreign directory that has replaced the server's own, or null. The server changes no file in it. */
   get swap(): string | null {
     const foreign = this.deps.ownFiles.foreignDirectories()
-    return foreign.length === 0 ? null : formatSwapWarning(foreign)
+    return foreign.length === 0 ? null : formatSwappedDirectoryWarning(foreign)
   }
 
   /** Loads as much as the files allow, and checks them for corruption and data loss. */
@@ -172,7 +177,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     }
     if (member !== null && corruption === null && snapshotZxid >= 0 && recovery.replayedCount === 0) {
       const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
-      joinOlderLogs({ ...this.store, entryLengthMax }, database, snapshotZxid)
+      reconcileLogsBehindSnapshot({ ...this.store, entryLengthMax }, database, snapshotZxid)
     }
     this.markIntact(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
@@ -212,9 +217,9 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     this.writtenZxid = zxid
     this.record.follow(zxid, {
       logEnds: [...new Set([...(known?.logEnds ?? []), ...epochEnds])].sort((a, b) => a - b),
-      logBegunMs: Math.max(known?.logBegunMs ?? 0, newestLogOf(this.inspected)?.timeMs ?? 0),
-      acceptedEpoch: peekEpochFile(disk, snapshotDirectory, ACCEPTED_EPOCH_FILE) ?? known?.acceptedEpoch ?? 0,
-      currentEpoch: peekEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? known?.currentEpoch ?? 0,
+      logBegunMs: Math.max(known?.logBegunMs ?? 0, firstEntryOfNewestLog(this.inspected)?.timeMs ?? 0),
+      acceptedEpoch: readEpochFileIfIntact(disk, snapshotDirectory, ACCEPTED_EPOCH_FILE) ?? known?.acceptedEpoch ?? 0,
+      currentEpoch: readEpochFileIfIntact(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? known?.currentEpoch ?? 0,
       clusterId: member === null ? 0 : known?.clusterId || readClusterId(disk, snapshotDirectory),
     })
     this.logLocation?.confirm()
@@ -262,7 +267,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
         if (error !== null) logger.warn('Could not record which member owns the data directory', { error })
       }
       this.snapshotQueue.run(
-        uninterruptible(recordOwner(disk, directories.snapshotDirectory, serverId)),
+        uninterruptible(recordDiskOwner(disk, directories.snapshotDirectory, serverId)),
         done,
         () => this.isStopped,
       )
@@ -317,7 +322,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     const { snapshots, logs } = this.storedAmong([path])
     if (snapshots.length === 0 && (logs.length === 0 || firstZxidIn(disk, path) === null)) return
     const reason = {
-      word: SWAPPED_FOLDER_SUFFIX,
+      word: SWAPPED_DIRECTORY_FOLDER_SUFFIX,
       text: 'the file was put there while the server was running, and the server needs its name',
     }
     quarantineFiles(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
@@ -416,7 +421,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     if (!metrics.backgroundTasks.failures.has('repair'))
       this.report(
         'The server sets the files of another directory aside, and writes its data again from memory',
-        formatSwapWarning(foreign),
+        formatSwappedDirectoryWarning(foreign),
       )
     ownFiles.unguarded(() => {
       this.attempt(() => quarantineForeignFiles(this.store, foreign))

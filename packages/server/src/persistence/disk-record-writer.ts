@@ -12,14 +12,14 @@ import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import {
   diskRecordPaths,
-  LOG_ENDS_MAX,
   openDiskRecord,
   overwriteDiskRecord,
+  RECORDED_LOG_ENDS_MAX,
   writeDiskRecordNow,
 } from '@tskeeper/storage/directory/disk-record'
-import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
+import { FOREIGN_DIRECTORY_ERROR_CODE } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -106,7 +106,7 @@ export class DiskRecordWriter {
     const { logEnds, logBegunMs } = this.record ?? EMPTY_DISK_INTEGRITY_RECORD
     const isEnd = loggedZxid > (logEnds.at(-1) ?? 0) && epochOf(loggedZxid) < epochOf(firstZxid)
     this.change({
-      logEnds: isEnd ? [...logEnds, loggedZxid].slice(-LOG_ENDS_MAX) : logEnds,
+      logEnds: isEnd ? [...logEnds, loggedZxid].slice(-RECORDED_LOG_ENDS_MAX) : logEnds,
       logBegunMs: Math.max(logBegunMs, timeMs),
     })
   }
@@ -151,7 +151,7 @@ export class DiskRecordWriter {
   *syncAcceptedEpoch(): DiskJob {
     const [copy] = this.copies
     if (copy === undefined || this.securedEpoch >= (this.record?.acceptedEpoch ?? 0)) return
-    yield* orNull(overwriteDiskRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
+    yield* nullOnError(overwriteDiskRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
   }
 
   private differsFrom({ acceptedEpoch, currentEpoch }: Epochs): boolean {
@@ -230,7 +230,7 @@ export class DiskRecordWriter {
     copy.hasFailed = true
     this.securedEpoch = 0
     // A swapped directory is reported elsewhere, with its remedy.
-    if (failure.code === FOREIGN_DIRECTORY) return
+    if (failure.code === FOREIGN_DIRECTORY_ERROR_CODE) return
     backgroundTasks.failed(
       'disk record',
       logger,

@@ -1,7 +1,7 @@
 // The size and the free space of a data directory, for metrics and commands, which must not wait for the disk.
 
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 
@@ -19,7 +19,7 @@ class Reading {
   constructor(queue: DiskQueue, job: () => DiskJob<number>) {
     this.queue = queue
     this.job = job
-    this.value = runNow(orNull(job())) ?? new Error('the directory could not be read')
+    this.value = runBlocking(nullOnError(job())) ?? new Error('the directory could not be read')
   }
 
   /** Returns the cached result and refreshes it. Calls during a refresh share one follow-up run. */
@@ -71,7 +71,7 @@ export class DiskUsage {
     const unknown = names.filter((name) => !this.oldSizes.has(name))
     const old = new Set([LOG_PREFIX, SNAPSHOT_PREFIX].flatMap((prefix) => allButNewest(unknown, prefix)))
     for (const name of unknown) {
-      const size = yield* orNull(io(disk, 'size', `${directory}/${name}`))
+      const size = yield* nullOnError(io(disk, 'size', `${directory}/${name}`))
       if (size !== null && old.has(name)) this.oldSizes.set(name, size)
       bytes += size ?? 0
     }

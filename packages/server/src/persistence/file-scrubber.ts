@@ -3,14 +3,14 @@
 
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
-import { isDamage } from '@tskeeper/storage/directory/recovery'
+import { isFileCorruptionError } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runBlocking, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readRange } from '@tskeeper/storage/disk/read-file'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { DISCARDING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { DISCARDING_SNAPSHOT_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 
@@ -92,16 +92,16 @@ export class FileScrubber {
 
   private needed(path: string, lastZxid: number, mayBlock: boolean): NeededFile {
     const file = { path, lastZxid, size: 0, writtenAtMs: this.deps.runtime.clock.nowMs() }
-    if (mayBlock) runNow(this.identify(file))
+    if (mayBlock) runBlocking(this.identify(file))
     // Bypasses the disk queue: a file that was replaced while this job waited would be mistaken for the server's own.
-    else runLater(this.identify(file), () => {})
+    else runNonBlocking(this.identify(file), () => {})
     return file
   }
 
   private *identify(file: NeededFile): DiskJob {
     yield* this.deps.ownFiles.add(file.path)
     file.size = Math.max((yield* this.sizeOf(file.path)) ?? 0, file.size)
-    file.writtenAtMs = (yield* orNull(io(this.deps.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
+    file.writtenAtMs = (yield* nullOnError(io(this.deps.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
   }
 
   private get files(): NeededFile[] {
@@ -132,11 +132,11 @@ export class FileScrubber {
 
   checkSizes(): void {
     for (const file of this.files) {
-      const size = runNow(this.sizeOf(file.path)) ?? file.size
+      const size = runBlocking(this.sizeOf(file.path)) ?? file.size
       // An operator may replace the first snapshot to preset ACLs or nodes. Before the first transaction, that loses nothing.
       if (size > 0 && file.lastZxid === 0 && this.deps.writtenZxid() === 0) {
         file.size = size
-        if (!this.deps.ownFiles.has(file.path)) runNow(this.deps.ownFiles.add(file.path))
+        if (!this.deps.ownFiles.has(file.path)) runBlocking(this.deps.ownFiles.add(file.path))
       } else if (size < 0) this.reportGone(file, 'has been deleted')
       else if (!this.deps.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
       else if (size < file.size) this.report(file, `${file.path} has shrunk from ${file.size} to ${size} bytes`)
@@ -207,10 +207,10 @@ export class FileScrubber {
   private async readSnapshot(file: NeededFile): Promise<null> {
     const opened = await this.run(file, io(this.deps.runtime.disk, 'open', file.path, 'read'))
     try {
-      await loadSnapshotStream(this.slicesOf(file, opened), DISCARDING_TARGET)
+      await loadSnapshotStream(this.slicesOf(file, opened), DISCARDING_SNAPSHOT_TARGET)
       return null
     } finally {
-      await this.run(file, orNull(io(opened, 'close')))
+      await this.run(file, nullOnError(io(opened, 'close')))
     }
   }
 
@@ -238,14 +238,14 @@ export class FileScrubber {
       }
       return null
     } finally {
-      await this.run(file, orNull(io(cursor.file, 'close')))
+      await this.run(file, nullOnError(io(cursor.file, 'close')))
     }
   }
 }
 
 /** The message of an error that shows corruption. Null for other disk errors, such as running out of file descriptors. */
 function problemOf(error: unknown): string | null {
-  if (isDamage(error) || error instanceof UnusableSnapshotError) return messageOf(error)
+  if (isFileCorruptionError(error) || error instanceof UnusableSnapshotError) return messageOf(error)
   if (error instanceof DiskError) return null
   throw error
 }

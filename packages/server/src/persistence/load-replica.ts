@@ -3,7 +3,7 @@
 import { assert, COMMITTED_ENTRIES_MIN, CommittedWindow, Database, markRestored } from '@tskeeper/core'
 import { epochOf, epochStart } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
-import { acceptLossValue, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
+import { formatAcceptLossValue, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import { finishHistorySwitch, type HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
@@ -70,7 +70,7 @@ export async function loadReplica(
 
 /** Whether the configuration accepts the loss that the disk has now. */
 export function isDataLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
-  return loss !== null && config.acceptedLosses?.includes(acceptLossValue(loss)) === true
+  return loss !== null && config.acceptedLosses?.includes(formatAcceptLossValue(loss)) === true
 }
 
 /** Marks an incomplete disk as intact with the data that could be loaded, and quarantines its old files. */

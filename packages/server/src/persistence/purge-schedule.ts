@@ -5,8 +5,8 @@ import { findRetainedFiles, historySegmentRetentionHoursJob } from '@tskeeper/hi
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
-import { removeExpiredFolders } from '@tskeeper/storage/directory/quarantine-removal'
-import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { removeExpiredHistoryJob } from '@tskeeper/storage/directory/quarantine-removal'
+import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
@@ -45,7 +45,7 @@ export class PurgeSchedule {
     logger.info(`autopurge.snapRetainCount set to ${config.autopurgeSnapRetainCount}`)
     logger.info(`autopurge.purgeInterval set to ${config.autopurgePurgeIntervalHours}`)
     if (config.autopurgePurgeIntervalHours <= 0) return logger.info('Purge task is not scheduled.')
-    if (mayPurge()) runNow(this.purge())
+    if (mayPurge()) runBlocking(this.purge())
     this.rest()
   }
 
@@ -69,7 +69,7 @@ export class PurgeSchedule {
 
   /** Stops the running purge, so that no file disappears after this call. A removal in progress is completed, blocking. */
   interrupt(): void {
-    if (this.removing !== null) runNow(orNull(io(this.deps.runtime.disk, 'remove', this.removing)))
+    if (this.removing !== null) runBlocking(nullOnError(io(this.deps.runtime.disk, 'remove', this.removing)))
     if (this.job !== null) this.rest(RETRY_MS)
   }
 
@@ -87,7 +87,7 @@ export class PurgeSchedule {
       const spared = config.historyRetainHours > 0 ? yield* findRetainedFiles(retention, surplus) : undefined
       const { failed } = yield* removePurgeableFiles(store, surplus, spared)
       const historyRetainHours = yield* historySegmentRetentionHoursJob(store, config.historyRetainHours)
-      yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
+      yield* removeExpiredHistoryJob({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
       metrics.backgroundTasks.succeeded('purge', logger)
     } catch (error) {

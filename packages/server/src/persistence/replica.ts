@@ -15,7 +15,11 @@ import {
 import type { EventJournal } from '@tskeeper/history/event-journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { archiveContinuationOf, continuationOf, type HistoryContinuation } from '@tskeeper/storage/directory/earlier-history'
+import {
+  findArchiveHistoryContinuation,
+  findHistoryContinuation,
+  type HistoryContinuation,
+} from '@tskeeper/storage/directory/earlier-history'
 import {
   endAwaitingLeader,
   finishHistorySwitch,
@@ -23,17 +27,17 @@ import {
   setHistoryAside,
   switchHistory,
 } from '@tskeeper/storage/directory/history-switch'
-import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-text'
-import { isDamage, type RecoveryResult } from '@tskeeper/storage/directory/recovery'
-import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
+import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-messages'
+import { isFileCorruptionError, type RecoveryResult } from '@tskeeper/storage/directory/recovery'
+import { saveMemorySnapshot } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, stagedName } from '@tskeeper/storage/disk/file-names'
+import { listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, stagedFileName } from '@tskeeper/storage/disk/file-names'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
-import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
+import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
-import { formatSpaceShortage, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
+import { estimateSnapshotBytes, formatSpaceShortage } from '@tskeeper/storage/snapshot/snapshot-space'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
@@ -195,7 +199,7 @@ export class Replica {
     const { database, snapshots } = this
     const write = (directory: string): void =>
       void writeSnapshotNow({ ...snapshots.writerOptions(database, beginBackup(database)), directory })
-    return saveTree(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
+    return saveMemorySnapshot(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
   }
 
   /** Writes the snapshot that replaces corrupt files, blocking. */
@@ -367,7 +371,7 @@ export class Replica {
     const isStored = this.replaced === null || this.replaced.isOfTree === true
     const { config, runtime } = this.deps
     const isSameTree = config.isDigestEnabled && this.treeDigest === database.tree.digest.toBigInt()
-    const find = config.quorum.isArchive ? archiveContinuationOf : continuationOf
+    const find = config.quorum.isArchive ? findArchiveHistoryContinuation : findHistoryContinuation
     this.replace(database, reason, isStored ? find(runtime.disk, this.directories, localZxid, database, isSameTree) : null)
   }
 
@@ -375,7 +379,7 @@ export class Replica {
   storeLeaderSnapshot(done: () => void, failed: () => void): void {
     const { config, runtime, metrics, logger } = this.deps
     const { snapshotDirectory } = this.directories
-    const bytes = snapshotBytesOf(this.database.tree)
+    const bytes = estimateSnapshotBytes(this.database.tree)
     const giveUp = (reason: string): void => {
       const space = formatSpaceShortage(bytes, freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
       const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${space} in ${snapshotDirectory}`
@@ -393,7 +397,7 @@ export class Replica {
 
   /** Completes or undoes a history switch that ran out of disk space, as a start would. Returns false if the files remain in doubt. */
   private repairFiles(cause: DiskError): boolean {
-    if (!isFullDisk(cause) || this.log.failure !== null) return false
+    if (!isDiskFullError(cause) || this.log.failure !== null) return false
     try {
       finishHistorySwitch(this.disk.store)
     } catch (error) {
@@ -438,7 +442,7 @@ export class Replica {
       disk.syncDirectory(snapshotDirectory)
     } else {
       this.log.rollNow()
-      disk.rename(unfinishedPath, `${snapshotDirectory}/${stagedName(name)}`)
+      disk.rename(unfinishedPath, `${snapshotDirectory}/${stagedFileName(name)}`)
       this.disk.forgetFiles()
       const record =
         replaced.isSameHistory === true ? {} : { record: { kind: 'replaced', floor: isEpochStart(zxid) ? 0 : zxid } as const }
@@ -509,7 +513,7 @@ export class Replica {
       return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
     } catch (error) {
       // Corruption is safe to report as a refusal, because `truncateLogs` reads the logs before it changes any file.
-      if (!isDamage(error) || error instanceof DiskError) throw error
+      if (!isFileCorruptionError(error) || error instanceof DiskError) throw error
       deps.logger.warn('The log cannot be truncated', { error })
       return false
     }

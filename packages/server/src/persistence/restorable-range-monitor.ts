@@ -4,7 +4,7 @@
 import type { Database } from '@tskeeper/core'
 import { RestorableRangeSearch } from '@tskeeper/history/restorable-range'
 import { utf8Bytes } from '@tskeeper/protocol/server'
-import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
+import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
@@ -98,7 +98,7 @@ export class RestorableRangeMonitor {
         gaps: displayed,
       }
       if (this.startText !== null && this.startText !== stored)
-        yield* uninterruptible(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))
+        yield* uninterruptible(writeFileAtomicallyJob(runtime.disk, this.startPath, utf8Bytes(this.startText)))
       metrics.backgroundTasks.succeeded('history check', logger)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof StartupError)) throw error

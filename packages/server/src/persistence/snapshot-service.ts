@@ -8,13 +8,13 @@ import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type Sna
 import { messageOf } from '@tskeeper/protocol/basics'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile, type Done } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { parseFileZxid, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
-import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
+import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
-import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
-import { noSpaceError, RESERVED_INODES, requireFreeSpace, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
+import { parseSnapshotCompression } from '@tskeeper/storage/snapshot/snapshot-format'
+import { estimateSnapshotBytes, noSpaceError, RESERVED_INODES, requireFreeSpace } from '@tskeeper/storage/snapshot/snapshot-space'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
@@ -124,7 +124,7 @@ export class SnapshotService {
   /** A lower bound for the size of a snapshot. Compression can shrink it to almost nothing. */
   get bytesMin(): number {
     const { config, database } = this.deps
-    return snapshotFormatOf(config.snapshotCompression) === 'plain' ? snapshotBytesOf(database().tree) : 0
+    return parseSnapshotCompression(config.snapshotCompression) === 'plain' ? estimateSnapshotBytes(database().tree) : 0
   }
 
   /** Returns the options for a snapshot of the database in its current state. */
@@ -139,7 +139,7 @@ export class SnapshotService {
       source,
       queue: this.deps.queue,
       sliceBytes: Scheduler.of(runtime).limits.snapshotSliceBytes,
-      format: snapshotFormatOf(config.snapshotCompression),
+      format: parseSnapshotCompression(config.snapshotCompression),
       isDigestWritten: config.isDigestEnabled,
       isLastZxidWritten: config.serializeLastProcessedZxid,
       clock: runtime.clock,
@@ -218,7 +218,7 @@ export class SnapshotService {
 
   /** Throws a `DiskError` if a snapshot is bound to fail. The log is then not rolled, because creating its next file might fail too. */
   checkDisk(rollsLog: boolean, bytes: number): void {
-    runNow(this.checking(rollsLog, bytes))
+    runBlocking(this.checking(rollsLog, bytes))
   }
 
   private *checking(rollsLog: boolean, bytes: number = this.bytesMin): DiskJob {
@@ -227,7 +227,7 @@ export class SnapshotService {
     try {
       yield* requireFreeSpace(disk, snapshotDirectory, bytes)
     } catch (error) {
-      if (!isFullDisk(error) || !deleteRetainedHistory(this.deps.config, { ...this.deps, disk })) throw error
+      if (!isDiskFullError(error) || !deleteRetainedHistory(this.deps.config, { ...this.deps, disk })) throw error
       return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {

@@ -10,13 +10,13 @@ import {
 } from '@tskeeper/core'
 import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
 import { newClusterId, readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
-import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { DATA_DIRECTORY_EXIT_CODE } from '@tskeeper/storage/directory/data-directories'
 import { recordStandaloneUse } from '@tskeeper/storage/directory/disk-owner'
 import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
-import { formatSavedTreeMessage } from '@tskeeper/storage/directory/swapped-directory'
+import { formatMemorySnapshotMessage } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
+import { estimateSnapshotBytes } from '@tskeeper/storage/snapshot/snapshot-space'
 import { checkSpaceToRestore, RestoreRefusedError } from '../admin/backup-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { loadReplica } from '../persistence/load-replica.ts'
@@ -233,7 +233,7 @@ class StandaloneServer implements RunningServer {
     onInstalled: (restoredAt: number) => void,
   ): Promise<void> {
     const { replica, endpoints, options } = this
-    checkSpaceToRestore(replica.snapshots, snapshotBytesOf(database.tree))
+    checkSpaceToRestore(replica.snapshots, estimateSnapshotBytes(database.tree))
     await this.endServing()
     endpoints.closeConnections()
     if (this.stopping !== null) throw new RestoreRefusedError(503, 'this server is stopping')
@@ -296,14 +296,14 @@ class StandaloneServer implements RunningServer {
       try {
         // A long transaction that was committed before a failure is still being applied.
         if (replica.database.unfinished === null) {
-          const text = `${reason}. ${formatSavedTreeMessage(replica.saveTree(reason), replica.database.lastZxid)}`
-          return this.settleClosed(new StartupError(text, EXIT_DATA_DIRECTORY))
+          const text = `${reason}. ${formatMemorySnapshotMessage(replica.saveTree(reason), replica.database.lastZxid)}`
+          return this.settleClosed(new StartupError(text, DATA_DIRECTORY_EXIT_CODE))
         }
       } catch (failure) {
         if (!(failure instanceof DiskError)) throw failure
         // Use only the error code. The error's path contains a timestamp, so each retry would be logged as a new problem.
         const problem = `The server has stopped serving, because ${reason}. It cannot save its tree in ${replica.directories.dataDir} (${failure.code})`
-        if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
+        if (this.isStopRequested) return this.settleClosed(new StartupError(problem, DATA_DIRECTORY_EXIT_CODE))
         const advice =
           'Its memory may have the only copy, so do not stop it: give it disk space and a dataDir that it can write to'
         this.metrics.backgroundTasks.failed('repair', logger, `${problem}. ${advice}`)

@@ -5,7 +5,7 @@ import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher 
 import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { isHung } from '@tskeeper/storage/disk/free-bytes'
+import { isDiskHung } from '@tskeeper/storage/disk/free-bytes'
 
 import { makeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
@@ -265,7 +265,7 @@ export class LiveServerView implements ServerView, MetricReadings {
     for (const [key, directory] of Object.entries(directories)) {
       const freeBytes = replica.disk.usage[key as 'data' | 'log'].free.refresh()
       // An in-memory disk may report Infinity.
-      if (typeof freeBytes === 'number' && !isHung(runtime.disk, directory))
+      if (typeof freeBytes === 'number' && !isDiskHung(runtime.disk, directory))
         yield [key, Math.min(freeBytes, Number.MAX_SAFE_INTEGER)]
     }
   }

@@ -1,5 +1,5 @@
 import { parseMembershipText } from '@tskeeper/core'
-import { type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { FourLetterWordWhitelist } from '../../src/config/four-letter-word-whitelist.ts'
 import type { EnvironmentView } from '../../src/runtime/node/system-info.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
@@ -78,7 +78,7 @@ export class FakeServerView implements ServerView {
   async awaitLogs(): Promise<void> {}
 
   inspectFiles<T>(job: DiskJob<T>): Promise<T | null> {
-    return Promise.resolve(runNow(job))
+    return Promise.resolve(runBlocking(job))
   }
 
   lastSnapshot(): SnapshotView | null {

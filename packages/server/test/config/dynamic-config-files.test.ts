@@ -1,6 +1,6 @@
 import { type Membership, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
@@ -66,8 +66,8 @@ function membersOf(disk: MemoryDisk): Membership {
 
 test('when an ensemble first forms, the member lines move out of the main file, which is backed up', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.backUpMainFile())
-  runNow(files.activated(makeQuorumVerifier(membersOf(disk))))
+  runBlocking(files.backUpMainFile())
+  runBlocking(files.activated(makeQuorumVerifier(membersOf(disk))))
   expect(textOf(disk, `${PATH}.bak`)).toBe(`${MAIN}${MEMBERS}\n`)
   expect(textOf(disk, `${PATH}.dynamic.0`)).toBe(
     'server.10=c:2888:3888:observer\nserver.1=a:2888:3888:participant\nserver.2=b:2888:3888:participant',
@@ -81,7 +81,7 @@ test('when an ensemble first forms, the member lines move out of the main file, 
 test('the moved member lines read back unchanged', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
   const before = membersOf(disk)
-  runNow(files.activated(makeQuorumVerifier(before)))
+  runBlocking(files.activated(makeQuorumVerifier(before)))
   const after = loadOn(disk)
   expect(after.membership).toEqual(before)
   expect(after.dynamicConfigFile).toBe(`${PATH}.dynamic.0`)
@@ -90,7 +90,7 @@ test('the moved member lines read back unchanged', () => {
 
 test('an active configuration is read at the next start with its version and client port', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.activated(verifier(CHANGED)))
+  runBlocking(files.activated(verifier(CHANGED)))
   expect(textOf(disk, PATH)).not.toContain('clientPort')
   expect(textOf(disk, PATH)?.split('\n').at(-2)).toBe(`dynamicConfigFile=${PATH}.dynamic.100000003`)
   const config = loadOn(disk)
@@ -102,7 +102,7 @@ test('an active configuration is read at the next start with its version and cli
 test('the TLS client port also moves into the member line, with or without a plain port', () => {
   for (const clients of ['0.0.0.0:2181;127.0.0.1:2281', ';127.0.0.1:2281']) {
     const { disk, files } = machine(`${MAIN}ssl.keyStore.location=/keys.pem\nsecureClientPort=2280\n${MEMBERS}\n`)
-    runNow(files.activated(verifier(CHANGED.replace('0.0.0.0:2181', clients))))
+    runBlocking(files.activated(verifier(CHANGED.replace('0.0.0.0:2181', clients))))
     expect(textOf(disk, `${PATH}.dynamic.100000003`)).toContain(`server.1=a:2888:3888:participant;${clients}\n`)
     expect(textOf(disk, PATH)).not.toContain('secureClientPort')
     expect(loadOn(disk)).toMatchObject({ clientPort: 2181, secureClientPort: 2281, secureClientPortAddress: '127.0.0.1' })
@@ -111,34 +111,34 @@ test('the TLS client port also moves into the member line, with or without a pla
 
 test('a server that was removed from the ensemble keeps its client port', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`, 10)
-  runNow(files.activated(verifier(CHANGED)))
+  runBlocking(files.activated(verifier(CHANGED)))
   expect(textOf(disk, PATH)).toContain('clientPort=2181\nclientPortAddress=0.0.0.0\n')
 })
 
 test('edits to the main file since the start are kept', () => {
   const { disk, files } = machine(`${MAIN}dynamicConfigFile=${PATH}.dynamic.0\n`)
   disk.writeFile(PATH, Buffer.from(`snapCount=7\nserverCnxnFactory=x\ndynamicConfigFile=${PATH}.dynamic.0\n`))
-  runNow(files.activated(verifier(CHANGED)))
+  runBlocking(files.activated(verifier(CHANGED)))
   expect(textOf(disk, PATH)).toBe(`snapCount=7\nserverCnxnFactory=x\ndynamicConfigFile=${PATH}.dynamic.100000003\n`)
 })
 
 test('a proposal is read as the last seen configuration at the next start, until it becomes active', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.activated(makeQuorumVerifier(membersOf(disk))))
-  runNow(files.proposed(verifier(CHANGED)))
+  runBlocking(files.activated(makeQuorumVerifier(membersOf(disk))))
+  runBlocking(files.proposed(verifier(CHANGED)))
   expect(textOf(disk, `${PATH}.dynamic.next`)).toBe(CHANGED)
   expect(loadOn(disk).lastSeenMembership?.version).toBe(0x100000003)
   expect(loadOn(disk).membership?.version).toBe(0)
-  runNow(files.activated(verifier(CHANGED)))
+  runBlocking(files.activated(verifier(CHANGED)))
   expect(loadOn(disk).lastSeenMembership).toBeNull()
-  runNow(files.nextDone())
-  runNow(files.nextDone())
+  runBlocking(files.nextDone())
+  runBlocking(files.nextDone())
   expect(textOf(disk, `${PATH}.dynamic.next`)).toBeNull()
 })
 
 test('groups and weights are kept, too', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.activated(verifier('server.1=a:1:2\nserver.2=b:1:2\ngroup.1=1\ngroup.2=2\nweight.2=3\nversion=5')))
+  runBlocking(files.activated(verifier('server.1=a:1:2\nserver.2=b:1:2\ngroup.1=1\ngroup.2=2\nweight.2=3\nversion=5')))
   expect(textOf(disk, `${PATH}.dynamic.5`)).toBe(
     'group.1=1\ngroup.2=2\nserver.1=a:1:2:participant\nserver.2=b:1:2:participant\nweight.1=1\nweight.2=3',
   )
@@ -151,11 +151,11 @@ test('after a power failure at any point, the server has the old or the new memb
     const { disk, files } = machine(`${MAIN}dynamicConfigFile=${PATH}.dynamic.0\n`)
     disk.writeFile(`${PATH}.dynamic.0`, Buffer.from(MEMBERS))
     makeDurable(disk, `${PATH}.dynamic.0`)
-    runNow(files.proposed(verifier(CHANGED)))
+    runBlocking(files.proposed(verifier(CHANGED)))
     disk.failNext({ operation, code: 'EIO', after })
     try {
-      runNow(files.activated(verifier(CHANGED)))
-      runNow(files.nextDone())
+      runBlocking(files.activated(verifier(CHANGED)))
+      runBlocking(files.nextDone())
     } catch {
       // The disk fails, and only durable data survive the crash.
     }
@@ -311,7 +311,7 @@ test('a change that the data directory cannot store either is thrown', () => {
 
 test('a committed list with a port used twice, and a TLS port without keys, only causes warnings', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.activated(verifier(CHANGED.replace('=b:', '=a:').replace('2181', '2181;2281'))))
+  runBlocking(files.activated(verifier(CHANGED.replace('=b:', '=a:').replace('2181', '2181;2281'))))
   const logger = new RecordingLogger()
   expect(loadConfig(PATH, { disk, logger, workingDirectory: '/srv', properties: new Map() }).secureClientPort).toBeNull()
   expect(logger.text('warn')).toMatch(/stays closed.*port 2888 of a is used twice/s)
@@ -327,7 +327,7 @@ test.each([2888, 3888])('a committed client port %i yields to the ports of the m
 
 test('the admin port yields to a committed client port', () => {
   const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  runNow(files.activated(verifier(CHANGED.replace('2181', '8080'))))
+  runBlocking(files.activated(verifier(CHANGED.replace('2181', '8080'))))
   expect(loadOn(disk)).toMatchObject({ clientPort: 8080, admin: { isEnabled: false } })
 })
 
@@ -346,7 +346,7 @@ test('rewriting the main file preserves non-ASCII characters', () => {
   disk.makeDirectory('/réglages')
   disk.writeFile(configPath, Buffer.from(`${MAIN}${more}${MEMBERS}\n`, 'latin1'))
   const logger = new RecordingLogger()
-  runNow(new DynamicConfigFiles({ disk, logger, configPath, serverId: 1 }).activated(verifier(CHANGED)))
+  runBlocking(new DynamicConfigFiles({ disk, logger, configPath, serverId: 1 }).activated(verifier(CHANGED)))
   expect(loadConfig(configPath, { disk, logger, workingDirectory: '/srv', properties: new Map() })).toMatchObject({
     dataLogDir: '/données/voilà',
     consolePassword: 'grün',

@@ -13,9 +13,9 @@ import { answer } from '@tskeeper/history/run-query'
 import { compareMoments } from '@tskeeper/history/tree-difference'
 import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
-import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
+import { encodeHeartbeatFile, HEARTBEAT_FILE_NAME } from '@tskeeper/storage/directory/heartbeat-file'
 import { removeExpiredHistory } from '@tskeeper/storage/directory/quarantine-removal'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
@@ -127,7 +127,10 @@ test.each([
 
 test('changes that the member saw committed stay in its history, even if later changes have overwritten their Stat fields', async () => {
   const disk = memberWith([...OWN, set(EPOCH + 4, '/a', 'proposed')])
-  disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid: EPOCH + 4, timeMs: 0, committedZxid: EPOCH + 3 }))
+  disk.writeFile(
+    `${DIRECTORY}/${HEARTBEAT_FILE_NAME}`,
+    encodeHeartbeatFile({ zxid: EPOCH + 4, timeMs: 0, committedZxid: EPOCH + 3 }),
+  )
   expect(endsOf(await catchUp(disk, [...OWN, set(2 * EPOCH + 1, '/a')]))).toEqual([EPOCH + 3])
 })
 
@@ -220,7 +223,7 @@ test('a node is not reported as never having existed when the log with its creat
 })
 
 function restorableOf(disk: MemoryDisk) {
-  return runNow(new RestorableRangeSearch(sourceOf(disk)).run(true))
+  return runBlocking(new RestorableRangeSearch(sourceOf(disk)).run(true))
 }
 
 const EMPTIED = [create(EPOCH + 1, '/a'), set(EPOCH + 2, '/a'), remove(EPOCH + 3, '/a')]

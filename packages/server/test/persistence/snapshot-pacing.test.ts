@@ -1,4 +1,4 @@
-import { unfinishedName } from '@tskeeper/storage/disk/file-names'
+import { unfinishedFileName } from '@tskeeper/storage/disk/file-names'
 import { expect, test } from 'vitest'
 import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
 import { createRequest, setDataRequest, VirtualServer } from '../requests/virtual-server.ts'
@@ -77,7 +77,7 @@ test('a snapshot that nobody waits for sleeps between its slices', async () => {
   const limits = { ...DEFAULT_SCHEDULER_LIMITS, snapshotSliceBytes: 1 }
   const server = await VirtualServer.start({ snapCount: SNAP_COUNT, forceSync: 'no' }, 0, undefined, undefined, limits)
   const unfinished = (): string[] =>
-    server.disk.list('/data/version-2').filter((name) => name.startsWith(unfinishedName('snapshot')))
+    server.disk.list('/data/version-2').filter((name) => name.startsWith(unfinishedFileName('snapshot')))
   const client = server.connect()
   for (let xid = 1; xid <= SNAP_COUNT; xid++) client.send(createRequest(xid, `/n${xid}`))
   server.settle()

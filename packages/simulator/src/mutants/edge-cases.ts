@@ -3,9 +3,9 @@
 import { Database, makeQuorumVerifier, NodeField } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import {
+  ActiveLogFile,
   ContainerReaper,
   ObserverMasterService,
-  OpenLog,
   ProposingPipeline,
   ReadHandler,
   SessionHandshakeHandler,
@@ -127,10 +127,10 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'durable-write-not-synced',
     'a small batch is written without O_DSYNC, and counts as durable',
-    OpenLog,
+    ActiveLogFile,
     'writeDurably',
     (original) =>
-      function (this: OpenLog, ...args: never[]): unknown {
+      function (this: ActiveLogFile, ...args: never[]): unknown {
         const file = this.opened
         file.writeDurably = (...write) => {
           file.writeLater(...write)

@@ -3,7 +3,7 @@
 
 import type { Database } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import { AuditLog, EnsembleMembership, type ObservedReplica, OpenLog, type StateObserver } from '@tskeeper/server/internals'
+import { ActiveLogFile, AuditLog, EnsembleMembership, type ObservedReplica, type StateObserver } from '@tskeeper/server/internals'
 import { Violation } from '../invariants/violation.ts'
 import type { World } from '../world/world.ts'
 import { patchMethod } from './patch-method.ts'
@@ -54,10 +54,10 @@ export function listenToMemberLists(
     if (lists !== undefined) report((_, server) => onTaken(server, lists))
   }
   const undoLog = patchMethod(
-    OpenLog,
+    ActiveLogFile,
     'sync',
     (original) =>
-      function (this: OpenLog, ...args: never[]): void {
+      function (this: ActiveLogFile, ...args: never[]): void {
         take()
         original.apply(this, args)
       },

@@ -5,7 +5,7 @@ import type { Random } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, runBlocking } from '../disk/disk-job.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 
 export const CLUSTER_ID_FILE = 'historyId'
@@ -19,7 +19,7 @@ export function newClusterId(random: Random): number {
 
 /** Returns 0 if the file is missing or invalid. */
 export function readClusterId(disk: Disk, directory: string): number {
-  return runNow(readClusterIdJob(disk, directory))
+  return runBlocking(readClusterIdJob(disk, directory))
 }
 
 export function* readClusterIdJob(disk: Disk, directory: string): DiskJob<number> {

@@ -2,14 +2,14 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { directoryOf, filesIn, LOG_PREFIX, removeUnfinishedFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
+import { directoryOf, LOG_PREFIX, listRegularFiles, removeUnfinishedFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { readText } from '../disk/text-file.ts'
 
 export const VERSION_DIRECTORY = 'version-2'
 
 /** Exit code when the server cannot start because of its directories. */
-export const EXIT_DATA_DIRECTORY = 3
+export const DATA_DIRECTORY_EXIT_CODE = 3
 
 export interface DataDirectories {
   /** The two paths from the configuration, without a trailing slash. */
@@ -93,13 +93,16 @@ function prepare(options: OpenDirectoriesOptions, directory: string, purpose: st
     if (!options.isAutocreateAllowed) {
       throw new StartupError(
         `the ${purpose} ${directory} does not exist, and zookeeper.datadir.autocreate=false prevents its creation: create it, or set that property to true`,
-        EXIT_DATA_DIRECTORY,
+        DATA_DIRECTORY_EXIT_CODE,
       )
     }
     create(disk, directory, purpose)
   } else if (isWithoutData(disk, directory)) syncParents(disk, directory)
   if (!disk.isWritable(directory)) {
-    throw new StartupError(`the ${purpose} ${directory} is not writable: check its owner and permissions`, EXIT_DATA_DIRECTORY)
+    throw new StartupError(
+      `the ${purpose} ${directory} is not writable: check its owner and permissions`,
+      DATA_DIRECTORY_EXIT_CODE,
+    )
   }
   translate(`the ${purpose} ${directory} cannot be read: it must be a directory`, () => disk.list(directory))
 }
@@ -139,7 +142,7 @@ function translate<T>(message: string, operation: () => T): T {
     return operation()
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    throw new StartupError(`${message} (${error.code})`, EXIT_DATA_DIRECTORY, { cause: error })
+    throw new StartupError(`${message} (${error.code})`, DATA_DIRECTORY_EXIT_CODE, { cause: error })
   }
 }
 
@@ -151,12 +154,12 @@ function refuseMisplaced(
   kind: string,
   rightLocation: string,
 ): void {
-  const name = filesIn(disk, directory).find((candidate) => candidate.startsWith(`${prefix}.`))
+  const name = listRegularFiles(disk, directory).find((candidate) => candidate.startsWith(`${prefix}.`))
   if (name === undefined) return
   throw new StartupError(
     `the ${purpose} ${directory} holds the ${kind} ${name}, which belongs below ${rightLocation}: ` +
       'move the file, or check that dataDir and dataLogDir are not swapped',
-    EXIT_DATA_DIRECTORY,
+    DATA_DIRECTORY_EXIT_CODE,
   )
 }
 

@@ -6,7 +6,7 @@ import { type Clock, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError, type FileLock, type LockAttempt } from '../disk/disk.ts'
 import { directoryOf } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
-import { EXIT_DATA_DIRECTORY, prepareDirectories } from './data-directories.ts'
+import { DATA_DIRECTORY_EXIT_CODE, prepareDirectories } from './data-directories.ts'
 
 /** The lock file in `version-2`. No server or tool, including Apache's, mistakes this name for a log or a snapshot. */
 export const LOCK_NAME = 'tskeeper.lock'
@@ -49,7 +49,7 @@ export function lockDirectories(options: LockDirectoriesOptions): FileLock | nul
     throw new StartupError(
       `another server uses the directory ${directory}: ${attempt.holder}. Two servers on one directory would lose data. ` +
         'Stop that one first, or give this one a dataDir (and dataLogDir) of its own',
-      EXIT_DATA_DIRECTORY,
+      DATA_DIRECTORY_EXIT_CODE,
     )
   }
   if (attempt.doubt !== null) {
@@ -68,7 +68,7 @@ function tryLock(disk: Disk, paths: readonly string[], about: string): LockAttem
     if (!(error instanceof DiskError)) throw error
     throw new StartupError(
       `the lock ${error.path}, which keeps other servers out of the directory, cannot be written: check its owner and permissions (${error.code})`,
-      EXIT_DATA_DIRECTORY,
+      DATA_DIRECTORY_EXIT_CODE,
       { cause: error },
     )
   }

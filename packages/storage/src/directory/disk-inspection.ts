@@ -9,17 +9,17 @@ import {
 } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
-import { runNow } from '../disk/disk-job.ts'
+import { runBlocking } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { firstEntry, orThrow } from '../log/read-log.ts'
+import { readFirstLogEntry, throwIfCorruptLog } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { lastDiskUserOf } from './disk-owner.ts'
 import { diskRecordPaths, readDiskRecord } from './disk-record.ts'
-import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile } from './epoch-files.ts'
+import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, readEpochFileIfIntact } from './epoch-files.ts'
 import { readHeartbeat } from './heartbeat-file.ts'
 import { isAwaitingLeader, listHistoryFiles } from './history-switch.ts'
-import { isDamage, type RecoveryResult } from './recovery.ts'
+import { isFileCorruptionError, type RecoveryResult } from './recovery.ts'
 
 export interface InspectedDisk {
   readonly disk: Disk
@@ -34,19 +34,23 @@ export function loadDiskRecord(inspected: InspectedDisk): DiskIntegrityRecord | 
   const isInitialized = member === null && directories.initializeFiles.some((path) => disk.exists(path))
   if (isInitialized && Object.values(listHistoryFiles(inspected)).every((files) => files.length === 0)) return null
   const copies = diskRecordPaths(directories).flatMap((path) => readDiskRecord(disk, path) ?? [])
-  const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
-  const record = mergeDiskRecordCopies(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
+  const acceptedEpoch = readEpochFileIfIntact(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
+  const record = mergeDiskRecordCopies(copies, {
+    isMember: member !== null,
+    acceptedEpoch,
+    newestLog: firstEntryOfNewestLog(inspected),
+  })
   // Ignore a stale record while awaiting a leader: earlier releases quarantine the data without resetting the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }
 
-export function newestLogOf({ disk, directories }: InspectedDisk): ForeignDiskUseEvidence['newestLog'] {
+export function firstEntryOfNewestLog({ disk, directories }: InspectedDisk): ForeignDiskUseEvidence['newestLog'] {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     try {
-      const first = orThrow(runNow(firstEntry({ disk, path })))
+      const first = throwIfCorruptLog(runBlocking(readFirstLogEntry({ disk, path })))
       if (first !== null) return first
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isFileCorruptionError(error)) throw error
     }
   }
   return null
@@ -61,9 +65,9 @@ export function diskFindingsOf(
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
   const { snapshots, logs } = listHistoryFiles(inspected)
-  const isCommitExpected = newestLogOf(inspected) === null && snapshots.length > 0 && member?.isWithoutLog !== true
+  const isCommitExpected = firstEntryOfNewestLog(inspected) === null && snapshots.length > 0 && member?.isWithoutLog !== true
   const commit = isCommitExpected ? (readHeartbeat({ disk, logDirectory })?.committedZxid ?? 0) : 0
-  const epochIn = (name: string): number => (member === null ? 0 : (peekEpochFile(disk, snapshotDirectory, name) ?? 0))
+  const epochIn = (name: string): number => (member === null ? 0 : (readEpochFileIfIntact(disk, snapshotDirectory, name) ?? 0))
   return {
     lastZxid: recovery.snapshotZxid >= 0 || recovery.replayedCount > 0 ? recovery.lastZxid : null,
     namedZxid: Math.max(logs.at(-1)?.zxid ?? 0, snapshots.findLast(({ zxid }) => !isEpochStart(zxid))?.zxid ?? 0),
@@ -79,7 +83,7 @@ export function diskFindingsOf(
 }
 
 /** The `acceptLoss` value that accepts this data loss. The server then continues in a later epoch, so the value never matches again. */
-export function acceptLossValue({ lastZxid, missingZxid }: DiskDataLoss): string {
+export function formatAcceptLossValue({ lastZxid, missingZxid }: DiskDataLoss): string {
   return `${hexText(lastZxid)}-${hexText(missingZxid)}`
 }
 
@@ -87,8 +91,8 @@ export function acceptLossValue({ lastZxid, missingZxid }: DiskDataLoss): string
  * Tells an operator how to accept the data loss, as a noun phrase. It suggests JVMFLAGS, which works in every container, even with a
  * mounted zoo.cfg. The current value of JVMFLAGS is not printed, because it may hold passwords.
  */
-export function acceptLossInstruction(loss: DiskDataLoss): string {
-  const line = `acceptLoss=${acceptLossValue(loss)}`
+export function formatAcceptLossInstruction(loss: DiskDataLoss): string {
+  const line = `acceptLoss=${formatAcceptLossValue(loss)}`
   return `the line ${line} in zoo.cfg (in a container, add a flag to those that it has: JVMFLAGS="-Dzookeeper.${line} $JVMFLAGS")`
 }
 

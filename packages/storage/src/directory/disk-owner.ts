@@ -6,9 +6,9 @@
 
 import type { LastDiskUser } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
-import { replaceFile, writeFileAtomically } from '../disk/atomic-file.ts'
+import { writeFileAtomically, writeFileAtomicallyJob } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, runBlocking } from '../disk/disk-job.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
 
@@ -32,7 +32,7 @@ export function hasServedStandalone(disk: Disk, snapshotDirectory: string): bool
 }
 
 export function lastDiskUserOf(disk: Disk, snapshotDirectory: string, serverId: number): LastDiskUser {
-  const owner = runNow(ownerOf(disk, snapshotDirectory)) ?? serverId
+  const owner = runBlocking(ownerOf(disk, snapshotDirectory)) ?? serverId
   if (hasServedStandalone(disk, snapshotDirectory)) return 'standalone'
   return owner === serverId ? 'whole' : 'foreign'
 }
@@ -40,17 +40,17 @@ export function lastDiskUserOf(disk: Disk, snapshotDirectory: string, serverId: 
 /** Durably records that the directory belongs to this member and holds the ensemble's data. */
 export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: number): void {
   if (hasServedStandalone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
-  runNow(recordOwner(disk, snapshotDirectory, serverId))
+  runBlocking(recordDiskOwner(disk, snapshotDirectory, serverId))
 }
 
 /** Durably makes the disk count as new, until a leader has synchronised it. */
 export function disownDisk(disk: Disk, snapshotDirectory: string): void {
-  runNow(recordOwner(disk, snapshotDirectory, NO_MEMBER))
+  runBlocking(recordDiskOwner(disk, snapshotDirectory, NO_MEMBER))
 }
 
-export function* recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): DiskJob {
+export function* recordDiskOwner(disk: Disk, snapshotDirectory: string, serverId: number): DiskJob {
   if ((yield* ownerOf(disk, snapshotDirectory)) !== serverId)
-    yield* replaceFile(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
+    yield* writeFileAtomicallyJob(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
 }
 
 function* ownerOf(disk: Disk, snapshotDirectory: string): DiskJob<number | null> {

@@ -10,7 +10,7 @@ import { adler32OfView, ByteReader, ByteWriter } from '@tskeeper/protocol/server
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError, type DiskFile, errorCodeOf } from '../disk/disk.ts'
 import { type DiskJob, io } from '../disk/disk-job.ts'
-import { isFullDisk } from '../disk/full-disk.ts'
+import { isDiskFullError } from '../disk/full-disk.ts'
 import { SECTOR_SIZE } from '../log/torn-tail.ts'
 import type { DataDirectories } from './data-directories.ts'
 
@@ -19,7 +19,7 @@ const MAGIC = 0x54534b52
 const FLAG_SETTLED = 1
 const FLAG_UNLOGGED = 2
 /** The most `logEnds` entries that fit into the sector. */
-export const LOG_ENDS_MAX = 57
+export const RECORDED_LOG_ENDS_MAX = 57
 
 export function diskRecordPaths({ snapshotDirectory, logDirectory }: DataDirectories): string[] {
   return [...new Set([snapshotDirectory, logDirectory])].map((directory) => `${directory}/diskRecord`)
@@ -33,7 +33,7 @@ function recordBytes(record: DiskIntegrityRecord): Uint8Array {
   for (const field of [record.floor, record.logBegunMs, record.acceptedEpoch, record.currentEpoch, record.clusterId])
     out.writeNumber(field)
   // Omit log ends that are not durable yet: a new log can begin before the previous one is synced.
-  const logEnds = record.logEnds.filter((end) => end <= record.floor).slice(-LOG_ENDS_MAX)
+  const logEnds = record.logEnds.filter((end) => end <= record.floor).slice(-RECORDED_LOG_ENDS_MAX)
   out.writeInt(logEnds.length)
   for (const end of logEnds) out.writeNumber(end)
   const bytes = new Uint8Array(SECTOR_SIZE)
@@ -58,7 +58,7 @@ export function readDiskRecord(disk: Disk, path: string): DiskIntegrityRecord | 
     acceptedEpoch: input.readNumber(),
     currentEpoch: input.readNumber(),
     clusterId: input.readNumber(),
-    logEnds: Array.from({ length: Math.min(input.readInt(), LOG_ENDS_MAX) }, () => input.readNumber()),
+    logEnds: Array.from({ length: Math.min(input.readInt(), RECORDED_LOG_ENDS_MAX) }, () => input.readNumber()),
   }
 }
 
@@ -109,7 +109,7 @@ export function writeDiskRecordNow(disk: Disk, path: string, record: DiskIntegri
   try {
     writeFileAtomically(disk, path, bytes)
   } catch (error) {
-    if (!isFullDisk(error) || !disk.exists(path)) throw error
+    if (!isDiskFullError(error) || !disk.exists(path)) throw error
     const file = disk.open(path, 'update')
     try {
       file.write(bytes, 0, bytes.length, 0)

@@ -13,11 +13,11 @@ import { type DiskJob } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { readLogNow } from '../log/read-log.ts'
+import { readLogBlocking } from '../log/read-log.ts'
 import { readClusterId, readClusterIdJob } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat-file.ts'
-import { listQuarantineJob } from './quarantine-folder.ts'
+import { listQuarantineFoldersJob } from './quarantine-folder.ts'
 
 const EARLIER_HISTORY_FILE = 'earlierHistory'
 
@@ -32,7 +32,7 @@ export interface HistoryContinuation {
   readonly historyId: number
 }
 
-export interface EarlierSegment extends HistoryContinuation {
+export interface EarlierHistorySegment extends HistoryContinuation {
   /** The name of the quarantine folder. */
   readonly name: string
   /** The zxid of the snapshot that replaced this segment. */
@@ -41,7 +41,7 @@ export interface EarlierSegment extends HistoryContinuation {
 
 export interface EarlierHistory {
   /** Oldest first. */
-  readonly parts: readonly EarlierSegment[]
+  readonly parts: readonly EarlierHistorySegment[]
   /**
    * All quarantine folders that existed when the file was written. Any other folder comes from an older release that replaced the
    * data without updating the file.
@@ -50,13 +50,13 @@ export interface EarlierHistory {
 }
 
 /** The folders that belong to the current history, oldest first. Some may have been deleted since. */
-export function* readEarlierSegments(disk: Disk, directories: DataDirectories): DiskJob<EarlierSegment[]> {
+export function* readEarlierSegments(disk: Disk, directories: DataDirectories): DiskJob<EarlierHistorySegment[]> {
   const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_HISTORY_FILE}`)
   const earlier = text === null ? null : parse(text)
   if (earlier === null) return []
   const isKnown = (name: string): boolean =>
     earlier.folders.includes(name) || /-(truncated|damaged|swapped|saved)(-\d+)?$/.test(name)
-  if (!(yield* listQuarantineJob(disk, directories)).every(({ name }) => isKnown(name))) return []
+  if (!(yield* listQuarantineFoldersJob(disk, directories)).every(({ name }) => isKnown(name))) return []
   const id = yield* readClusterIdJob(disk, directories.snapshotDirectory)
   return earlier.parts.slice(earlier.parts.findLastIndex(({ historyId }) => historyId !== 0 && historyId !== id) + 1)
 }
@@ -64,7 +64,8 @@ export function* readEarlierSegments(disk: Disk, directories: DataDirectories): 
 function parse(text: string): EarlierHistory | null {
   try {
     const earlier = JSON.parse(text) as EarlierHistory
-    const isSegment = ({ lastZxid, resumedZxid }: EarlierSegment): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
+    const isSegment = ({ lastZxid, resumedZxid }: EarlierHistorySegment): boolean =>
+      [lastZxid, resumedZxid].every(Number.isSafeInteger)
     return Array.isArray(earlier.folders) && earlier.parts.every(isSegment) ? earlier : null
   } catch {
     // A corrupt file only limits how far back queries reach.
@@ -83,7 +84,7 @@ export function writeEarlierHistory(disk: Disk, { snapshotDirectory }: DataDirec
  * Checks whether the local history, which ends at `localZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
  * there is no evidence. The evidence comes from the Stats in the tree, so this also works with Apache's leaders.
  */
-export function continuationOf(
+export function findHistoryContinuation(
   disk: Disk,
   directories: DataDirectories,
   localZxid: number,
@@ -105,10 +106,10 @@ export function continuationOf(
 }
 
 /**
- * Like `continuationOf`, for an archive. An archive has already validated the leader's tree and logs only committed transactions, so all
+ * Like `findHistoryContinuation`, for an archive. An archive has already validated the leader's tree and logs only committed transactions, so all
  * its files stay in the history unless they contradict the tree. `isSameTree` says that the two trees have equal digests.
  */
-export function archiveContinuationOf(
+export function findArchiveHistoryContinuation(
   disk: Disk,
   directories: DataDirectories,
   localZxid: number,
@@ -169,7 +170,7 @@ function isLogged(disk: Disk, directory: string, { zxid, timeMs }: Stamp): boole
     const file = files.findLast((each) => each.zxid <= zxid)
     const next = files.find((each) => each.zxid > zxid)
     if (file === undefined) return null
-    const verdict = readLogNow({ disk, path: file.path }, (reader) => {
+    const verdict = readLogBlocking({ disk, path: file.path }, (reader) => {
       while (reader.next()) if (reader.zxid >= zxid) return reader.zxid === zxid && reader.timeMs === timeMs
       // The log with this zxid may have been lost.
       const isContinued = next !== undefined && isSuccessor(reader.zxid, next.zxid)

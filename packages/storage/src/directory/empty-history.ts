@@ -4,10 +4,10 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import type { StoredFile } from '../disk/file-names.ts'
 import { LOG_HEADER_SIZE } from '../log/log-cursor.ts'
-import { orThrow, readLogNow } from '../log/read-log.ts'
+import { readLogBlocking, throwIfCorruptLog } from '../log/read-log.ts'
 import { SnapshotDecoder } from '../snapshot/snapshot-decoder.ts'
-import { formatOfName } from '../snapshot/snapshot-format.ts'
-import { DISCARDING_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
+import { snapshotFormatOfFileName } from '../snapshot/snapshot-format.ts'
+import { DISCARDING_SNAPSHOT_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
 
 /** `/`, `/zookeeper`, `/zookeeper/config` and `/zookeeper/quota`. */
 const RESERVED_NODE_COUNT = 4
@@ -22,7 +22,7 @@ export function isEmptyHistory(disk: Disk, snapshots: readonly StoredFile[], log
 function isEmptyLog(disk: Disk, { path }: StoredFile): boolean {
   if (disk.size(path) <= LOG_HEADER_SIZE) return true
   try {
-    return orThrow(readLogNow({ disk, path }, (reader) => !reader.next() && reader.ending?.kind === 'clean'))
+    return throwIfCorruptLog(readLogBlocking({ disk, path }, (reader) => !reader.next() && reader.ending?.kind === 'clean'))
   } catch {
     return false
   }
@@ -33,9 +33,9 @@ function isEmptySnapshot(disk: Disk, { name, path, zxid }: StoredFile): boolean 
   if (disk.size(path) === 0) return true
   if (!isEpochStart(zxid) || disk.size(path) > EMPTY_SNAPSHOT_BYTES_MAX) return false
   try {
-    const parser = new SnapshotParser(DISCARDING_TARGET)
+    const parser = new SnapshotParser(DISCARDING_SNAPSHOT_TARGET)
     const bytes = disk.readFile(path)
-    const decoder = new SnapshotDecoder(formatOfName(name), parser)
+    const decoder = new SnapshotDecoder(snapshotFormatOfFileName(name), parser)
     decoder.push(bytes)
     decoder.finish()
     return parser.finish(zxid).nodeCount <= RESERVED_NODE_COUNT

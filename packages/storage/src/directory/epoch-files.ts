@@ -4,7 +4,7 @@
 import { type EpochFileContent, type Epochs, recoverEpochs } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
-import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
+import { TEMPORARY_FILE_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { StartupError } from '../disk/startup-error.ts'
 
@@ -30,7 +30,7 @@ export function readEpochFile(disk: Disk, directory: string, name: string): numb
 }
 
 /** Like `readEpochFile`, but also returns null for a corrupt file. */
-export function peekEpochFile(disk: Disk, directory: string, name: string): number | null {
+export function readEpochFileIfIntact(disk: Disk, directory: string, name: string): number | null {
   try {
     return readEpochFile(disk, directory, name)
   } catch (error) {
@@ -51,7 +51,7 @@ export function repairEpochs(
   onLost: () => void,
 ): string[] {
   const foundIn = (name: string): EpochFileContent =>
-    peekEpochFile(disk, directory, name) ?? (disk.exists(`${directory}/${name}`) ? 'damaged' : 'missing')
+    readEpochFileIfIntact(disk, directory, name) ?? (disk.exists(`${directory}/${name}`) ? 'damaged' : 'missing')
   const verdict = recoverEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []
   if (verdict.areLost) onLost()
@@ -96,7 +96,7 @@ export function syncEpochFiles(disk: Disk, directory: string): void {
  * Raises both files to the epoch of the log after a standalone server used the directory. A standalone server ignores the files,
  * but enters a new epoch when it restores a backup or exhausts the zxid counter.
  */
-export function raiseEpochs(disk: Disk, directory: string, lastZxid: number): void {
+export function raiseEpochsToMatchLog(disk: Disk, directory: string, lastZxid: number): void {
   const epochOfLog = epochOf(lastZxid)
   for (const name of [ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE])
     if ((readEpochFile(disk, directory, name) ?? 0) < epochOfLog) writeEpochFile(disk, directory, name, epochOfLog)
@@ -138,7 +138,7 @@ function loadCurrentEpoch(disk: Disk, directory: string, epochOfLog: number): nu
   const promisedEpoch = readEpochFile(disk, directory, ACCEPTED_EPOCH_FILE) ?? -1
   // Prefer the accepted epoch as evidence, because the temporary file of `currentEpoch` may be incomplete.
   const isPromised = promisedEpoch >= epochOfLog
-  const epoch = isPromised ? epochOfLog : (readEpochFile(disk, directory, CURRENT_EPOCH_FILE + ATOMIC_SUFFIX) ?? -1)
+  const epoch = isPromised ? epochOfLog : (readEpochFile(disk, directory, CURRENT_EPOCH_FILE + TEMPORARY_FILE_SUFFIX) ?? -1)
   if (epoch < epochOfLog) {
     throw new StartupError(
       `${directory}/${CURRENT_EPOCH_FILE} holds ${currentEpoch}, but the log has transactions of epoch ${epochOfLog}: ` +

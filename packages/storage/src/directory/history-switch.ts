@@ -18,8 +18,15 @@ import { type Clock, type Logger } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, runNow } from '../disk/disk-job.ts'
-import { LOG_PREFIX, listStoredFiles, parseFileZxid, removeStagedFiles, SNAPSHOT_PREFIX, stagedName } from '../disk/file-names.ts'
+import { type DiskJob, runBlocking } from '../disk/disk-job.ts'
+import {
+  LOG_PREFIX,
+  listStoredFiles,
+  parseFileZxid,
+  removeStagedFiles,
+  SNAPSHOT_PREFIX,
+  stagedFileName,
+} from '../disk/file-names.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { CLUSTER_ID_FILE } from './cluster-id.ts'
@@ -30,14 +37,14 @@ import { isEmptyHistory } from './empty-history.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import {
   createQuarantineFolder,
+  listQuarantineContents,
   listQuarantineFolders,
   type QuarantineFolder,
-  quarantineContentsOf,
-  quarantineLogDirectory,
+  quarantinedLogsPath,
+  quarantinedSnapshotsPath,
   quarantinePathsOf,
-  quarantineSnapshotDirectory,
 } from './quarantine-folder.ts'
-import { formatQuarantineWarning, formatReadme, type QuarantinedFiles } from './quarantine-text.ts'
+import { formatQuarantineReadme, formatQuarantineWarning, type QuarantinedFiles } from './quarantine-messages.ts'
 
 /** The plan. It exists in the snapshot directory while a change is in progress. */
 const PLAN_FILE = 'history-change'
@@ -95,7 +102,7 @@ export function switchHistory(store: HistoryStore, change: HistorySwitch): void 
   assert(change.successor === undefined || change.isEmptied !== true, 'a history must not be both replaced and emptied')
   const { continuation = null } = change
   // Read the earlier segments before creating the new folder. A folder that is missing from the stored list makes that list invalid.
-  const parts = runNow(readEarlierSegments(disk, directories))
+  const parts = runBlocking(readEarlierSegments(disk, directories))
   // Even an empty tree links the earlier segments to the next one.
   const isLink = continuation !== null && parts.length > 0
   const isEmpty = !isLink && change.cut === undefined && isEmptyHistory(disk, change.snapshots, change.logs)
@@ -162,7 +169,7 @@ export function setHistoryAside(store: HistoryStore, reason: string, lastZxid?: 
  */
 export function finishHistorySwitch(store: HistoryStore): void {
   const { disk, directories, logger } = store
-  const plan = runNow(readPlan(disk, planPath(directories)))
+  const plan = runBlocking(readPlan(disk, planPath(directories)))
   if (plan !== null) {
     executePlan(store, plan)
     const where = plan.folder === null ? '' : `: what it replaced is in ${quarantinePathsOf(directories, plan.folder).snapshots}`
@@ -212,7 +219,7 @@ function movesOf({ snapshots, logs, cut, isEmptied }: HistorySwitch): FileMove[]
   const departures: FileMove[] = []
   for (const { name } of [...snapshots].reverse()) departures.push({ side: 'snapshots', name, as: name })
   for (const { name } of [...logs].reverse()) departures.push({ side: 'logs', name, as: name })
-  if (cut !== undefined) departures.push({ side: 'logs', name: stagedName(cut.rest), as: cut.rest })
+  if (cut !== undefined) departures.push({ side: 'logs', name: stagedFileName(cut.rest), as: cut.rest })
   // Keep `acceptedEpoch`: even without data, the server must not follow a leader of an earlier epoch.
   if (isEmptied === true) for (const name of IDENTITY_FILES) departures.push({ side: 'snapshots', name, as: name })
   return departures
@@ -222,7 +229,7 @@ function makeFolder(store: HistoryStore, change: HistorySwitch): QuarantineFolde
   const { disk, directories, clock } = store
   const atMs = clock.nowMs()
   const folder = createQuarantineFolder(disk, directories, atMs, change.reason.word, (paths) =>
-    formatReadme({ change, atMs, ...paths }),
+    formatQuarantineReadme({ change, atMs, ...paths }),
   )
   copyIdentity(store, folder)
   return folder
@@ -230,7 +237,7 @@ function makeFolder(store: HistoryStore, change: HistorySwitch): QuarantineFolde
 
 /** Copies the epoch files and the cluster ID, which a member needs to start from the folder. */
 function copyIdentity({ disk, directories }: HistoryStore, folder: QuarantineFolder): void {
-  const target = quarantineSnapshotDirectory(directories, folder)
+  const target = quarantinedSnapshotsPath(directories, folder)
   for (const name of [ACCEPTED_EPOCH_FILE, ...IDENTITY_FILES]) {
     const path = `${directories.snapshotDirectory}/${name}`
     if (disk.exists(path)) writeFileAtomically(disk, `${target}/${name}`, disk.readFile(path), { like: path })
@@ -245,9 +252,9 @@ function executePlan(store: HistoryStore, plan: Plan): void {
   if (successor !== null) {
     if (folder !== null) {
       for (const move of plan.departures) if (hasSuccessorName(move)) moveToQuarantine(store, folder, move)
-      disk.syncDirectory(quarantineSnapshotDirectory(directories, folder))
+      disk.syncDirectory(quarantinedSnapshotsPath(directories, folder))
     }
-    const staged = `${snapshotDirectory}/${stagedName(successor)}`
+    const staged = `${snapshotDirectory}/${stagedFileName(successor)}`
     const path = `${snapshotDirectory}/${successor}`
     assert(disk.exists(staged) || disk.exists(path), 'a new snapshot must exist before it replaces the old files')
     if (disk.exists(staged)) disk.rename(staged, path)
@@ -282,7 +289,7 @@ function moveToQuarantine(
     disk.remove(path)
     return
   }
-  const target = `${side === 'logs' ? quarantineLogDirectory(directories, folder) : quarantineSnapshotDirectory(directories, folder)}/${as}`
+  const target = `${side === 'logs' ? quarantinedLogsPath(directories, folder) : quarantinedSnapshotsPath(directories, folder)}/${as}`
   // Identity files were copied into the folder earlier, so the target always exists.
   if (IDENTITY_FILES.includes(name) || !disk.exists(target)) disk.rename(path, target)
 }
@@ -298,7 +305,7 @@ function cutLog(disk: Disk, path: string, length: number): void {
 }
 
 function syncFolder({ disk, directories }: HistoryStore, folder: QuarantineFolder): void {
-  for (const path of new Set([quarantineSnapshotDirectory(directories, folder), quarantineLogDirectory(directories, folder)]))
+  for (const path of new Set([quarantinedSnapshotsPath(directories, folder), quarantinedLogsPath(directories, folder)]))
     disk.syncDirectory(path)
 }
 
@@ -325,7 +332,7 @@ function* readPlan(disk: Disk, path: string): DiskJob<Plan | null> {
 export function removeEmptyQuarantineFolders({ disk, directories }: HistoryStore): void {
   for (const history of listQuarantineFolders(disk, directories)) {
     if (history.hasData) continue
-    const { files, directories: emptied } = runNow(quarantineContentsOf(disk, history))
+    const { files, directories: emptied } = runBlocking(listQuarantineContents(disk, history))
     for (const path of [...files, ...emptied]) disk.remove(path)
   }
 }

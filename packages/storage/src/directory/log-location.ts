@@ -11,7 +11,7 @@ import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '.
 import { StartupError } from '../disk/startup-error.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
-import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
+import { DATA_DIRECTORY_EXIT_CODE } from './data-directories.ts'
 import { diskRecordPaths } from './disk-record.ts'
 import type { HistoryStore } from './history-switch.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
@@ -31,7 +31,7 @@ export interface LogLocationOptions extends Pick<HistoryStore, 'disk' | 'directo
   readonly isDistributed: boolean
 }
 
-export interface LogLocation {
+export interface LogLocationCheck {
   /** Why the log directory may lack the logs of the last run, or null. */
   readonly doubt: string | null
   /** Records that the two directories belong together, which resolves `doubt`. */
@@ -39,7 +39,7 @@ export interface LogLocation {
 }
 
 /** Throws a `StartupError` if the configuration misses a directory that has the data. Changes nothing. */
-export function checkLogLocation(options: LogLocationOptions): LogLocation {
+export function checkLogLocation(options: LogLocationOptions): LogLocationCheck {
   const { disk, directories } = options
   const { snapshotDirectory, logDirectory } = directories
   const isApart = logDirectory !== snapshotDirectory
@@ -80,7 +80,7 @@ function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): v
 }
 
 /** The directories that the two pointer files name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
-export function recordedDirectories(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
+export function readDirectoryPointers(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
   const logs = readPointerFile(disk, `${snapshotDirectory}/${LOGS_POINTER_FILE}`)
   const data = logs && readPointerFile(disk, `${logs.directory}/${DATA_POINTER_FILE}`)
   return logs !== null && data?.id === logs.id ? { snapshots: data.directory, logs: logs.directory } : null
@@ -99,7 +99,7 @@ function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Poin
   throw new StartupError(
     `the transaction logs of ${snapshotDirectory} are in ${former.directory}, and this configuration looks for them in ${logDirectory}: ` +
       `clients would find old data. Set dataLogDir=${formerDataLogDir}. Or, to have them in ${dataLogDir} from now on, move all files log.* from ${former.directory} to ${logDirectory}`,
-    EXIT_DATA_DIRECTORY,
+    DATA_DIRECTORY_EXIT_CODE,
   )
 }
 
@@ -130,7 +130,7 @@ function refuseForeignLogs({ disk, directories }: LogLocationOptions, data: Poin
   throw new StartupError(
     `the transaction logs in ${logDirectory} belong to the snapshots in ${data.directory}, and this configuration looks for those in ${snapshotDirectory}, where there are none: ` +
       `set dataDir=${data.directory.replace(/\/version-2$/, '')}, or move the files of that directory, or give this server a dataLogDir of its own`,
-    EXIT_DATA_DIRECTORY,
+    DATA_DIRECTORY_EXIT_CODE,
   )
 }
 

@@ -9,11 +9,11 @@ import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, Op, readTransaction } from '@tskeeper/protocol/server'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { LogCursor } from '../log/log-cursor.ts'
-import { orThrow, readLogNow } from '../log/read-log.ts'
+import { readLogBlocking, throwIfCorruptLog } from '../log/read-log.ts'
 import { type HistoryStore, switchHistory } from './history-switch.ts'
-import { isDamage } from './recovery.ts'
+import { isFileCorruptionError } from './recovery.ts'
 
-export interface OlderLogsOptions extends HistoryStore {
+export interface LogsBehindSnapshotOptions extends HistoryStore {
   readonly entryLengthMax: number
 }
 
@@ -21,7 +21,7 @@ export interface OlderLogsOptions extends HistoryStore {
  * Call this after loading the snapshot of `snapshotZxid` with nothing to replay. If the logs end at the snapshot's state, it sets
  * `lastTransactionZxid` from them. If they certainly do not, it quarantines them.
  */
-export function joinOlderLogs(options: OlderLogsOptions, database: Database, snapshotZxid: number): void {
+export function reconcileLogsBehindSnapshot(options: LogsBehindSnapshotOptions, database: Database, snapshotZxid: number): void {
   const { disk, directories } = options
   const snapshots = listStoredFiles(disk, directories.snapshotDirectory, SNAPSHOT_PREFIX)
   const newest = snapshots.pop()
@@ -57,15 +57,15 @@ function followsOn(database: Database, snapshotZxid: number, last: LastEntry): b
   return last.treeDigest === database.tree.digest.toBigInt()
 }
 
-function lastEntry({ disk, directories, entryLengthMax }: OlderLogsOptions): LastEntry | null {
+function lastEntry({ disk, directories, entryLengthMax }: LogsBehindSnapshotOptions): LastEntry | null {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     if (disk.size(path) === 0) continue
     try {
-      const last = orThrow(readLogNow({ disk, path, entryLengthMax }, readToEnd))
+      const last = throwIfCorruptLog(readLogBlocking({ disk, path, entryLengthMax }, readToEnd))
       if (last !== null) return last
     } catch (error) {
       // Ignore corruption, because startup does not need this log.
-      if (isDamage(error)) return null
+      if (isFileCorruptionError(error)) return null
       throw error
     }
   }

@@ -4,7 +4,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
-import { type DataDirectories, EXIT_DATA_DIRECTORY, locateDirectories } from './data-directories.ts'
+import { DATA_DIRECTORY_EXIT_CODE, type DataDirectories, locateDirectories } from './data-directories.ts'
 
 /** The values of `dataDir` in sample configurations and distribution packages. */
 const DEFAULT_LOCATIONS = ['/var/lib/zookeeper', '/tmp/zookeeper']
@@ -23,7 +23,7 @@ export function checkForMisplacedData({ disk, directories, logger }: MisplacedDa
     const right = dataDir.slice(0, -'/version-2'.length)
     throw new StartupError(
       `dataDir=${dataDir} holds the data itself, but the server looks in ${snapshotDirectory}: set dataDir=${right}`,
-      EXIT_DATA_DIRECTORY,
+      DATA_DIRECTORY_EXIT_CODE,
     )
   }
   for (const location of DEFAULT_LOCATIONS) {

@@ -5,7 +5,7 @@
 // files that are put back must stop nothing.
 
 import { type Disk, DiskError, type Pin } from '../disk/disk.ts'
-import { type DiskJob, io, runLater } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNonBlocking } from '../disk/disk-job.ts'
 import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { DataDirectories } from './data-directories.ts'
 
@@ -64,7 +64,7 @@ export class PinnedFiles {
     const pin = this.files.get(path)
     if (pin === undefined) return
     this.files.set(path, UNPINNED)
-    runLater(io(pin, 'release'), () => {})
+    runNonBlocking(io(pin, 'release'), () => {})
   }
 
   forget(path: string): void {

@@ -2,8 +2,8 @@
 
 import { assert, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { filesWithPrefix, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
+import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
+import { LOG_PREFIX, listFilesWithPrefixJob, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
 
 /** The minimum number of snapshots to keep. */
@@ -48,12 +48,12 @@ export interface PurgeResult {
  * no zxid. Removes nothing if there is no plausible snapshot.
  */
 export function purge(options: PurgeOptions): PurgeResult {
-  const found = runNow(findPurgeableFiles(options))
-  return runNow(removePurgeableFiles(options, found, options.spare?.(found)))
+  const found = runBlocking(findPurgeableFiles(options))
+  return runBlocking(removePurgeableFiles(options, found, options.spare?.(found)))
 }
 
 export function* findPurgeableFiles({ disk, snapshotDirectory, logDirectory, retainCount }: PurgeOptions): DiskJob<SurplusFiles> {
-  const snapshots = yield* filesWithPrefix(disk, snapshotDirectory, SNAPSHOT_PREFIX)
+  const snapshots = yield* listFilesWithPrefixJob(disk, snapshotDirectory, SNAPSHOT_PREFIX)
   const retained: StoredFile[] = []
   for (const file of snapshots.toReversed()) {
     if (retained.length >= Math.max(retainCount, RETAINED_SNAPSHOTS_MIN)) break
@@ -61,7 +61,7 @@ export function* findPurgeableFiles({ disk, snapshotDirectory, logDirectory, ret
   }
   const oldest = retained.at(-1)
   if (oldest === undefined) return { snapshots: [], logs: [], nextLog: null }
-  const logs = yield* filesWithPrefix(disk, logDirectory, LOG_PREFIX)
+  const logs = yield* listFilesWithPrefixJob(disk, logDirectory, LOG_PREFIX)
   const lastLogNeeded = Math.max(-1, ...logs.filter((file) => file.zxid <= oldest.zxid).map((file) => file.zxid))
   const neededLogs = logs.filter((file) => file.zxid >= 0 && file.zxid >= lastLogNeeded)
   return {

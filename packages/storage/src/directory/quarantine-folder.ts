@@ -9,8 +9,8 @@
 
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { directoryOf, stagedName } from '../disk/file-names.ts'
+import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
+import { directoryOf, stagedFileName } from '../disk/file-names.ts'
 import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
 /** The parent directory of all quarantine folders. */
@@ -43,11 +43,11 @@ export interface QuarantinedHistory {
 }
 
 /** The directory for the folder's snapshots. */
-export function quarantineSnapshotDirectory(directories: DataDirectories, folder: QuarantineFolder): string {
+export function quarantinedSnapshotsPath(directories: DataDirectories, folder: QuarantineFolder): string {
   return `${rootOf(directories.dataDir, folder.snapshots)}/${folder.name}/${VERSION_DIRECTORY}`
 }
 
-export function quarantineLogDirectory(directories: DataDirectories, folder: QuarantineFolder): string {
+export function quarantinedLogsPath(directories: DataDirectories, folder: QuarantineFolder): string {
   return `${rootOf(directories.dataLogDir, folder.logs)}/${folder.name}/${VERSION_DIRECTORY}`
 }
 
@@ -57,8 +57,8 @@ export function quarantinePathsOf(
   folder: QuarantineFolder,
 ): { readonly snapshots: string; readonly logs: string } {
   return {
-    snapshots: directoryOf(quarantineSnapshotDirectory(directories, folder)),
-    logs: directoryOf(quarantineLogDirectory(directories, folder)),
+    snapshots: directoryOf(quarantinedSnapshotsPath(directories, folder)),
+    logs: directoryOf(quarantinedLogsPath(directories, folder)),
   }
 }
 
@@ -67,18 +67,18 @@ function rootOf(base: string, position: Position): string {
 }
 
 /**
- * Durably creates a folder that contains only its README.txt. `word` is the suffix of its name; `formatReadme` returns the README's
+ * Durably creates a folder that contains only its README.txt. `suffix` is the suffix of its name; `formatReadme` returns the README's
  * text.
  */
 export function createQuarantineFolder(
   disk: Disk,
   directories: DataDirectories,
   nowMs: number,
-  word: string,
+  suffix: string,
   formatReadme: (paths: { readonly snapshots: string; readonly logs: string }) => string,
 ): QuarantineFolder {
   const { dataDir, dataLogDir } = directories
-  const name = newQuarantineFolderName(disk, directories, nowMs, word)
+  const name = newQuarantineFolderName(disk, directories, nowMs, suffix)
   const snapshots = makePart(disk, dataDir, name)
   const logs = dataLogDir === dataDir ? snapshots : makePart(disk, dataLogDir, name)
   const folder = { name, snapshots, logs }
@@ -97,8 +97,8 @@ export function createQuarantineFolder(
   return folder
 }
 
-export function newQuarantineFolderName(disk: Disk, directories: DataDirectories, nowMs: number, word: string): string {
-  const wanted = `${stampOf(nowMs)}-${word}`
+export function newQuarantineFolderName(disk: Disk, directories: DataDirectories, nowMs: number, suffix: string): string {
+  const wanted = `${stampOf(nowMs)}-${suffix}`
   const taken = new Set(listQuarantineFolders(disk, directories).map(({ name }) => name))
   let name = wanted
   for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`
@@ -123,7 +123,7 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
   // Copy the directory's permissions, which may be all that protects the files.
   disk.makeDirectory(version, `${base}/${VERSION_DIRECTORY}`)
   for (const path of [directoryOf(root), root, `${root}/${name}`]) disk.syncDirectory(path)
-  const probe = `${base}/${VERSION_DIRECTORY}/${stagedName('probe')}`
+  const probe = `${base}/${VERSION_DIRECTORY}/${stagedFileName('probe')}`
   disk.open(probe, 'create').close()
   disk.syncDirectory(directoryOf(probe))
   try {
@@ -139,10 +139,10 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
 
 /** Lists all quarantine folders, oldest first. */
 export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantinedHistory[] {
-  return runNow(listQuarantineJob(disk, directories))
+  return runBlocking(listQuarantineFoldersJob(disk, directories))
 }
 
-export function* listQuarantineJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
+export function* listQuarantineFoldersJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
   const withData = new Set<string>()
   const found = new Map<string, string[]>()
   for (const base of new Set([dataDir, dataLogDir])) {
@@ -179,11 +179,11 @@ function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
 
 /** Like `listQuarantineFolders`, without the folders that hold no data. */
 export function* listQuarantinedHistories(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
-  return (yield* listQuarantineJob(disk, directories)).filter(({ hasData }) => hasData)
+  return (yield* listQuarantineFoldersJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 
 /** Lists the files and directories of a folder. Removing the files and then the directories, in order, deletes the folder. */
-export function* quarantineContentsOf(
+export function* listQuarantineContents(
   disk: Disk,
   { paths }: QuarantinedHistory,
 ): DiskJob<{ readonly files: string[]; readonly directories: string[] }> {

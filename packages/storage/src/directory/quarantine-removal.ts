@@ -2,14 +2,14 @@
 // matters more. Folders with an operator's files or with the only copy of a tree are never deleted early.
 
 import { DiskError } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
 import { uninterruptible } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierSegments } from './earlier-history.ts'
 import { type HistoryStore, pendingQuarantineFolder } from './history-switch.ts'
 import type { PurgeResult } from './purge.ts'
-import { listQuarantinedHistories, type QuarantinedHistory, quarantineContentsOf } from './quarantine-folder.ts'
-import { SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from './quarantine-text.ts'
+import { listQuarantineContents, listQuarantinedHistories, type QuarantinedHistory } from './quarantine-folder.ts'
+import { MEMORY_SNAPSHOT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX } from './quarantine-messages.ts'
 
 /** The default retention period. */
 export const SET_ASIDE_RETAIN_DAYS = 30
@@ -27,10 +27,10 @@ export interface ExpiryOptions extends HistoryStore {
 
 /** Removes the folders that are older than `retainDays`. */
 export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
-  return runNow(removeExpiredFolders(options))
+  return runBlocking(removeExpiredHistoryJob(options))
 }
 
-export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResult> {
+export function* removeExpiredHistoryJob(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
   const earlier = new Set((yield* uninterruptible(readEarlierSegments(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
@@ -38,7 +38,7 @@ export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResu
   for (const history of yield* uninterruptible(removable(options))) {
     const days = Math.max(retainDays, earlier.has(history.name) ? historyRetainHours / 24 : 0)
     if (clock.nowMs() - history.createdMs < days * DAY_MS) continue
-    const { files, directories: emptied } = yield* uninterruptible(quarantineContentsOf(disk, history))
+    const { files, directories: emptied } = yield* uninterruptible(listQuarantineContents(disk, history))
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)
@@ -63,10 +63,10 @@ export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResu
  * Frees space in `base` (`dataDir` or `dataLogDir`) by removing the oldest folder with data there. Returns false if none was
  * removed.
  */
-export function freeSpace(store: HistoryStore, base: string): boolean {
+export function removeOldestQuarantineFolder(store: HistoryStore, base: string): boolean {
   const { disk, logger } = store
   for (const history of expendable(store)) {
-    const { files, directories } = runNow(quarantineContentsOf(disk, history))
+    const { files, directories } = runBlocking(listQuarantineContents(disk, history))
     const freedBytes = files.filter((path) => path.startsWith(`${base}/`)).reduce((sum, path) => sum + disk.size(path), 0)
     if (freedBytes === 0) continue
     logger.warn(
@@ -84,18 +84,18 @@ export function freeSpace(store: HistoryStore, base: string): boolean {
   return false
 }
 
-/** The most bytes that `freeSpace` can free. */
-export function removableBytes(store: HistoryStore, base: string): number {
+/** The most bytes that `removeOldestQuarantineFolder` can free. */
+export function removableQuarantineBytes(store: HistoryStore, base: string): number {
   const { disk } = store
   return expendable(store)
-    .flatMap((history) => runNow(quarantineContentsOf(disk, history)).files)
+    .flatMap((history) => runBlocking(listQuarantineContents(disk, history)).files)
     .filter((path) => path.startsWith(`${base}/`))
     .reduce((sum, path) => sum + allocatedBytesOf(disk, path), 0)
 }
 
 function expendable(store: HistoryStore): QuarantinedHistory[] {
-  return runNow(removable(store)).filter(
-    ({ name }) => ![SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX].some((word) => name.includes(`-${word}`)),
+  return runBlocking(removable(store)).filter(
+    ({ name }) => ![MEMORY_SNAPSHOT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX].some((word) => name.includes(`-${word}`)),
   )
 }
 

@@ -8,7 +8,7 @@ import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { EpochGaps } from '../log/epoch-gaps.ts'
+import { EpochGapDetector } from '../log/epoch-gaps.ts'
 import { readTxnLogs, selectLogFiles } from '../log/txn-log-reader.ts'
 import { CorruptSnapshotError } from '../snapshot/corrupt-snapshot-error.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
@@ -77,22 +77,22 @@ export interface RecoveryResult<T> {
   readonly epochEnds: readonly number[]
 }
 
-/** Like `salvage`, but throws `CorruptLogError` or another error if data is missing or corrupt. */
+/** Like `recoverUpToCorruption`, but throws `CorruptLogError` or another error if data is missing or corrupt. */
 export async function recover<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
-  const recovery = await salvage(options)
+  const recovery = await recoverUpToCorruption(options)
   if (recovery.corruption !== null) throw recovery.corruption
   return recovery
 }
 
 /** Loads the newest valid snapshot, and replays the logs up to the first corruption or gap. */
-export async function salvage<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
+export async function recoverUpToCorruption<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
   const { disk, directories, clock, logger } = options
   const beganMs = clock.monotonicMs()
   const failures: Failure[] = []
   for (const file of listStoredFiles(disk, directories.snapshotDirectory, SNAPSHOT_PREFIX).reverse()) {
     if (failures.length === CANDIDATES_MAX) break
     const loaded = await load(options, file).catch((error: unknown) => {
-      if (!isDamage(error)) throw error
+      if (!isFileCorruptionError(error)) throw error
       failures.push({ file, error })
       logger.error(`Skipped a snapshot that cannot be used: ${error.message}`, { error })
       return null
@@ -103,7 +103,7 @@ export async function salvage<T>(options: RecoveryOptions<T>): Promise<RecoveryR
 }
 
 /** Whether the error shows that a file has lost its content. An intact entry that cannot be decoded comes from a newer release. */
-export function isDamage(error: unknown): error is Error {
+export function isFileCorruptionError(error: unknown): error is Error {
   if (error instanceof CorruptLogError) return !(error.cause instanceof DecodeError)
   return error instanceof CorruptSnapshotError || (error instanceof DiskError && error.isDamage)
 }
@@ -247,7 +247,7 @@ function replayLogs<T>(
         afterZxid,
         entryLengthMax,
         isStartTrusted,
-        epochGaps: new EpochGaps(disk, directories.snapshotDirectory, [...(record?.logEnds ?? []), floor]),
+        epochGaps: new EpochGapDetector(disk, directories.snapshotDirectory, [...(record?.logEnds ?? []), floor]),
         floor,
         onFile: (path, last) => files.push({ path, lastZxid: last }),
       },
@@ -260,7 +260,7 @@ function replayLogs<T>(
       },
     )
   } catch (error) {
-    if (!isDamage(error)) throw error
+    if (!isFileCorruptionError(error)) throw error
     corruption = error
   }
   // Sync outside the `try`: a failed sync is no sign of corruption, and must abort startup.

@@ -3,12 +3,12 @@
 import { assert } from '@tskeeper/core'
 import { hexText, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
-import { runNow } from '../disk/disk-job.ts'
-import { LOG_PREFIX, listStoredFiles, logName, SNAPSHOT_PREFIX, type StoredFile, stagedName } from '../disk/file-names.ts'
+import { runBlocking } from '../disk/disk-job.ts'
+import { LOG_PREFIX, listStoredFiles, logName, SNAPSHOT_PREFIX, type StoredFile, stagedFileName } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { EpochGaps } from '../log/epoch-gaps.ts'
+import { EpochGapDetector } from '../log/epoch-gaps.ts'
 import { LOG_HEADER_SIZE, type LogCursor } from '../log/log-cursor.ts'
-import { orThrow, readLogNow } from '../log/read-log.ts'
+import { readLogBlocking, throwIfCorruptLog } from '../log/read-log.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
 import { snapshotEndZxidOf } from '../snapshot/snapshot-tail.ts'
@@ -80,7 +80,7 @@ function overrunningSnapshots(
   const overrunning: StoredFile[] = []
   let base: StoredFile | null = null
   for (const file of snapshots.toReversed()) {
-    const end = runNow(snapshotEndZxidOf(disk, file))
+    const end = runBlocking(snapshotEndZxidOf(disk, file))
     if (end === null) {
       // A server writes one snapshot at a time, so this one had ended when a later one began.
       const isBounded = appliedZxid <= zxid || (base !== null && file.zxid < base.zxid)
@@ -108,23 +108,23 @@ function areLogsIntact(
   givenUp: StoredFile,
 ): boolean {
   if (baseZxid >= zxid) return true
-  const gaps = new EpochGaps(disk, directories.snapshotDirectory, logEnds)
+  const gaps = new EpochGapDetector(disk, directories.snapshotDirectory, logEnds)
   let previous = baseZxid
   for (const { path } of selectLogFiles(logs, baseZxid + 1)) {
-    const verdict = readLogNow({ disk, path, entryLengthMax }, (reader) => {
+    const verdict = readLogBlocking({ disk, path, entryLengthMax }, (reader) => {
       while (reader.next()) {
         const { zxid: next, offset } = reader
         if (next <= previous) continue
-        if (!isSuccessor(previous, next) || !runNow(gaps.areJoined(previous, next, offset === LOG_HEADER_SIZE))) return false
+        if (!isSuccessor(previous, next) || !runBlocking(gaps.areJoined(previous, next, offset === LOG_HEADER_SIZE))) return false
         if (next >= zxid) return true
         previous = next
       }
       return null
     })
-    if (verdict !== null) return orThrow(verdict)
+    if (verdict !== null) return throwIfCorruptLog(verdict)
   }
   // The start of an epoch is in no log.
-  return isEpochStart(zxid) && runNow(gaps.areJoined(previous, givenUp.zxid + 1, true))
+  return isEpochStart(zxid) && runBlocking(gaps.areJoined(previous, givenUp.zxid + 1, true))
 }
 
 /** The byte range of a log's entries after some zxid, and the zxid of the first of them. */
@@ -140,7 +140,7 @@ function splitLog(
   log: StoredFile,
   zxid: number,
 ): { readonly retainedZxid: number; readonly end: LogEnd | null } {
-  const split = readLogNow({ disk, path: log.path, entryLengthMax }, (reader) => {
+  const split = readLogBlocking({ disk, path: log.path, entryLengthMax }, (reader) => {
     let retainedZxid = 0
     while (reader.next()) {
       const { offset: from, zxid: firstZxid } = reader
@@ -149,7 +149,7 @@ function splitLog(
     }
     return { retainedZxid, end: null }
   })
-  return orThrow(split)
+  return throwIfCorruptLog(split)
 }
 
 /** The offset after the last complete entry. For a corrupt log, the file size, so that no data is dropped. */
@@ -171,7 +171,7 @@ function stageRest({ disk, directories }: TruncateOptions, log: StoredFile, end:
   const name = logName(end.firstZxid)
   const source = disk.open(log.path, 'read')
   try {
-    const target = disk.open(`${directories.logDirectory}/${stagedName(name)}`, 'create', { like: log.path })
+    const target = disk.open(`${directories.logDirectory}/${stagedFileName(name)}`, 'create', { like: log.path })
     try {
       copy(source, 0, LOG_HEADER_SIZE, target, 0)
       copy(source, end.from, end.to, target, LOG_HEADER_SIZE)
@@ -212,10 +212,10 @@ export function lastLoggedZxid(disk: Disk, logDirectory: string, entryLengthMax:
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) return -1
   if (disk.size(newest.path) === 0) return newest.zxid
-  const last = readLogNow({ disk, path: newest.path, entryLengthMax }, (reader) => {
+  const last = readLogBlocking({ disk, path: newest.path, entryLengthMax }, (reader) => {
     let zxid = newest.zxid
     while (reader.next()) zxid = Math.max(zxid, reader.zxid)
     return zxid
   })
-  return orThrow(last)
+  return throwIfCorruptLog(last)
 }

@@ -1,36 +1,41 @@
 import type { Disk, DiskFile, FileAccess } from './disk.ts'
-import { concurrently, type DiskJob, io, orNull, runLater, runNow } from './disk-job.ts'
+import { concurrently, type DiskJob, io, nullOnError, runBlocking, runNonBlocking } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The suffix of the temporary file. */
-export const ATOMIC_SUFFIX = '.tmp'
+export const TEMPORARY_FILE_SUFFIX = '.tmp'
 
 /**
  * Replaces a small file atomically: a crash leaves either the old or the new content. The new content is durable on return. On
  * failure the old content remains and the temporary file is removed. By default the file keeps its owner, group and mode.
  */
 export function writeFileAtomically(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): void {
-  runNow(replaceFile(disk, path, bytes, access))
+  runBlocking(writeFileAtomicallyJob(disk, path, bytes, access))
 }
 
-export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): DiskJob {
-  const temporaryPath = path + ATOMIC_SUFFIX
+export function* writeFileAtomicallyJob(
+  disk: Disk,
+  path: string,
+  bytes: Uint8Array,
+  access: FileAccess = { like: path },
+): DiskJob {
+  const temporaryPath = path + TEMPORARY_FILE_SUFFIX
   try {
-    yield* writeAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
+    yield* writeSyncAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
     yield* io(disk, 'rename', temporaryPath, path)
   } catch (error) {
     // Ignore a failed cleanup, because the next attempt overwrites a leftover file.
-    yield* orNull(io(disk, 'remove', temporaryPath))
+    yield* nullOnError(io(disk, 'remove', temporaryPath))
     throw error
   }
   yield* io(disk, 'syncDirectory', directoryOf(path))
 }
 
 /**
- * Like `replaceFile` for at most one sector, which disks write atomically. If the length is unchanged, the file is overwritten in place,
+ * Like `writeFileAtomicallyJob` for at most one sector, which disks write atomically. If the length is unchanged, the file is overwritten in place,
  * with one sync instead of two. Hard-linked files are replaced instead, to protect backups.
  */
-export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
+export function* writeSingleSectorFile(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
   // Run these calls concurrently: a failover waits for four such writes in a row, and each step costs a turn of a busy event loop.
   const [linkCount, size, file] = yield* concurrently(
     io(disk, 'linkCount', path),
@@ -38,26 +43,26 @@ export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): Dis
     io(disk, 'open', path, 'update'),
   )
   if (file === null || linkCount !== 1 || size !== bytes.length) {
-    if (file !== null) yield* orNull(io(file, 'close'))
-    return yield* replaceFile(disk, path, bytes)
+    if (file !== null) yield* nullOnError(io(file, 'close'))
+    return yield* writeFileAtomicallyJob(disk, path, bytes)
   }
   try {
-    yield* fill(file, bytes)
+    yield* writeAndSync(file, bytes)
   } finally {
     // Close in the background and ignore errors, because the sync has already reported any lost write.
-    runLater(io(file, 'close'), () => {})
+    runNonBlocking(io(file, 'close'), () => {})
   }
 }
 
-export function* writeAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
+export function* writeSyncAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
-    yield* fill(file, bytes)
+    yield* writeAndSync(file, bytes)
   } finally {
     yield* io(file, 'close')
   }
 }
 
-function* fill(file: DiskFile, bytes: Uint8Array): DiskJob {
+function* writeAndSync(file: DiskFile, bytes: Uint8Array): DiskJob {
   yield* io(file, 'write', bytes, 0, bytes.length, 0)
   yield* io(file, 'datasyncNow')
 }

@@ -5,7 +5,7 @@ import { type DiskJob, io } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The code of a `DiskError` that a guard has caused. */
-export const FOREIGN_DIRECTORY = 'FOREIGN_DIRECTORY'
+export const FOREIGN_DIRECTORY_ERROR_CODE = 'FOREIGN_DIRECTORY'
 
 export class DirectoryGuards {
   private readonly guards = new Map<string, { mayChange(): boolean; pinOf(): Pin | undefined }>()
@@ -31,7 +31,7 @@ export class DirectoryGuards {
     for (const path of paths) {
       if (this.guards.get(directoryOf(path))?.mayChange() !== false) continue
       const cause = new Error("another directory with data has taken the place of the server's own")
-      throw new DiskError('change', path, Object.assign(cause, { code: FOREIGN_DIRECTORY }))
+      throw new DiskError('change', path, Object.assign(cause, { code: FOREIGN_DIRECTORY_ERROR_CODE }))
     }
   }
 }

@@ -1,5 +1,5 @@
-// A job is a sequence of file calls, written once as a generator. Startup code or a tool runs it with `runNow`, which blocks. A running
-// server runs it with `runLater`, so that a slow disk delays only the job. Promises would do only the second, and the simulator could
+// A job is a sequence of file calls, written once as a generator. Startup code or a tool runs it with `runBlocking`, which blocks. A running
+// server runs it with `runNonBlocking`, so that a slow disk delays only the job. Promises would do only the second, and the simulator could
 // not order them.
 
 import { asError } from '@tskeeper/protocol/basics'
@@ -29,10 +29,10 @@ export function io<Target extends BackgroundIo, Name extends keyof Target & stri
   method: Name,
   ...args: ArgumentsOf<Target[Name]>
 ): DiskJob<ResultOf<Target[Name]>> {
-  const now = (): unknown => invoke(target, method, args)
+  const now = (): unknown => invokeMethodByName(target, method, args)
   const later = (done: Done): void => {
-    const twin = TWINS[method]
-    if (twin !== undefined) invoke(target, twin, [...args, done])
+    const twin = ASYNC_COUNTERPARTS[method]
+    if (twin !== undefined) invokeMethodByName(target, twin, [...args, done])
     else if (target.later !== undefined && target[method] !== undefined) target.later(method, args, done)
     else done(null, now())
   }
@@ -40,18 +40,18 @@ export function io<Target extends BackgroundIo, Name extends keyof Target & stri
 }
 
 /** Maps blocking methods to the asynchronous counterparts that every disk has. */
-const TWINS: Readonly<Record<string, keyof Disk | keyof DiskFile>> = {
+const ASYNC_COUNTERPARTS: Readonly<Record<string, keyof Disk | keyof DiskFile>> = {
   write: 'writeLater',
   datasyncNow: 'datasync',
   syncDirectory: 'syncDirectoryLater',
 }
 
 /** Calls a method by its name, if it exists. */
-export function invoke(target: object, method: string, args: readonly unknown[]): unknown {
+export function invokeMethodByName(target: object, method: string, args: readonly unknown[]): unknown {
   return (target as Record<string, (...args: unknown[]) => unknown>)[method]?.(...args)
 }
 
-export function runNow<T>(job: DiskJob<T>): T {
+export function runBlocking<T>(job: DiskJob<T>): T {
   let step = job.next()
   while (!step.done) {
     let result: unknown
@@ -70,7 +70,7 @@ export function runNow<T>(job: DiskJob<T>): T {
  * Runs the job without blocking. `done` gets whatever it throws, and is called at once if the job never has to wait. `begin` decides
  * when each call begins.
  */
-export function runLater<T>(
+export function runNonBlocking<T>(
   job: DiskJob<T>,
   done: Done<T>,
   begin = (call: DiskCall, onResult: Done): void => call.later(onResult),
@@ -109,16 +109,16 @@ export function concurrently<Results extends readonly unknown[]>(
     const results: unknown[] = []
     let remaining = jobs.length
     for (const [index, job] of jobs.entries())
-      runLater(orNull(job), (_error, result) => {
+      runNonBlocking(nullOnError(job), (_error, result) => {
         results[index] = result
         if (--remaining === 0) done(null, results)
       })
   }
-  return performDiskCall<unknown>({ now: () => jobs.map((job) => runNow(orNull(job))), later }) as DiskJob<Results>
+  return performDiskCall<unknown>({ now: () => jobs.map((job) => runBlocking(nullOnError(job))), later }) as DiskJob<Results>
 }
 
 /** Runs a job, and returns null if it throws. */
-export function* orNull<T>(job: DiskJob<T>): DiskJob<T | null> {
+export function* nullOnError<T>(job: DiskJob<T>): DiskJob<T | null> {
   try {
     return yield* job
   } catch {

@@ -3,7 +3,7 @@
 
 import { Ring } from '@tskeeper/protocol/basics'
 import type { Done } from './disk.ts'
-import { type DiskCall, type DiskJob, performDiskCall, runLater, runNow } from './disk-job.ts'
+import { type DiskCall, type DiskJob, performDiskCall, runBlocking, runNonBlocking } from './disk-job.ts'
 
 export class DiskQueue {
   /** At most one call of each job. To bound the queue, start a periodic job only when its previous run has ended. */
@@ -16,7 +16,7 @@ export class DiskQueue {
 
   /** Once `isCancelled`, the job is dropped: it makes no further call, its `finally` blocks do not run, and `done` is not called. */
   run<T>(job: DiskJob<T>, done: Done<T> = () => {}, isCancelled: () => boolean = () => false): void {
-    runLater(job, done, (call, onResult) => {
+    runNonBlocking(job, done, (call, onResult) => {
       this.waiting.push(() => {
         if (!isCancelled()) this.begin(call, (...outcome) => isCancelled() || onResult(...outcome))
       })
@@ -32,7 +32,7 @@ export class DiskQueue {
 
   private begin(call: DiskCall, onResult: Done): void {
     this.isBusy = true
-    runLater(performDiskCall(call), (...outcome) => {
+    runNonBlocking(performDiskCall(call), (...outcome) => {
       this.isBusy = false
       onResult(...outcome)
       this.advance()
@@ -46,5 +46,5 @@ export class DiskQueue {
 
 /** Makes a job count as one call, so that a queue neither interrupts nor cancels it once it has begun. */
 export function uninterruptible<T>(job: DiskJob<T>): DiskJob<T> {
-  return performDiskCall({ now: () => runNow(job), later: (done) => runLater(job, done) })
+  return performDiskCall({ now: () => runBlocking(job), later: (done) => runNonBlocking(job, done) })
 }

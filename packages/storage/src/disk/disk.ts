@@ -72,7 +72,7 @@ export interface Disk extends BackgroundIo {
   pin?(path: string): Pin
   /**
    * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the
-   * operation fails with the code `FOREIGN_DIRECTORY`. It is not asked while the directory is that of `pinOf`. Returns a
+   * operation fails with the code `FOREIGN_DIRECTORY_ERROR_CODE`. It is not asked while the directory is that of `pinOf`. Returns a
    * function that ends the guard.
    */
   guard?(directory: string, mayChange: () => boolean, pinOf?: () => Pin | undefined): () => void

@@ -5,7 +5,7 @@
 import { posix, resolve, sep } from 'node:path'
 import { bareHexText, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { Disk } from './disk.ts'
-import { type DiskJob, io, runNow } from './disk-job.ts'
+import { type DiskJob, io, runBlocking } from './disk-job.ts'
 import { StartupError } from './startup-error.ts'
 
 /** First part of a transaction log's name. */
@@ -34,12 +34,12 @@ export function logName(zxid: number): string {
 }
 
 /** The temporary name of the file `name` while it is being written. */
-export function unfinishedName(name: string): string {
+export function unfinishedFileName(name: string): string {
   return UNFINISHED_PREFIX + name
 }
 
 /** The temporary name of the complete file `name` until a history switch installs it. */
-export function stagedName(name: string): string {
+export function stagedFileName(name: string): string {
   return STAGED_PREFIX + name
 }
 
@@ -59,12 +59,12 @@ export function parseFileZxid(name: string, prefix: string): number {
 
 /** Lists all files named `<prefix>.*`, oldest first. A name without a valid zxid gets -1. */
 export function listFilesWithPrefix(disk: Disk, directory: string, prefix: string): StoredFile[] {
-  return runNow(filesWithPrefix(disk, directory, prefix))
+  return runBlocking(listFilesWithPrefixJob(disk, directory, prefix))
 }
 
-export function* filesWithPrefix(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
+export function* listFilesWithPrefixJob(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
   const files: StoredFile[] = []
-  for (const name of yield* fileNames(disk, directory)) {
+  for (const name of yield* listRegularFilesJob(disk, directory)) {
     if (name.startsWith(`${prefix}.`)) files.push({ name, path: `${directory}/${name}`, zxid: parseFileZxid(name, prefix) })
   }
   return files.sort((a, b) => a.zxid - b.zxid || (a.name < b.name ? -1 : 1))
@@ -72,19 +72,19 @@ export function* filesWithPrefix(disk: Disk, directory: string, prefix: string):
 
 /** Lists the logs or the snapshots by ascending zxid. Skips names without a zxid. */
 export function listStoredFiles(disk: Disk, directory: string, prefix: string): StoredFile[] {
-  return runNow(storedFiles(disk, directory, prefix))
+  return runBlocking(listStoredFilesJob(disk, directory, prefix))
 }
 
-export function* storedFiles(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
-  return (yield* filesWithPrefix(disk, directory, prefix)).filter(({ zxid }) => zxid >= 0)
+export function* listStoredFilesJob(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
+  return (yield* listFilesWithPrefixJob(disk, directory, prefix)).filter(({ zxid }) => zxid >= 0)
 }
 
 /** Lists only regular files, so that a directory named like a snapshot is ignored. */
-export function filesIn(disk: Disk, directory: string): string[] {
-  return runNow(fileNames(disk, directory))
+export function listRegularFiles(disk: Disk, directory: string): string[] {
+  return runBlocking(listRegularFilesJob(disk, directory))
 }
 
-export function* fileNames(disk: Disk, directory: string): DiskJob<string[]> {
+export function* listRegularFilesJob(disk: Disk, directory: string): DiskJob<string[]> {
   return (yield* io(disk, 'listFiles', directory)) ?? (yield* io(disk, 'list', directory))
 }
 

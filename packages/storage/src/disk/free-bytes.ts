@@ -3,7 +3,7 @@ import { type Disk, DiskError, HUNG_THRESHOLD_MS } from './disk.ts'
 /** The free bytes on the directory's file system; null if the query fails or the disk hangs. */
 export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory: string): number | null {
   // The query is synchronous, so skip it while the disk hangs.
-  if (isHung(disk, directory)) return null
+  if (isDiskHung(disk, directory)) return null
   try {
     // An in-memory disk may report Infinity.
     return Math.min(disk.freeBytes(directory), Number.MAX_SAFE_INTEGER)
@@ -13,7 +13,7 @@ export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory
   }
 }
 
-export function isHung(disk: Pick<Disk, 'pending'>, directory: string): boolean {
+export function isDiskHung(disk: Pick<Disk, 'pending'>, directory: string): boolean {
   return (
     disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_THRESHOLD_MS && `${path}/`.startsWith(`${directory}/`)) ===
     true

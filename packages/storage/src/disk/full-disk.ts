@@ -5,7 +5,7 @@ import { DiskError, errorCodeOf } from './disk.ts'
 /** The error codes for a full file system and an exceeded quota. */
 const FULL = new Set(['ENOSPC', 'EDQUOT'])
 
-export function isFullDisk(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   return FULL.has(errorCodeOf(error))
 }
 
@@ -25,7 +25,7 @@ export class FullDisk {
    */
   makeRoomFor(path: string, error: unknown, freedCount: number = this.freedCount): boolean {
     // A callback may itself run out of space; do not recurse.
-    if (!isFullDisk(error) || this.isFreeingSpace) return false
+    if (!isDiskFullError(error) || this.isFreeingSpace) return false
     if (freedCount !== this.freedCount) return true
     this.isFreeingSpace = true
     try {

@@ -21,7 +21,7 @@ export interface LockHolder {
 }
 
 /** Describes the current process. */
-export function currentProcessHolder(file: number, about: string): LockHolder {
+export function currentProcessAsLockHolder(file: number, about: string): LockHolder {
   const { pid } = process
   return {
     process: pid,
@@ -34,12 +34,12 @@ export function currentProcessHolder(file: number, about: string): LockHolder {
   }
 }
 
-export function formatHolder(holder: LockHolder): string {
+export function serializeLockHolder(holder: LockHolder): string {
   return `${JSON.stringify(holder)}\n`
 }
 
 /** Returns null for an empty or incomplete file: its server has not written it yet, or was killed first. */
-export function parseHolder(text: string): LockHolder | null {
+export function parseLockHolder(text: string): LockHolder | null {
   try {
     const holder: unknown = JSON.parse(text)
     return isHolder(holder) ? holder : null
@@ -57,30 +57,30 @@ function isHolder(value: unknown): value is LockHolder {
 /** The process id of the lock's holder, or null unless the holder is known to be running. */
 export function runningHolder(path: string): number | null {
   try {
-    const holder = parseHolder(readFileSync(path, 'utf8'))
-    return holder !== null && isRunning(holder, statSync(path).ino) === 'yes' ? holder.process : null
+    const holder = parseLockHolder(readFileSync(path, 'utf8'))
+    return holder !== null && lockHolderLiveness(holder, statSync(path).ino) === 'yes' ? holder.process : null
   } catch {
     return null
   }
 }
 
-export function describeHolder(holder: LockHolder | null): string {
+export function describeLockHolder(holder: LockHolder | null): string {
   if (holder === null) return 'a server that has just started'
   return `process ${holder.process} on ${holder.host}${holder.about === '' ? '' : `, ${holder.about}`}`
 }
 
 /** Checks whether the holder is still running. `file` is the inode number of the lock file that was read. */
-export function isRunning(holder: LockHolder, file: number): 'yes' | 'no' | 'unknown' {
+export function lockHolderLiveness(holder: LockHolder, file: number): 'yes' | 'no' | 'unknown' {
   if (holder.file !== file) return 'no'
-  const current = currentProcessHolder(file, '')
+  const current = currentProcessAsLockHolder(file, '')
   if (holder.boot !== current.boot) return holder.host === current.host ? 'no' : 'unknown'
   if (holder.processNamespace !== current.processNamespace) return 'unknown'
   if (current.boot === null && holder.host !== current.host) return 'unknown'
-  if (current.startTicks === null) return isAlive(holder.process) ? 'yes' : 'no'
+  if (current.startTicks === null) return isPidAlive(holder.process) ? 'yes' : 'no'
   return startTicksOf(holder.process) === holder.startTicks ? 'yes' : 'no'
 }
 
-export function isAlive(id: number): boolean {
+export function isPidAlive(id: number): boolean {
   try {
     process.kill(id, 0)
     return true

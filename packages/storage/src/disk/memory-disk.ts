@@ -6,7 +6,7 @@ import { DirectoryGuards } from './directory-guards.ts'
 import { type Disk, DiskError, type DiskFile, type Done, type LockAttempt, type Pin } from './disk.ts'
 import { type CrashOptions, discardUnsyncedWrites } from './disk-crash.ts'
 import { DiskFaults, type Fault, simulatedError } from './disk-faults.ts'
-import { invoke } from './disk-job.ts'
+import { invokeMethodByName } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
 import { MemoryFile } from './memory-file.ts'
@@ -177,7 +177,7 @@ export class MemoryDisk implements Disk {
   // --- Disk -------------------------------------------------------------------------------------
 
   later(method: string, args: readonly unknown[], done: Done): void {
-    this.beginCall(() => invoke(this, method, args), done)
+    this.beginCall(() => invokeMethodByName(this, method, args), done)
   }
 
   makeDirectory(path: string): void {
@@ -346,7 +346,7 @@ export class MemoryDisk implements Disk {
       isHeld = false
     }
     const pin = { isReplaced: () => isHeld && this.exists(path) && identity() !== held, release }
-    return { ...pin, later: (method, args, done) => this.beginCall(() => invoke(pin, method, args), done) }
+    return { ...pin, later: (method, args, done) => this.beginCall(() => invokeMethodByName(pin, method, args), done) }
   }
 
   guard(directory: string, mayChange: () => boolean): () => void {

@@ -1,6 +1,6 @@
 import type { DiskFile, Done } from './disk.ts'
 import { type DiskFaults, simulatedError } from './disk-faults.ts'
-import { invoke } from './disk-job.ts'
+import { invokeMethodByName } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
 import { type DiskChange, type Inode, newWriteChange } from './memory-inode.ts'
 
@@ -87,7 +87,7 @@ export class MemoryFile implements DiskFile {
   }
 
   later(method: string, args: readonly unknown[], done: Done): void {
-    this.disk.beginCall(() => invoke(this, method, args), done)
+    this.disk.beginCall(() => invokeMethodByName(this, method, args), done)
   }
 
   truncate(length: number): void {

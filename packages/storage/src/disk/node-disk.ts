@@ -13,14 +13,14 @@ import {
   type PendingOperation,
   type Pin,
 } from './disk.ts'
-import { type DiskJob, invoke, orNull, runNow } from './disk-job.ts'
-import { unfinishedName } from './file-names.ts'
+import { type DiskJob, invokeMethodByName, nullOnError, runBlocking } from './disk-job.ts'
+import { unfinishedFileName } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
 import { isWritable, NodeDiskFile } from './node-file.ts'
-import { copyDirectoryAccess, createFileJob } from './node-file-access.ts'
-import { pinPath } from './node-file-identity.ts'
+import { copyDirectoryPermissions, createFileJob } from './node-file-access.ts'
+import { pinFileIdentity } from './node-file-identity.ts'
 import { lockFiles } from './node-file-lock.ts'
-import { attempt, fsCall, runJobByName, unlessMissing } from './node-fs-calls.ts'
+import { fsCall, nullIfFileMissing, runJobByName, withDiskErrorHandling } from './node-fs-calls.ts'
 import { diskStallDetector } from './stall-detector.ts'
 
 const OPEN_FLAGS = { read: 'r', create: 'w+', update: 'r+' } as const
@@ -33,83 +33,83 @@ export class NodeDisk implements Disk {
   later(method: string, args: readonly unknown[], done: Done): void {
     // If the application has overridden the method, call the override instead of running a background job.
     if (Reflect.get(this, method) === OWN_METHODS[method]?.value) runJobByName(this.jobs, method, args, done)
-    else done(null, invoke(this, method, args))
+    else done(null, invokeMethodByName(this, method, args))
   }
 
   makeDirectory(path: string, like?: string): void {
-    runNow(this.jobs.makeDirectory(path, like))
+    runBlocking(this.jobs.makeDirectory(path, like))
   }
 
   list(path: string): string[] {
-    return runNow(this.jobs.list(path))
+    return runBlocking(this.jobs.list(path))
   }
 
   listFiles(path: string): string[] {
-    return runNow(this.jobs.listFiles(path))
+    return runBlocking(this.jobs.listFiles(path))
   }
 
   exists(path: string): boolean {
-    return runNow(this.jobs.exists(path))
+    return runBlocking(this.jobs.exists(path))
   }
 
   isWritable(path: string): boolean {
-    return runNow(this.jobs.isWritable(path))
+    return runBlocking(this.jobs.isWritable(path))
   }
 
   size(path: string): number {
-    return runNow(this.jobs.size(path))
+    return runBlocking(this.jobs.size(path))
   }
 
   allocatedBytes(path: string): number {
-    return runNow(this.jobs.allocatedBytes(path))
+    return runBlocking(this.jobs.allocatedBytes(path))
   }
 
   modifiedMs(path: string): number {
-    return runNow(this.jobs.modifiedMs(path))
+    return runBlocking(this.jobs.modifiedMs(path))
   }
 
   linkCount(path: string): number {
-    return runNow(this.jobs.linkCount(path))
+    return runBlocking(this.jobs.linkCount(path))
   }
 
   freeBytes(path: string): number {
-    return runNow(this.jobs.freeBytes(path))
+    return runBlocking(this.jobs.freeBytes(path))
   }
 
   totalBytes(path: string): number {
-    return runNow(this.jobs.totalBytes(path))
+    return runBlocking(this.jobs.totalBytes(path))
   }
 
   inodes(path: string): { readonly free: number; readonly total: number } | null {
-    return runNow(this.jobs.inodes(path))
+    return runBlocking(this.jobs.inodes(path))
   }
 
   readFile(path: string): Uint8Array {
-    return runNow(this.jobs.readFile(path))
+    return runBlocking(this.jobs.readFile(path))
   }
 
   writeFile(path: string, bytes: Uint8Array): void {
-    runNow(this.jobs.writeFile(path, bytes))
+    runBlocking(this.jobs.writeFile(path, bytes))
   }
 
   remove(path: string): void {
-    runNow(this.jobs.remove(path))
+    runBlocking(this.jobs.remove(path))
   }
 
   rename(from: string, to: string): void {
-    runNow(this.jobs.rename(from, to))
+    runBlocking(this.jobs.rename(from, to))
   }
 
   syncDirectory(path: string): void {
-    runNow(this.jobs.syncDirectory(path))
+    runBlocking(this.jobs.syncDirectory(path))
   }
 
   open(path: string, mode: 'read' | 'create' | 'update', access?: FileAccess): DiskFile {
-    return runNow(this.jobs.open(path, mode, access))
+    return runBlocking(this.jobs.open(path, mode, access))
   }
 
   pin(path: string): Pin {
-    return runNow(this.jobs.pin(path))
+    return runBlocking(this.jobs.pin(path))
   }
 
   touchLater(path: string, done: () => void): void {
@@ -151,26 +151,28 @@ class Jobs {
   readonly guards = new DirectoryGuards();
 
   *makeDirectory(path: string, like?: string): DiskJob {
-    yield* attempt('create the directory', path, () => makeWithParents(path), this.full)
-    if (like !== undefined) yield* attempt('set the mode of', path, () => copyDirectoryAccess(path, like))
+    yield* withDiskErrorHandling('create the directory', path, () => makeWithParents(path), this.full)
+    if (like !== undefined) yield* withDiskErrorHandling('set the mode of', path, () => copyDirectoryPermissions(path, like))
   }
 
   *list(path: string): DiskJob<string[]> {
-    return yield* attempt('list', path, () => fsCall<string[]>('readdir', path))
+    return yield* withDiskErrorHandling('list', path, () => fsCall<string[]>('readdir', path))
   }
 
   *listFiles(path: string): DiskJob<string[]> {
     const names: string[] = []
-    for (const entry of yield* attempt('list', path, () => fsCall<Dirent[]>('readdir', path, path, { withFileTypes: true }))) {
+    for (const entry of yield* withDiskErrorHandling('list', path, () =>
+      fsCall<Dirent[]>('readdir', path, path, { withFileTypes: true }),
+    )) {
       // A link may be broken or circular.
-      const target = entry.isFile() || entry.isDirectory() ? entry : yield* orNull(statsOf(`${path}/${entry.name}`))
+      const target = entry.isFile() || entry.isDirectory() ? entry : yield* nullOnError(statsOf(`${path}/${entry.name}`))
       if (target?.isFile()) names.push(entry.name)
     }
     return names
   }
 
   *exists(path: string): DiskJob<boolean> {
-    return (yield* orNull(fsCall('access', path))) !== null
+    return (yield* nullOnError(fsCall('access', path))) !== null
   }
 
   *isWritable(path: string): DiskJob<boolean> {
@@ -192,7 +194,7 @@ class Jobs {
   }
 
   *linkCount(path: string): DiskJob<number> {
-    const stats = yield* attempt('stat', path, () => fsCall<Stats>('lstat', path))
+    const stats = yield* withDiskErrorHandling('stat', path, () => fsCall<Stats>('lstat', path))
     return stats.isFile() ? stats.nlink : 0
   }
 
@@ -209,43 +211,51 @@ class Jobs {
   *inodes(path: string): DiskJob<{ readonly free: number; readonly total: number } | null> {
     const { ffree, files } = yield* spaceOf(path)
     // Some file systems always report that no inode is free.
-    return files === 0 || (ffree === 0 && (yield* orNull(createProbeIn(path))) !== null) ? null : { free: ffree, total: files }
+    return files === 0 || (ffree === 0 && (yield* nullOnError(createProbeIn(path))) !== null)
+      ? null
+      : { free: ffree, total: files }
   }
 
   *readFile(path: string): DiskJob<Uint8Array> {
-    return yield* attempt('read', path, () => fsCall<Uint8Array>('readFile', path))
+    return yield* withDiskErrorHandling('read', path, () => fsCall<Uint8Array>('readFile', path))
   }
 
   *writeFile(path: string, bytes: Uint8Array): DiskJob {
     yield* this.guards.checking(path)
-    yield* attempt('write', path, () => fsCall('writeFile', path, path, bytes), this.full)
+    yield* withDiskErrorHandling('write', path, () => fsCall('writeFile', path, path, bytes), this.full)
   }
 
   *remove(path: string): DiskJob {
     yield* this.guards.checking(path)
-    const stats = yield* attempt('remove', path, () => fsCall<Stats>('lstat', path))
-    yield* attempt('remove', path, () => fsCall(stats.isDirectory() ? 'rmdir' : 'unlink', path))
+    const stats = yield* withDiskErrorHandling('remove', path, () => fsCall<Stats>('lstat', path))
+    yield* withDiskErrorHandling('remove', path, () => fsCall(stats.isDirectory() ? 'rmdir' : 'unlink', path))
   }
 
   *rename(from: string, to: string): DiskJob {
     yield* this.guards.checking(from, to)
-    yield* attempt('rename', from, () => fsCall('rename', from, from, to), this.full)
+    yield* withDiskErrorHandling('rename', from, () => fsCall('rename', from, from, to), this.full)
   }
 
   *syncDirectory(path: string): DiskJob {
     // Windows cannot sync a directory, and makes its entries durable by itself.
-    if (process.platform !== 'win32') yield* attempt('sync the directory', path, () => syncEntries(path))
+    if (process.platform !== 'win32') yield* withDiskErrorHandling('sync the directory', path, () => syncEntries(path))
   }
 
   *open(path: string, mode: 'read' | 'create' | 'update', access?: FileAccess): DiskJob<DiskFile> {
     if (mode !== 'read') yield* this.guards.checking(path)
     const open = (): DiskJob<number> =>
       mode === 'create' && access !== undefined ? createFileJob(path, access) : fsCall('open', path, path, OPEN_FLAGS[mode])
-    return new NodeDiskFile(path, yield* attempt('open', path, open, this.full), mode === 'read', this.full, this.guards)
+    return new NodeDiskFile(
+      path,
+      yield* withDiskErrorHandling('open', path, open, this.full),
+      mode === 'read',
+      this.full,
+      this.guards,
+    )
   }
 
   *pin(path: string): DiskJob<Pin> {
-    return yield* pinPath(path)
+    return yield* pinFileIdentity(path)
   }
 }
 
@@ -269,19 +279,19 @@ function isWithoutDirectorySync(error: unknown): boolean {
 }
 
 function statsOf(path: string): DiskJob<Stats> {
-  return attempt('stat', path, () => fsCall('stat', path))
+  return withDiskErrorHandling('stat', path, () => fsCall('stat', path))
 }
 
 /** The file system's statistics. `blockBytes` prefers `frsize`, which older Node lacks, because virtiofs has a 256 times larger `bsize`. */
 function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
-  const space = yield* attempt('check the free space of', path, () =>
+  const space = yield* withDiskErrorHandling('check the free space of', path, () =>
     fsCall<StatsFs & { readonly frsize?: number }>('statfs', path),
   )
   return Object.assign(space, { blockBytes: space.frsize || space.bsize })
 }
 
 function* createProbeIn(directory: string): DiskJob {
-  const path = `${directory}/${unfinishedName('probe')}`
+  const path = `${directory}/${unfinishedFileName('probe')}`
   yield* fsCall('writeFile', path, path, '')
   yield* fsCall('unlink', path)
 }
@@ -299,13 +309,13 @@ function run<T>(operation: string, path: string, work: () => T): T {
 
 /** Creates one directory at a time. Node's recursive mkdir never returns if an existing parent answers ENOENT, as in /proc. */
 function* makeWithParents(path: string): DiskJob {
-  if ((yield* unlessMissing(fsCall<Stats>('stat', path)))?.isDirectory()) return
+  if ((yield* nullIfFileMissing(fsCall<Stats>('stat', path)))?.isDirectory()) return
   const parent = dirname(path)
   if (parent !== path) yield* makeWithParents(parent)
   try {
     yield* fsCall('mkdir', path)
   } catch (error) {
     // Another process may have created the directory in the meantime.
-    if (!(yield* unlessMissing(fsCall<Stats>('stat', path)))?.isDirectory()) throw error
+    if (!(yield* nullIfFileMissing(fsCall<Stats>('stat', path)))?.isDirectory()) throw error
   }
 }

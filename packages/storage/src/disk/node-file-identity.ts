@@ -7,12 +7,12 @@
 
 import type { BigIntStats } from 'node:fs'
 import type { Pin } from './disk.ts'
-import { type DiskJob, orNull, runNow } from './disk-job.ts'
+import { type DiskJob, nullOnError, runBlocking } from './disk-job.ts'
 import { fsCall, runJobByName } from './node-fs-calls.ts'
 
-export function* pinPath(path: string): DiskJob<Pin> {
+export function* pinFileIdentity(path: string): DiskJob<Pin> {
   // Pin nothing on Windows, where an open file cannot be replaced, because a server must be able to replace its snapshots.
-  let descriptor = process.platform === 'win32' ? null : yield* orNull(fsCall<number>('open', path, path, 'r'))
+  let descriptor = process.platform === 'win32' ? null : yield* nullOnError(fsCall<number>('open', path, path, 'r'))
   /** The pinned file's cached stats. The open descriptor prevents reuse of the inode number, so the usual check takes one call. */
   let held: BigIntStats | undefined
   function* differs(): DiskJob<boolean> {
@@ -26,35 +26,35 @@ export function* pinPath(path: string): DiskJob<Pin> {
   }
   const jobs = {
     *isReplaced(): DiskJob<boolean> {
-      return (yield* orNull(differs())) === true
+      return (yield* nullOnError(differs())) === true
     },
     *release(): DiskJob {
       const open = descriptor
       descriptor = null
-      if (open !== null) yield* orNull(fsCall('close', path, open))
+      if (open !== null) yield* nullOnError(fsCall('close', path, open))
     },
   }
   return {
-    isReplaced: () => runNow(jobs.isReplaced()),
-    release: () => runNow(jobs.release()),
+    isReplaced: () => runBlocking(jobs.isReplaced()),
+    release: () => runBlocking(jobs.release()),
     later: (method, args, done) => runJobByName(jobs, method, args, done),
   }
 }
 
 /** Opens the file of `descriptor` once more, for writing. Returns null if the path no longer leads to it, or if that fails. */
 export function* openSameFile(descriptor: number, path: string, flags: string | number = 'r+'): DiskJob<number | null> {
-  const opened = yield* orNull(fsCall<number>('open', path, path, flags))
-  if (opened === null || (yield* orNull(leadsTo(path, opened, descriptor)))) return opened
-  yield* orNull(fsCall('close', path, opened))
+  const opened = yield* nullOnError(fsCall<number>('open', path, path, flags))
+  if (opened === null || (yield* nullOnError(leadsTo(path, opened, descriptor)))) return opened
+  yield* nullOnError(fsCall('close', path, opened))
   return null
 }
 
-function* leadsTo(path: string, way: string | number, descriptor: number): DiskJob<boolean> {
-  return isSame(yield* statsOf(path, descriptor), yield* statsOf(path, way))
+function* leadsTo(path: string, pathOrDescriptor: string | number, descriptor: number): DiskJob<boolean> {
+  return isSame(yield* statsOf(path, descriptor), yield* statsOf(path, pathOrDescriptor))
 }
 
-function statsOf(path: string, way: string | number = path): DiskJob<BigIntStats> {
-  return fsCall(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true })
+function statsOf(path: string, pathOrDescriptor: string | number = path): DiskJob<BigIntStats> {
+  return fsCall(typeof pathOrDescriptor === 'string' ? 'stat' : 'fstat', path, pathOrDescriptor, { bigint: true })
 }
 
 function isSameInode(one: BigIntStats, other: BigIntStats): boolean {

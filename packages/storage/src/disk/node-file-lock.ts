@@ -20,7 +20,14 @@ import {
   writeSync,
 } from 'node:fs'
 import { DiskError, errorCodeOf, type LockAttempt } from './disk.ts'
-import { currentProcessHolder, describeHolder, formatHolder, isRunning, type LockHolder, parseHolder } from './lock-holder.ts'
+import {
+  currentProcessAsLockHolder,
+  describeLockHolder,
+  type LockHolder,
+  lockHolderLiveness,
+  parseLockHolder,
+  serializeLockHolder,
+} from './lock-holder.ts'
 
 /**
  * The maximum number of attempts to lock a file. A retry is needed when the previous holder removes the lock file just after we
@@ -80,26 +87,26 @@ function lockFile(path: string, about: string): LockedFile | TakenFile {
 /** Returns null if the file was removed and the caller should retry. */
 function tryFile(path: string, about: string): LockedFile | TakenFile | null {
   const opened = openToLock(path)
-  if (opened === null) return { holder: describeHolder(readHolder(path)) }
+  if (opened === null) return { holder: describeLockHolder(readHolder(path)) }
   const { descriptor, isWritable } = opened
   let isKept = false
   try {
     const state = opened.isLocked ? 'ours' : lockByChild(descriptor)
     const former = state === 'ours' ? null : readHolder(path)
-    if (state === 'taken') return { holder: describeHolder(former) }
+    if (state === 'taken') return { holder: describeLockHolder(former) }
     const stats = fstatSync(descriptor)
     if (!isFileAt(path, stats)) return null
-    const running = former === null ? 'no' : isRunning(former, stats.ino)
-    if (running === 'yes') return { holder: describeHolder(former) }
+    const running = former === null ? 'no' : lockHolderLiveness(former, stats.ino)
+    if (running === 'yes') return { holder: describeLockHolder(former) }
     if (!isWritable) {
       // The lock file was left by a killed server that ran as another user. Remove it, so that the next attempt creates a new
       // one.
       unlinkSync(path)
       return null
     }
-    writeHolder(descriptor, formatHolder(currentProcessHolder(stats.ino, about)))
+    writeHolder(descriptor, serializeLockHolder(currentProcessAsLockHolder(stats.ino, about)))
     isKept = true
-    return { path, descriptor, doubt: running === 'unknown' ? describeHolder(former) : null }
+    return { path, descriptor, doubt: running === 'unknown' ? describeLockHolder(former) : null }
   } finally {
     if (!isKept) closeSync(descriptor)
   }
@@ -183,7 +190,7 @@ function isLockOf(descriptor: number): boolean {
 
 function readHolder(path: string): LockHolder | null {
   try {
-    return parseHolder(readFileSync(path, 'utf8'))
+    return parseLockHolder(readFileSync(path, 'utf8'))
   } catch {
     // The file was just removed or is not readable, so the holder is unknown.
     return null

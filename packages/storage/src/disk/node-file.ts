@@ -1,10 +1,10 @@
 import { constants, fdatasync, read, type Stats, write, writeSync } from 'node:fs'
 import type { DirectoryGuards } from './directory-guards.ts'
 import { DiskError, type DiskFile, type Done, type PendingOperation } from './disk.ts'
-import { type DiskJob, orNull, runLater, runNow } from './disk-job.ts'
+import { type DiskJob, nullOnError, runBlocking, runNonBlocking } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
 import { openSameFile } from './node-file-identity.ts'
-import { attempt, fsCall, runJobByName } from './node-fs-calls.ts'
+import { fsCall, runJobByName, withDiskErrorHandling } from './node-fs-calls.ts'
 import { diskStallDetector } from './stall-detector.ts'
 
 /** An open file of the real disk. */
@@ -57,24 +57,24 @@ export class NodeDiskFile implements DiskFile {
   private *call<T>(operation: string, name: Parameters<typeof fsCall>[0], ...args: readonly unknown[]): DiskJob<T> {
     this.inFlight++
     try {
-      return yield* attempt(operation, this.path, () => fsCall<T>(name, this.path, this.descriptor, ...args))
+      return yield* withDiskErrorHandling(operation, this.path, () => fsCall<T>(name, this.path, this.descriptor, ...args))
     } finally {
       this.landed()
     }
   }
 
   rename(path: string): void {
-    runNow(this.renaming(path))
+    runBlocking(this.renaming(path))
   }
 
   private *renaming(path: string): DiskJob {
     yield* this.guards.checking(this.path, path)
-    yield* attempt('rename', this.path, () => fsCall('rename', this.path, this.path, path))
+    yield* withDiskErrorHandling('rename', this.path, () => fsCall('rename', this.path, this.path, path))
     this.path = path
   }
 
   size(): number {
-    return runNow(this.sizing())
+    return runBlocking(this.sizing())
   }
 
   private *sizing(): DiskJob<number> {
@@ -82,7 +82,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   read(bytes: Uint8Array, offset: number, length: number, position: number): number {
-    return runNow(this.jobs.read(bytes, offset, length, position))
+    return runBlocking(this.jobs.read(bytes, offset, length, position))
   }
 
   prefetch(position: number, length: number, done: () => void): void {
@@ -133,7 +133,7 @@ export class NodeDiskFile implements DiskFile {
   private openDurable(): void {
     this.mayOpenDurable = false
     this.inFlight++
-    runLater(openSameFile(this.openDescriptor, this.path, constants.O_RDWR | constants.O_DSYNC), (_error, opened) => {
+    runNonBlocking(openSameFile(this.openDescriptor, this.path, constants.O_RDWR | constants.O_DSYNC), (_error, opened) => {
       this.durableDescriptor = opened ?? null
       this.landed()
     })
@@ -166,7 +166,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   truncate(length: number): void {
-    runNow(this.jobs.truncate(length))
+    runBlocking(this.jobs.truncate(length))
   }
 
   datasync(done: (error: Error | null) => void): void {
@@ -183,7 +183,7 @@ export class NodeDiskFile implements DiskFile {
     if (idle !== undefined) return sync(idle, null)
     this.waitingSyncs.push(sync)
     this.inFlight++
-    runLater(openSameFile(this.openDescriptor, this.path), (_error, opened) => {
+    runNonBlocking(openSameFile(this.openDescriptor, this.path), (_error, opened) => {
       if (typeof opened === 'number') this.handOn(opened, null)
       this.landed()
     })
@@ -196,12 +196,13 @@ export class NodeDiskFile implements DiskFile {
   }
 
   datasyncNow(): void {
-    if (this.isReadOnly && process.platform === 'win32') runNow(attempt('sync', this.path, () => syncOnWindows(this.path)))
-    else runNow(this.call('sync', 'fdatasync'))
+    if (this.isReadOnly && process.platform === 'win32')
+      runBlocking(withDiskErrorHandling('sync', this.path, () => syncOnWindows(this.path)))
+    else runBlocking(this.call('sync', 'fdatasync'))
   }
 
   close(): void {
-    runNow(this.closing())
+    runBlocking(this.closing())
   }
 
   private *closing(): DiskJob {
@@ -211,7 +212,8 @@ export class NodeDiskFile implements DiskFile {
     this.openDescriptor = -1
     if (this.durableDescriptor !== null) this.idleDescriptors.push(this.durableDescriptor)
     this.durableDescriptor = null
-    for (const each of this.idleDescriptors.splice(0)) yield* attempt('close', this.path, () => fsCall('close', this.path, each))
+    for (const each of this.idleDescriptors.splice(0))
+      yield* withDiskErrorHandling('close', this.path, () => fsCall('close', this.path, each))
   }
 
   private beginOperation(operation: string): PendingOperation {
@@ -226,7 +228,7 @@ export class NodeDiskFile implements DiskFile {
 
   private landed(): void {
     // Errors are ignored: the caller of `close` has already returned, and has synced what it needs.
-    if (--this.inFlight === 0 && this.isClosed) runLater(this.closing(), () => {})
+    if (--this.inFlight === 0 && this.isClosed) runNonBlocking(this.closing(), () => {})
   }
 }
 
@@ -242,7 +244,7 @@ function* syncOnWindows(path: string): DiskJob {
 }
 
 export function* isWritable(path: string): DiskJob<boolean> {
-  return (yield* orNull(fsCall('access', path, path, constants.W_OK))) !== null
+  return (yield* nullOnError(fsCall('access', path, path, constants.W_OK))) !== null
 }
 
 function closedError(): Error {

@@ -2,7 +2,7 @@
 
 import * as fs from 'node:fs'
 import { DiskError, type Done, errorCodeOf } from './disk.ts'
-import { type DiskJob, invoke, performDiskCall, runLater } from './disk-job.ts'
+import { type DiskJob, invokeMethodByName, performDiskCall, runNonBlocking } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
 import { diskStallDetector } from './stall-detector.ts'
 
@@ -16,7 +16,7 @@ export function fsCall<T = void>(name: Name, path: string, ...given: readonly un
       try {
         diskStallDetector.enter(path)
         // Bun gives null for no result, which `orNull` would take for a failure.
-        return (invoke(fs, `${name}Sync`, args) ?? undefined) as T
+        return (invokeMethodByName(fs, `${name}Sync`, args) ?? undefined) as T
       } finally {
         diskStallDetector.leave()
       }
@@ -26,7 +26,7 @@ export function fsCall<T = void>(name: Name, path: string, ...given: readonly un
         diskStallDetector.end(pending)
         done(error ?? null, result ?? undefined)
       }
-      invoke(fs, name, [...args, ended])
+      invokeMethodByName(fs, name, [...args, ended])
       const pending = diskStallDetector.begin(
         name.endsWith('sync') ? 'sync' : /stat|read|access/.test(name) ? 'read' : 'write',
         path,
@@ -36,7 +36,7 @@ export function fsCall<T = void>(name: Name, path: string, ...given: readonly un
 }
 
 /** Turns the job's failure into a `DiskError`. With `full`, it first frees space and tries again. */
-export function* attempt<T>(operation: string, path: string, job: () => DiskJob<T>, full?: FullDisk): DiskJob<T> {
+export function* withDiskErrorHandling<T>(operation: string, path: string, job: () => DiskJob<T>, full?: FullDisk): DiskJob<T> {
   for (;;) {
     const freedCount = full?.freedCount
     try {
@@ -48,7 +48,7 @@ export function* attempt<T>(operation: string, path: string, job: () => DiskJob<
 }
 
 /** Runs the job, and returns null if it fails because the file does not exist. */
-export function* unlessMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
+export function* nullIfFileMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
   try {
     return yield* job
   } catch (error) {
@@ -59,5 +59,5 @@ export function* unlessMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
 
 /** `BackgroundIo.later` for an object that has a job for each blocking method. */
 export function runJobByName(jobs: object, method: string, args: readonly unknown[], done: Done): void {
-  runLater(invoke(jobs, method, args) as DiskJob<unknown>, done)
+  runNonBlocking(invokeMethodByName(jobs, method, args) as DiskJob<unknown>, done)
 }

@@ -2,7 +2,7 @@
 // and moves files, without changing the originals.
 
 import type { Disk, DiskFile } from './disk.ts'
-import { directoryOf, filesIn } from './file-names.ts'
+import { directoryOf, listRegularFiles } from './file-names.ts'
 import { MemoryDisk } from './memory-disk.ts'
 
 export class OverlayDisk implements Disk {
@@ -41,7 +41,7 @@ export class OverlayDisk implements Disk {
   }
 
   listFiles(path: string): string[] {
-    return this.names(path, (disk) => filesIn(disk, path))
+    return this.names(path, (disk) => listRegularFiles(disk, path))
   }
 
   private names(path: string, namesOn: (disk: Disk) => string[]): string[] {

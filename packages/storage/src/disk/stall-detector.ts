@@ -65,10 +65,10 @@ Atomics.notify(cells, ${Cell.isReady})
 `
 
 /** The output between the time and the message of a warning: text, or the members of a JSON object. */
-export type WarningLayout = { readonly prefix: string } | { readonly members: object }
+export type WatchdogWarningFormat = { readonly prefix: string } | { readonly members: object }
 
 /** Where and how the watchdog writes its warnings. */
-export type WatchdogLog = WarningLayout & { readonly descriptor: number }
+export type WatchdogLogTarget = WatchdogWarningFormat & { readonly descriptor: number }
 
 interface ReadAnswer {
   readonly path: string
@@ -103,7 +103,7 @@ export class DiskStallDetector {
   private serial = 0
   private writeCount = 0
   /** Null until `allowWatchdog` is called, and after the thread failed. */
-  private permit: { readonly log: WatchdogLog | null } | null = null
+  private permit: { readonly log: WatchdogLogTarget | null } | null = null
   private port: MessagePort | null = null
   private readyByMs = 0
   private readonly reads = new Map<string, PendingOperation>()
@@ -143,7 +143,7 @@ export class DiskStallDetector {
    * Call this only in a dedicated server process. Has no effect on Bun and Deno, whose workers lack features that the watchdog
    * needs.
    */
-  allowWatchdog(log: WatchdogLog | null): void {
+  allowWatchdog(log: WatchdogLogTarget | null): void {
     if (!('bun' in process.versions || 'deno' in process.versions)) this.permit = { log }
   }
 

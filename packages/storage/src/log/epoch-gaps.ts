@@ -13,12 +13,12 @@ import type { Disk } from '../disk/disk.ts'
 import { type DiskJob } from '../disk/disk-job.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
-import { lastTransactionJob } from '../snapshot/snapshot-tail.ts'
+import { snapshotDigestZxidJob } from '../snapshot/snapshot-tail.ts'
 
 /** `sound`: no transaction is missing. `gap`: some are missing. `unknown`: the snapshots give no evidence. */
 export type GapVerdict = 'sound' | 'gap' | 'unknown'
 
-export class EpochGaps {
+export class EpochGapDetector {
   private readonly disk: Disk
   private readonly snapshots: readonly StoredFile[]
   private readonly loggedZxids: readonly number[]
@@ -54,14 +54,14 @@ export class EpochGaps {
   private *isKnownEnd(previous: number, next: number): DiskJob<boolean> {
     if ((previous === 0 && epochOf(next) === 1) || this.loggedZxids.includes(previous)) return true
     for (const file of this.snapshots)
-      if (previous < file.zxid && file.zxid < next && (yield* lastTransactionJob(this.disk, file)) === previous) return true
+      if (previous < file.zxid && file.zxid < next && (yield* snapshotDigestZxidJob(this.disk, file)) === previous) return true
     return false
   }
 
   /** Checks whether the snapshot contains a transaction after `previous`. */
   private *before(previous: number, snapshot: StoredFile): DiskJob<GapVerdict> {
     if (!isEpochStart(snapshot.zxid)) return 'gap'
-    const last = yield* lastTransactionJob(this.disk, snapshot)
+    const last = yield* snapshotDigestZxidJob(this.disk, snapshot)
     if (last === null) return 'unknown'
     // Some of our releases wrote the epoch's start into the digest section, instead of the last transaction. That is not a gap,
     // because those releases removed the older logs when they received a leader's snapshot.

@@ -16,10 +16,10 @@ import {
   txnZxid,
 } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
 import { CORRUPTION_REMEDY, CorruptLogError } from './corrupt-log-error.ts'
 import { inspectTail, type LogEnding, SECTOR_SIZE } from './torn-tail.ts'
-import { beginsWithPath } from './transaction-fields.ts'
+import { isSinglePathTxnType } from './transaction-fields.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** Bytes before the first entry. */
@@ -107,7 +107,7 @@ export class LogCursor {
     this.entryLengthMax = entryLengthMax
     this.buffer = buffer
     this.file = file ?? disk.open(path, 'read')
-    if (file === undefined) runNow(this.begin())
+    if (file === undefined) runBlocking(this.begin())
   }
 
   /** Like the constructor, but as a `DiskJob`, so that opening need not block. */
@@ -339,7 +339,7 @@ export class LogCursor {
 
   /** Ensures that `count` bytes are buffered from `at` on. Returns false if the file is too short. */
   private has(count: number): boolean {
-    return this.filled - this.at >= count || runNow(this.fill(count))
+    return this.filled - this.at >= count || runBlocking(this.fill(count))
   }
 
   private *fill(count: number, aheadBytes: number = this.readAhead): DiskJob<boolean> {
@@ -403,7 +403,7 @@ function afterOthers(
     const start = at + ENTRY_PREFIX_SIZE
     const record = start + TXN_HEADER_SIZE
     // The slash check catches a multi whose type field is corrupt.
-    if (!beginsWithPath(txnType(view, start)) || view.getUint8(record + 4) !== SLASH) return at
+    if (!isSinglePathTxnType(txnType(view, start)) || view.getUint8(record + 4) !== SLASH) return at
     if (record + pathLength + 4 <= start + length) {
       // Skip the entry only if it differs from the filter in two places, among the path's last four bytes and its length. A
       // single difference could be a corrupt byte.

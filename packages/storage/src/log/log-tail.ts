@@ -1,8 +1,8 @@
 // Follows the log that this server is writing, like `tail -f`. `load` reads from the disk, and `advance` moves through what it has read.
 
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, io, runLater } from '../disk/disk-job.ts'
-import { LOG_PREFIX, type StoredFile, storedFiles } from '../disk/file-names.ts'
+import { type DiskJob, io, runNonBlocking } from '../disk/disk-job.ts'
+import { LOG_PREFIX, listStoredFilesJob, type StoredFile } from '../disk/file-names.ts'
 import { ANY_ENTRY_LENGTH, LogCursor } from './log-cursor.ts'
 import type { TxnLog } from './txn-log.ts'
 import { selectLogFiles } from './txn-log-reader.ts'
@@ -45,7 +45,7 @@ export class LogTail {
     const { disk, directory, entryLengthMax = ANY_ENTRY_LENGTH } = this.options
     while (this.entry === null && !(yield* this.readOn())) {
       if (this.laterFiles.length === 0) {
-        const files = yield* storedFiles(disk, directory, LOG_PREFIX)
+        const files = yield* listStoredFilesJob(disk, directory, LOG_PREFIX)
         this.laterFiles = selectLogFiles(files, this.fromZxid).filter(({ zxid }) => zxid > this.fileZxid)
         // Read the current file once more, because it could still grow until a later log got its final name.
         if (yield* this.readOn()) break
@@ -70,7 +70,7 @@ export class LogTail {
 
   /** Closes the current file. Must not be called during `load`. */
   close(): void {
-    if (this.cursor !== null) runLater(io(this.cursor.file, 'close'), () => {})
+    if (this.cursor !== null) runNonBlocking(io(this.cursor.file, 'close'), () => {})
     this.cursor = null
   }
 }

@@ -1,7 +1,7 @@
 // Opens one log, reads it and closes it. Corruption is returned as a value, because it means something else to each caller.
 
 import type { Disk } from '../disk/disk.ts'
-import { type DiskJob, io, performDiskCall, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, performDiskCall, runBlocking } from '../disk/disk-job.ts'
 import { uninterruptible } from '../disk/disk-queue.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH, type LogBuffer, LogCursor } from './log-cursor.ts'
@@ -35,14 +35,14 @@ export function readLog<T>(source: LogSource, read: (cursor: LogCursor) => DiskJ
 }
 
 /** `readLog` for callers that may block. */
-export function readLogNow<T>(source: LogSource, read: (cursor: LogCursor) => T): T | CorruptLogError {
-  return runNow(
+export function readLogBlocking<T>(source: LogSource, read: (cursor: LogCursor) => T): T | CorruptLogError {
+  return runBlocking(
     readLog(source, (cursor) => performDiskCall<T>({ now: () => read(cursor), later: (done) => done(null, read(cursor)) })),
   )
 }
 
 /** Reads the zxid and time of the log's first entry. Null if the log has no complete entry. */
-export function firstEntry(
+export function readFirstLogEntry(
   source: LogSource,
 ): DiskJob<{ readonly zxid: number; readonly timeMs: number } | null | CorruptLogError> {
   return readLog(source, function* (cursor) {
@@ -52,7 +52,7 @@ export function firstEntry(
 }
 
 /** Throws `result` if it is a `CorruptLogError`, for callers that cannot continue with a corrupt log. */
-export function orThrow<T>(result: T | CorruptLogError): T {
+export function throwIfCorruptLog<T>(result: T | CorruptLogError): T {
   if (result instanceof CorruptLogError) throw result
   return result
 }

@@ -3,7 +3,7 @@
 import { type ByteWriter, ErrorCode, Op, TXN_HEADER_SIZE, txnType, utf8Read } from '@tskeeper/protocol/server'
 
 /** Whether a transaction of this type changes exactly one path, which is the first field of its record. */
-export function beginsWithPath(type: number): boolean {
+export function isSinglePathTxnType(type: number): boolean {
   switch (type) {
     case Op.setData:
     case Op.create:
@@ -21,7 +21,7 @@ export function beginsWithPath(type: number): boolean {
 
 /** The path that the transaction changes. Null for multis, session transactions and errors. */
 export function txnPathOf({ bytes, view }: ByteWriter, start: number): string | null {
-  if (!beginsWithPath(txnType(view, start))) return null
+  if (!isSinglePathTxnType(txnType(view, start))) return null
   const pathStart = start + TXN_HEADER_SIZE + 4
   return utf8Read(bytes, pathStart, pathStart + view.getInt32(start + TXN_HEADER_SIZE))
 }

@@ -5,12 +5,12 @@
 import { bareHexText, epochOf, hexText, isSuccessor, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, errorCodeOf } from '../disk/disk.ts'
-import { runNow } from '../disk/disk-job.ts'
+import { runBlocking } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, type StoredFile } from '../disk/file-names.ts'
 import { CORRUPTION_REMEDY, CorruptLogError, LogGapError } from './corrupt-log-error.ts'
-import type { EpochGaps } from './epoch-gaps.ts'
+import type { EpochGapDetector } from './epoch-gaps.ts'
 import { LOG_HEADER_SIZE, LogBuffer, LogCursor } from './log-cursor.ts'
-import { orThrow, readLogNow } from './read-log.ts'
+import { readLogBlocking, throwIfCorruptLog } from './read-log.ts'
 import type { LogEnding } from './torn-tail.ts'
 
 /** Receives one entry. `bytes[start, end)` holds its header, record and digest, and is valid only during the call. */
@@ -29,7 +29,7 @@ export interface ReadLogsOptions {
   /** Accept any zxid as the first entry. Used when the operator allows a start from logs without a snapshot. */
   readonly isStartTrusted: boolean
   /** Detects gaps between epochs. If omitted, only gaps within an epoch are detected. */
-  readonly epochGaps?: EpochGaps
+  readonly epochGaps?: EpochGapDetector
   /** The logs are known to have reached this zxid, so an earlier end is no torn write. The caller must compare it with the result. */
   readonly floor?: number
   /** Called for each file that was read to its end, with its last zxid. */
@@ -66,7 +66,7 @@ export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): str
     if (next !== undefined && epochOf(next.zxid) === epochOf(zxid)) return []
     try {
       if (disk.size(path) <= LOG_HEADER_SIZE) return next === undefined ? path : []
-      const isTruncated = readLogNow({ disk, path }, (cursor) => {
+      const isTruncated = readLogBlocking({ disk, path }, (cursor) => {
         while (cursor.next()) {
           // Only the ending matters.
         }
@@ -75,7 +75,7 @@ export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): str
         const isComplete = next?.zxid === cursor.zxid + 1 || disk.size(path) > fileSize
         return ending?.kind === 'torn' && ending.stoppedAt >= fileSize && !isComplete
       })
-      return orThrow(isTruncated) ? path : []
+      return throwIfCorruptLog(isTruncated) ? path : []
     } catch (error) {
       // Skip corrupt and purged logs here, because the replay reports them.
       if (error instanceof CorruptLogError || errorCodeOf(error) === 'ENOENT') return []
@@ -155,7 +155,7 @@ export class TxnLogScan {
     if (zxid !== this.lastZxid + 1) {
       const { epochGaps } = this.options
       if (!isSuccessor(this.lastZxid, zxid)) this.checkStart(reader)
-      else if (epochGaps !== undefined && runNow(epochGaps.between(this.lastZxid, zxid)) === 'gap') throw this.gap(reader)
+      else if (epochGaps !== undefined && runBlocking(epochGaps.between(this.lastZxid, zxid)) === 'gap') throw this.gap(reader)
     }
     if (this.ends.length > 0) this.dismissEnds(zxid)
     this.lastZxid = zxid

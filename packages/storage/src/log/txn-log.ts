@@ -11,13 +11,13 @@ import { assert } from '@tskeeper/core'
 import { asError, type Clock, hexText, type Logger, type Timers } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile, Done } from '../disk/disk.ts'
-import { type DiskJob, io, orNull, runLater, runNow } from '../disk/disk-job.ts'
-import { logName, unfinishedName } from '../disk/file-names.ts'
+import { type DiskJob, io, nullOnError, runBlocking, runNonBlocking } from '../disk/disk-job.ts'
+import { logName, unfinishedFileName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
+import { ActiveLogFile, type PendingWrite } from './active-log-file.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { LOG_HEADER_SIZE } from './log-cursor.ts'
-import { OpenLog, type PendingWrite } from './open-log.ts'
-import { firstEntry, orThrow } from './read-log.ts'
+import { readFirstLogEntry, throwIfCorruptLog } from './read-log.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** The maximum number of concurrent syncs. */
@@ -78,9 +78,9 @@ export class TxnLog {
   failure: Error | null = null
 
   private readonly options: TxnLogOptions
-  private file: OpenLog | null = null
+  private file: ActiveLogFile | null = null
   /** Earlier files, oldest first. Each is closed once it is durable. */
-  private retired: OpenLog[] = []
+  private retired: ActiveLogFile[] = []
   private readonly spareWrites: PendingWrite[] = []
   /** The syncs in progress, oldest first. */
   private syncs: SyncInFlight[] = []
@@ -192,7 +192,7 @@ export class TxnLog {
   }
 
   private readonly run = (job: DiskJob, done: Done<void>): void =>
-    runLater(job, done, (call, answer) => {
+    runNonBlocking(job, done, (call, answer) => {
       this.assertUsable()
       call.later((error, result) => {
         this.diskResponseCount++
@@ -201,7 +201,7 @@ export class TxnLog {
     })
 
   /** The open log files, oldest first. */
-  private openFiles(): OpenLog[] {
+  private openFiles(): ActiveLogFile[] {
     if (this.file === null) return this.retired
     return this.retired.length === 0 ? [this.file] : [...this.retired, this.file]
   }
@@ -234,7 +234,7 @@ export class TxnLog {
   }
 
   overwrittenPath(): string | null {
-    return runNow(this.findOverwritten())
+    return runBlocking(this.findOverwritten())
   }
 
   /** Whether a sync is in progress, or entries wait for one. Always false after a failure. */
@@ -275,7 +275,7 @@ export class TxnLog {
       this.retired = []
       if (this.failure === null) this.fail(new Error('the transaction log is closed'))
       for (const { file, isNamed, firstZxid } of files) {
-        if (file !== null && !isNamed) runNow(orNull(io(this.options.disk, 'remove', this.unfinishedPath(firstZxid))))
+        if (file !== null && !isNamed) runBlocking(nullOnError(io(this.options.disk, 'remove', this.unfinishedPath(firstZxid))))
         file?.close()
       }
     }
@@ -289,17 +289,17 @@ export class TxnLog {
     const files = this.openFiles()
     try {
       for (const file of files) file.syncNow()
-      runNow(this.giveNames(files))
+      runBlocking(this.giveNames(files))
     } catch (error) {
       throw this.fail(error)
     }
     if (files.length > 0) this.reach(this.lastZxid, this.appendedBytes)
   }
 
-  private begin(firstZxid: number, entries: Uint8Array): OpenLog {
+  private begin(firstZxid: number, entries: Uint8Array): ActiveLogFile {
     const { preallocationBytes: growthBytes, isSyncForced, random, watcher, mayBlock, clock } = this.options
     watcher?.begun(firstZxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
-    return new OpenLog({
+    return new ActiveLogFile({
       firstZxid,
       create: () => this.create(firstZxid),
       run: this.run,
@@ -320,7 +320,7 @@ export class TxnLog {
     const { disk, directory, watcher } = this.options
     const path = `${directory}/${logName(firstZxid)}`
     const open = (): DiskJob<DiskFile> => io(disk, 'open', this.unfinishedPath(firstZxid), 'create')
-    let file = (yield* io(disk, 'exists', path)) ? null : yield* orNull(open())
+    let file = (yield* io(disk, 'exists', path)) ? null : yield* nullOnError(open())
     if (file === null && this.failure === null) {
       // Blocking calls are acceptable here, because only a crash or an operator's action causes this case.
       watcher?.vacatePath(path)
@@ -332,11 +332,11 @@ export class TxnLog {
   }
 
   private unfinishedPath(firstZxid: number): string {
-    return `${this.options.directory}/${unfinishedName(logName(firstZxid))}`
+    return `${this.options.directory}/${unfinishedFileName(logName(firstZxid))}`
   }
 
   /** Each rename is synced before the next, so a crash cannot leave a later log without the earlier ones. */
-  private *giveNames(files: readonly OpenLog[]): DiskJob {
+  private *giveNames(files: readonly ActiveLogFile[]): DiskJob {
     const { disk, directory, isSyncForced } = this.options
     for (const file of files) {
       if (file.isNamed) continue
@@ -345,7 +345,7 @@ export class TxnLog {
     }
   }
 
-  private *giveName(file: OpenLog): DiskJob {
+  private *giveName(file: ActiveLogFile): DiskJob {
     assert(file.hasDurableEntries, 'the first entries of a log must be durable before it gets its final name')
     const oldest = this.retired.find((each) => !each.isDurable) ?? file
     assert(oldest === file, 'all earlier logs must be durable before a log gets its final name')
@@ -436,7 +436,7 @@ export class TxnLog {
     this.retired = this.retired.filter((file) => {
       if (!file.isDurable || this.syncs.some(({ files }) => files.includes(file))) return true
       // Ignore errors from `close`, because the entries are already durable.
-      runLater(io(file.opened, 'close'), () => {})
+      runNonBlocking(io(file.opened, 'close'), () => {})
       return false
     })
   }
@@ -464,7 +464,7 @@ export class TxnLog {
 }
 
 interface SyncInFlight {
-  readonly files: readonly OpenLog[]
+  readonly files: readonly ActiveLogFile[]
   remaining: number
   readonly lastZxid: number
   readonly appendedBytes: number
@@ -477,7 +477,7 @@ interface SyncInFlight {
 /** The log's first zxid. Null for a log without a complete entry, which is left over from a crash and may be replaced. */
 export function firstZxidIn(disk: Disk, path: string): number | null {
   if (disk.size(path) <= LOG_HEADER_SIZE) return null
-  return orThrow(runNow(firstEntry({ disk, path, entryLengthMax: Number.MAX_SAFE_INTEGER })))?.zxid ?? null
+  return throwIfCorruptLog(runBlocking(readFirstLogEntry({ disk, path, entryLengthMax: Number.MAX_SAFE_INTEGER })))?.zxid ?? null
 }
 
 function checkReplaceable(disk: Disk, path: string): void {

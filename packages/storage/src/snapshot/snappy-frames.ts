@@ -3,7 +3,7 @@
 //   | 82 "SNAPPY" 00 | version 1, int | compatible with 1, int |   once
 //   | length, int | compressed block of that length |                  repeated, for up to 32 KiB of input each
 
-import { SnappyCompressor, SnappyError, snappyBound, snappyDecompress, snappyLength } from './snappy.ts'
+import { SnappyCompressor, SnappyError, snappyDecompress, snappyDecompressedLength, snappyMaxCompressedLength } from './snappy.ts'
 
 /** The first eight bytes of a container. */
 export const SNAPPY_MAGIC: readonly number[] = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00]
@@ -32,7 +32,7 @@ export class SnappyFrameEncoder {
 
   /** Compresses `bytes[0, length)` into blocks. */
   encode(bytes: Uint8Array, length: number): Uint8Array {
-    const bound = snappyBound(length) + Math.ceil(length / BLOCK_BYTES) * snappyBound(0)
+    const bound = snappyMaxCompressedLength(length) + Math.ceil(length / BLOCK_BYTES) * snappyMaxCompressedLength(0)
     if (this.out.length < bound) {
       this.out = new Uint8Array(bound)
       this.view = new DataView(this.out.buffer)
@@ -100,7 +100,7 @@ export class SnappyFrameDecoder {
   }
 
   private unpack(start: number, end: number): void {
-    const length = snappyLength(this.input, start, end)
+    const length = snappyDecompressedLength(this.input, start, end)
     // Snappy compresses at best 64 bytes into 3. Reject a larger length before allocating memory for it.
     if (length > Math.min((end - start) * 32, BLOCK_BYTES_MAX))
       throw new SnappyError(`a block of ${end - start} bytes states an impossible decompressed length of ${length} bytes`)

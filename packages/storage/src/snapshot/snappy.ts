@@ -17,16 +17,16 @@ const MATCH_MIN = 4
 const COPY_MAX = 64
 
 /** The maximum compressed size of `length` bytes. */
-export function snappyBound(length: number): number {
+export function snappyMaxCompressedLength(length: number): number {
   return 32 + length + Math.ceil(length / 6)
 }
 
 /** Reads the decompressed length from the preamble of the block `bytes[start, end)`. */
-export function snappyLength(bytes: Uint8Array, start: number, end: number): number {
+export function snappyDecompressedLength(bytes: Uint8Array, start: number, end: number): number {
   return readPreamble(bytes, start, end).length
 }
 
-/** Decompresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyLength` bytes. */
+/** Decompresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyDecompressedLength` bytes. */
 export function snappyDecompress(bytes: Uint8Array, start: number, end: number, out: Uint8Array, at: number): void {
   const preamble = readPreamble(bytes, start, end)
   const stop = at + preamble.length
@@ -75,7 +75,7 @@ export class SnappyCompressor {
   private readonly table = new Int32Array(1 << HASH_BITS)
 
   /**
-   * Compresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyBound` bytes. Returns the compressed length.
+   * Compresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyMaxCompressedLength` bytes. Returns the compressed length.
    */
   compress(bytes: Uint8Array, start: number, end: number, out: Uint8Array, at: number): number {
     const table = this.table.fill(-1)

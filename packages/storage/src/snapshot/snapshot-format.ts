@@ -2,7 +2,7 @@
 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
-import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { readRange, withFile } from '../disk/read-file.ts'
 import { SNAPPY_MAGIC } from './snappy-frames.ts'
@@ -16,7 +16,7 @@ const PLAIN_SIZE_MIN = 10
 export const GZIP_MAGIC: readonly number[] = [0x1f, 0x8b]
 
 /** Parses `zookeeper.snapshot.compression.method`. Unknown values mean no compression, as in Apache's server. */
-export function snapshotFormatOf(compressionMethod: string): SnapshotFormat {
+export function parseSnapshotCompression(compressionMethod: string): SnapshotFormat {
   const method = compressionMethod.toLowerCase()
   return method === 'gz' || method === 'snappy' ? method : 'plain'
 }
@@ -28,18 +28,18 @@ export function snapshotName(zxid: number, format: SnapshotFormat): string {
 }
 
 /** The format according to the file extension. */
-export function formatOfName(name: string): SnapshotFormat {
+export function snapshotFormatOfFileName(name: string): SnapshotFormat {
   if (name.endsWith('.gz')) return 'gz'
   return name.endsWith('.snappy') ? 'snappy' : 'plain'
 }
 
 /** A quick check that returns false for a file that cannot be a complete snapshot. A file that passes may still be corrupt. */
 export function isPlausibleSnapshot(disk: Disk, file: StoredFile): boolean {
-  return runNow(isPlausibleSnapshotJob(disk, file))
+  return runBlocking(isPlausibleSnapshotJob(disk, file))
 }
 
 export function* isPlausibleSnapshotJob(disk: Disk, file: StoredFile): DiskJob<boolean> {
-  const format = formatOfName(file.name)
+  const format = snapshotFormatOfFileName(file.name)
   return yield* withFile(disk, file.path, function* (handle) {
     if (format !== 'plain') return yield* hasBytesAt(handle, 0, format === 'gz' ? GZIP_MAGIC : SNAPPY_MAGIC)
     const size = yield* io(handle, 'size')

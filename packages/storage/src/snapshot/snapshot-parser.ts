@@ -27,7 +27,7 @@ import {
 const BUFFER_BYTES = 16 * 1024
 const END_MARKER_SIZE = 5
 /** A long checksum and the string "/". */
-export const SEAL_SIZE: number = 8 + 5
+export const CHECKSUM_TRAILER_SIZE: number = 8 + 5
 export const LAST_ZXID_SIZE = 8
 const SESSION_SIZE = 12
 const STAT_SIZE = 60
@@ -253,7 +253,7 @@ export class SnapshotParser {
 
   private targetFailed(error: unknown): void {
     this.targetFailure ??= { error }
-    this.target = DISCARDING_TARGET
+    this.target = DISCARDING_SNAPSHOT_TARGET
   }
 
   /**
@@ -263,15 +263,15 @@ export class SnapshotParser {
    * - 33 or more: the digest, followed by the last zxid if 21 more bytes remain
    */
   private readTail(): SnapshotSummary {
-    if (this.left() < SEAL_SIZE) throw this.damaged('the snapshot ends before its checksum')
+    if (this.left() < CHECKSUM_TRAILER_SIZE) throw this.damaged('the snapshot ends before its checksum')
     this.checkSeal()
     let digest: SnapshotDigest | null = null
-    if (this.left() > LAST_ZXID_SIZE + SEAL_SIZE) {
+    if (this.left() > LAST_ZXID_SIZE + CHECKSUM_TRAILER_SIZE) {
       digest = this.readDigest()
       this.checkSeal()
     }
     let lastProcessedZxid: number | null = null
-    if (this.left() >= LAST_ZXID_SIZE + SEAL_SIZE) {
+    if (this.left() >= LAST_ZXID_SIZE + CHECKSUM_TRAILER_SIZE) {
       lastProcessedZxid = this.readZxid(this.readerOver(LAST_ZXID_SIZE))
       this.at += LAST_ZXID_SIZE
       this.checkSeal()
@@ -371,7 +371,7 @@ export class SnapshotParser {
 }
 
 /** A target that discards everything. */
-export const DISCARDING_TARGET: SnapshotTarget = {
+export const DISCARDING_SNAPSHOT_TARGET: SnapshotTarget = {
   restoreSession() {},
   restoreAclList() {},
   restoreNode(reader) {

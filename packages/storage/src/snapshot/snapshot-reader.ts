@@ -5,7 +5,7 @@ import type { StoredFile } from '../disk/file-names.ts'
 import { CorruptSnapshotError } from './corrupt-snapshot-error.ts'
 import { SnappyError } from './snappy.ts'
 import { SnapshotDecoder } from './snapshot-decoder.ts'
-import { formatOfName } from './snapshot-format.ts'
+import { snapshotFormatOfFileName } from './snapshot-format.ts'
 import { SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
 
 /** The size of each read from the file. */
@@ -18,7 +18,7 @@ const GUNZIP_CHUNK_BYTES = 256 * 1024
  * target then. A `DiskError` propagates unchanged.
  */
 export async function loadSnapshot(disk: Disk, snapshot: StoredFile, target: SnapshotTarget): Promise<SnapshotSummary> {
-  const format = formatOfName(snapshot.name)
+  const format = snapshotFormatOfFileName(snapshot.name)
   const parser = new SnapshotParser(target)
   const decoder = new SnapshotDecoder(format, parser)
   const file = disk.open(snapshot.path, 'read')
@@ -31,7 +31,7 @@ export async function loadSnapshot(disk: Disk, snapshot: StoredFile, target: Sna
     }
     return parser.finish(snapshot.zxid)
   } catch (error) {
-    if (!isCorruption(error)) throw error
+    if (!isSnapshotDecodeError(error)) throw error
     // The parser's errors already have an offset.
     if (!(error instanceof DecodeError)) error.message += ` ${format === 'gz' ? 'after' : 'at'} byte ${decoder.offset}`
     throw new CorruptSnapshotError(snapshot.path, error.message, { cause: error })
@@ -65,6 +65,6 @@ function* chunksOf(file: DiskFile): Generator<Uint8Array> {
 }
 
 /** Whether the error comes from malformed input to the parser or a decompressor. */
-export function isCorruption(error: unknown): error is Error {
+export function isSnapshotDecodeError(error: unknown): error is Error {
   return error instanceof DecodeError || error instanceof SnappyError || errorCodeOf(error).startsWith('Z_')
 }

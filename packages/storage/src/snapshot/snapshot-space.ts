@@ -17,7 +17,7 @@ export function logReserveBytesOf(totalBytes = 0): number {
 }
 
 /** The size of an uncompressed snapshot, without its sessions and ACLs. */
-export function snapshotBytesOf(tree: { readonly dataBytes: number; readonly nodeCount: number }): number {
+export function estimateSnapshotBytes(tree: { readonly dataBytes: number; readonly nodeCount: number }): number {
   return tree.dataBytes + NODE_BYTES * tree.nodeCount
 }
 

@@ -7,8 +7,8 @@ import { type ByteReader, DecodeError } from '@tskeeper/protocol/server'
 import { SNAPPY_MAGIC } from './snappy-frames.ts'
 import { SnapshotDecoder } from './snapshot-decoder.ts'
 import { GZIP_MAGIC } from './snapshot-format.ts'
-import { DISCARDING_TARGET, SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
-import { isCorruption } from './snapshot-reader.ts'
+import { DISCARDING_SNAPSHOT_TARGET, SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
+import { isSnapshotDecodeError } from './snapshot-reader.ts'
 
 /** The stream is not a complete, valid snapshot. */
 export class UnusableSnapshotError extends Error {
@@ -40,14 +40,14 @@ export async function loadSnapshotStream(
       return Math.max(digest?.zxid ?? 0, tracking.newestZxid)
     })
   } catch (error) {
-    if (isCorruption(error)) throw new UnusableSnapshotError(error.message, { cause: error })
+    if (isSnapshotDecodeError(error)) throw new UnusableSnapshotError(error.message, { cause: error })
     throw error
   }
 }
 
 /** The first decompressed bytes after the last section of a valid snapshot. Loading ignores them. */
 export async function trailingBytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parser = new SnapshotParser(DISCARDING_TARGET)
+  const parser = new SnapshotParser(DISCARDING_SNAPSHOT_TARGET)
   await feed(parser, chunks)
   parser.finish(0)
   return parser.rest()

@@ -15,9 +15,9 @@ import {
   writeVector,
 } from '@tskeeper/protocol/server'
 import { type Disk, type DiskFile, type Done, errorCodeOf } from '../disk/disk.ts'
-import { type DiskJob, io, orNull, runLater, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, nullOnError, runBlocking, runNonBlocking } from '../disk/disk-job.ts'
 import { DiskQueue, uninterruptible } from '../disk/disk-queue.ts'
-import { unfinishedName } from '../disk/file-names.ts'
+import { unfinishedFileName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
 import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
 import { requireFreeSpace } from './snapshot-space.ts'
@@ -134,7 +134,7 @@ export class SnapshotWriter {
     this.syncEveryBytes = options.isUrgent === true ? URGENT_SYNC_EVERY_BYTES : SYNC_EVERY_BYTES
     this.name = snapshotName(options.source.zxid, options.format)
     this.path = `${options.directory}/${this.name}`
-    this.unfinishedPath = `${options.directory}/${unfinishedName(this.name)}`
+    this.unfinishedPath = `${options.directory}/${unfinishedFileName(this.name)}`
     this.encoder = createSnapshotEncoder(options.format)
     this.startMs = options.clock.monotonicMs()
     this.queue = options.queue ?? new DiskQueue()
@@ -170,12 +170,12 @@ export class SnapshotWriter {
     // Use a different temporary name, because a cancelled writer may still be creating its file.
     this.unfinishedPath += '.now'
     try {
-      while (!this.writeSlice()) runNow(this.flush())
-      runNow(this.flush())
+      while (!this.writeSlice()) runBlocking(this.flush())
+      runBlocking(this.flush())
       this.file?.datasyncNow()
       this.syncedTo = this.position
       this.state = 'finishing'
-      runNow(this.publish())
+      runBlocking(this.publish())
       return this.path
     } catch (error) {
       this.cancel()
@@ -191,7 +191,7 @@ export class SnapshotWriter {
     if (this.state === 'ended') return
     this.state = 'ended'
     this.options.source.cancel()
-    runNow(this.discard())
+    runBlocking(this.discard())
   }
 
   private get isActive(): boolean {
@@ -308,7 +308,7 @@ export class SnapshotWriter {
       this.isSyncing = false
       this.advance()
     }
-    runLater(io(this.file, 'datasyncNow'), this.ifActive(synced))
+    runNonBlocking(io(this.file, 'datasyncNow'), this.ifActive(synced))
   }
 
   private *publish(): DiskJob {
@@ -332,7 +332,7 @@ export class SnapshotWriter {
     this.options.source.cancel()
     // A blocking `publish` may have left the files in doubt, so the caller must learn of its failure in the same turn.
     if (this.file === null && this.options.publish !== undefined) {
-      runNow(this.discard())
+      runBlocking(this.discard())
       this.end(asError(error))
     } else this.queue.run(uninterruptible(this.discard()), () => this.end(asError(error)))
   }
@@ -351,7 +351,7 @@ export class SnapshotWriter {
 
   private *discard(): DiskJob {
     const { disk, logger } = this.options
-    yield* orNull(this.close())
+    yield* nullOnError(this.close())
     try {
       yield* io(disk, 'remove', this.unfinishedPath)
     } catch (error) {

@@ -3,7 +3,7 @@ import {
   ACCEPTED_EPOCH_FILE,
   CURRENT_EPOCH_FILE,
   loadEpochs,
-  raiseEpochs,
+  raiseEpochsToMatchLog,
   readEpochFile,
   repairEpochs,
   writeEpochFile,
@@ -41,12 +41,12 @@ test('an epoch is written as decimal digits without a newline, durably', () => {
 
 test('the epoch files are raised to the epoch that a standalone server has reached', () => {
   const disk = diskWith({ acceptedEpoch: '2', currentEpoch: '2' })
-  raiseEpochs(disk, DIRECTORY, 3 * EPOCH + 41)
+  raiseEpochsToMatchLog(disk, DIRECTORY, 3 * EPOCH + 41)
   expect(loadEpochs(disk, DIRECTORY, 3 * EPOCH + 41)).toEqual({ acceptedEpoch: 3, currentEpoch: 3 })
   expect([textOf(disk, 'acceptedEpoch'), textOf(disk, 'currentEpoch')]).toEqual(['3', '3'])
 
   const earlier = diskWith({ acceptedEpoch: '7', currentEpoch: '6' })
-  raiseEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)
+  raiseEpochsToMatchLog(earlier, DIRECTORY, 3 * EPOCH + 41)
   expect(loadEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)).toEqual({ acceptedEpoch: 7, currentEpoch: 6 })
 })
 

@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { PinnedFiles } from '../../src/directory/pinned-files.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
-import { runNow } from '../../src/disk/disk-job.ts'
+import { runBlocking } from '../../src/disk/disk-job.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
 function stage() {
@@ -22,7 +22,7 @@ function stage() {
   // A copy that is made within one tick of the clock must still differ from its original.
   for (const path of [log, directory]) fs.utimesSync(path, 1, 1)
   const pinned = new PinnedFiles(disk, locateDirectories(root, root))
-  runNow(pinned.add(log))
+  runBlocking(pinned.add(log))
   onTestFinished(() => {
     vi.restoreAllMocks()
     syncBuiltinESMExports()
@@ -112,7 +112,7 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
     swap(() => {})
     expect(pinned.foreignDirectories()).toEqual([])
     fs.writeFileSync(log, 'written again')
-    runNow(pinned.add(log))
+    runBlocking(pinned.add(log))
     fs.renameSync(directory, `${root}/meanwhile`)
     fs.renameSync(`${root}/old`, directory)
 

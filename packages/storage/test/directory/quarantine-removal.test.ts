@@ -4,7 +4,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { type HistoryStore, switchHistory } from '../../src/directory/history-switch.ts'
 import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
-import { freeSpace, removeExpiredHistory } from '../../src/directory/quarantine-removal.ts'
+import { removeExpiredHistory, removeOldestQuarantineFolder } from '../../src/directory/quarantine-removal.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { DIRECTORY, emptyDisk, LogFixture, putFile, readAll, sampleLogFile, upTo } from '../log/sample-log.ts'
 
@@ -65,7 +65,7 @@ test('other entries in the set-aside directory are kept', () => {
   putFile(bench.disk, '/data/set-aside/notes-of-an-operator/log.1', new Uint8Array(10))
   bench.clock.advance(1000 * DAY_MS)
   expect(removeExpiredHistory({ ...bench, retainDays: 0 }).removed).toEqual([])
-  expect(freeSpace(bench, '/data')).toBe(false)
+  expect(removeOldestQuarantineFolder(bench, '/data')).toBe(false)
 })
 
 test('on a full disk, quarantine folders are removed oldest first so that the log can continue', () => {
@@ -75,7 +75,7 @@ test('on a full disk, quarantine folders are removed oldest first so that the lo
   bench.clock.advance(1000)
   quarantineLog(bench, 900)
   const [oldest = '', newer = ''] = names(bench)
-  disk.whenFull('/data', () => freeSpace(bench, '/data'))
+  disk.whenFull('/data', () => removeOldestQuarantineFolder(bench, '/data'))
   const fixture = new LogFixture(disk, { preallocationBytes: 0 })
   fixture.append(1, 2)
   fixture.sync()
@@ -111,8 +111,8 @@ test('when the log disk is full, quarantine folders whose data is on the snapsho
   // Only the README is on the other disk.
   for (const { paths } of listQuarantineFolders(disk, bench.directories))
     disk.remove(`${paths.find((path) => path.startsWith('/logs'))}/README.txt`)
-  expect(freeSpace(bench, '/logs')).toBe(false)
-  expect(freeSpace(bench, '/data')).toBe(true)
+  expect(removeOldestQuarantineFolder(bench, '/logs')).toBe(false)
+  expect(removeOldestQuarantineFolder(bench, '/data')).toBe(true)
 })
 
 test('a full disk does not remove the target folder of a change in progress', () => {
@@ -120,8 +120,8 @@ test('a full disk does not remove the target folder of a change in progress', ()
   const folder = '/data/set-aside/20231124-221320-refused'
   bench.disk.makeDirectory(`${folder}/version-2`)
   for (const path of [`${folder}/README.txt`, `${folder}/version-2/currentEpoch`]) putFile(bench.disk, path, Uint8Array.of(50))
-  expect(freeSpace(bench, '/data')).toBe(false)
+  expect(removeOldestQuarantineFolder(bench, '/data')).toBe(false)
   quarantineLog(bench, 3)
-  expect(freeSpace(bench, '/data')).toBe(true)
+  expect(removeOldestQuarantineFolder(bench, '/data')).toBe(true)
   expect(names(bench)).toEqual(['20231124-221320-refused'])
 })

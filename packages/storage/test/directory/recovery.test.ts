@@ -8,7 +8,7 @@ import {
   type RecoveryResult,
   type RecoveryTarget,
   recover,
-  salvage,
+  recoverUpToCorruption,
   writeFirstSnapshot,
 } from '../../src/directory/recovery.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -317,5 +317,5 @@ test('a failed sync ends the start, and does not count as corruption', async () 
   putSnapshot(disk, 0, 1)
   disk.writeFile(`${DIRECTORY}/log.1`, sampleLogFile([1, 2]))
   disk.failNext({ operation: 'sync', code: 'EIO' })
-  await expect(start(disk, {}, salvage)).rejects.toThrow(/cannot sync .*log\.1: EIO/)
+  await expect(start(disk, {}, recoverUpToCorruption)).rejects.toThrow(/cannot sync .*log\.1: EIO/)
 })

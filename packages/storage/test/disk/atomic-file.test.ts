@@ -1,8 +1,8 @@
 import { linkSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
-import { replaceSector, writeFileAtomically } from '../../src/disk/atomic-file.ts'
-import { runNow } from '../../src/disk/disk-job.ts'
+import { writeFileAtomically, writeSingleSectorFile } from '../../src/disk/atomic-file.ts'
+import { runBlocking } from '../../src/disk/disk-job.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 import { DIRECTORY, emptyDisk, putFile } from '../log/sample-log.ts'
@@ -68,7 +68,7 @@ test.each([
   if (old !== null) putFile(disk, PATH, bytesOf(old))
   const moments: [string, MemoryDisk][] = []
   disk.onChange = (operation) => moments.push([operation, disk.clone()])
-  runNow(replaceSector(disk, PATH, bytesOf('21')))
+  runBlocking(writeSingleSectorFile(disk, PATH, bytesOf('21')))
 
   expect(moments.filter(([operation]) => /sync/.test(operation))).toHaveLength(syncCount)
   for (const [, moment] of moments) {
@@ -86,7 +86,7 @@ test('a sector whose file is not writable is replaced by a rename', () => {
   const disk = emptyDisk()
   putFile(disk, PATH, bytesOf('1'))
   disk.failNext({ operation: 'open', code: 'EACCES' })
-  runNow(replaceSector(disk, PATH, bytesOf('2')))
+  runBlocking(writeSingleSectorFile(disk, PATH, bytesOf('2')))
   expect(textAt(disk)).toBe('2')
 })
 
@@ -96,6 +96,6 @@ test('a backup of hard links keeps its sector', () => {
   const [path, backup] = [`${directory}/epoch`, `${directory}/backup`]
   writeFileSync(path, '1')
   linkSync(path, backup)
-  runNow(replaceSector(new NodeDisk(), path, bytesOf('2')))
+  runBlocking(writeSingleSectorFile(new NodeDisk(), path, bytesOf('2')))
   expect([readFileSync(path, 'utf8'), readFileSync(backup, 'utf8')]).toEqual(['2', '1'])
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DiskError } from '../../src/disk/disk.ts'
-import { type DiskJob, io, runLater, runNow } from '../../src/disk/disk-job.ts'
+import { type DiskJob, io, runBlocking, runNonBlocking } from '../../src/disk/disk-job.ts'
 import { DiskQueue } from '../../src/disk/disk-queue.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
@@ -55,7 +55,7 @@ test('a job has the same results and errors on a real disk, with and without blo
   const calls = fc.array(fc.tuple(fc.constantFrom(...METHODS), name, name), { minLength: 15 })
   await fc.assert(
     fc.asyncProperty(calls, async (drawn) => {
-      expect(await new DiskQueue().promise(resultsOf(drawn))).toEqual(runNow(resultsOf(drawn)))
+      expect(await new DiskQueue().promise(resultsOf(drawn))).toEqual(runBlocking(resultsOf(drawn)))
     }),
     { numRuns: 30 },
   )
@@ -69,6 +69,6 @@ test('a long job whose calls answer at once does not overflow the stack', () => 
     return count
   }
   const outcomes: unknown[] = []
-  runLater(job(), (...outcome) => outcomes.push(outcome))
+  runNonBlocking(job(), (...outcome) => outcomes.push(outcome))
   expect(outcomes).toEqual([[null, 50_000]])
 })

@@ -5,7 +5,7 @@ import {
   logName,
   parseFileZxid,
   removeUnfinishedFiles,
-  unfinishedName,
+  unfinishedFileName,
 } from '../../src/disk/file-names.ts'
 import { snapshotName } from '../../src/snapshot/snapshot-format.ts'
 import { DIRECTORY, emptyDisk, putFile } from '../log/sample-log.ts'
@@ -27,7 +27,7 @@ test.each([
   ['snapshot.10', -1],
   ['log.ffffffffffffffff', -1],
   ['log.11111111111111111', -1],
-  [unfinishedName('log.10'), -1],
+  [unfinishedFileName('log.10'), -1],
 ])('the zxid of the log %s is %i', (name, zxid) => {
   expect(parseFileZxid(name, 'log')).toBe(zxid)
 })
@@ -66,7 +66,7 @@ test('files are sorted by zxid, not by name, and other files are skipped', () =>
 
 test('only the unfinished files of an earlier run are removed', () => {
   const disk = emptyDisk()
-  for (const name of [unfinishedName('log.10'), unfinishedName('snapshot.5.gz'), 'log.1', 'currentEpoch.tmp'])
+  for (const name of [unfinishedFileName('log.10'), unfinishedFileName('snapshot.5.gz'), 'log.1', 'currentEpoch.tmp'])
     putFile(disk, `${DIRECTORY}/${name}`, new Uint8Array(1))
   expect(removeUnfinishedFiles(disk, DIRECTORY)).toEqual([
     `${DIRECTORY}/tskeeper-unfinished-log.10`,

@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { type Operation, WatchedFiles } from '../../../../tests/support/watched-files.ts'
-import { replaceSector, writeFileAtomically } from '../../src/disk/atomic-file.ts'
+import { writeFileAtomically, writeSingleSectorFile } from '../../src/disk/atomic-file.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
-import { runLater } from '../../src/disk/disk-job.ts'
+import { runNonBlocking } from '../../src/disk/disk-job.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
 type Done = (error: Error | null) => void
@@ -313,7 +313,7 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
     const depth = (): number => depths.get(executionAsyncId()) ?? 0
     const hook = createHook({ init: (id, type) => type === 'FSREQCALLBACK' && depths.set(id, depth() + 1) }).enable()
     const trips = await new Promise((resolve) =>
-      runLater(replaceSector(disk, path, Buffer.from('new')), (error) => resolve(error ?? depth())),
+      runNonBlocking(writeSingleSectorFile(disk, path, Buffer.from('new')), (error) => resolve(error ?? depth())),
     )
     hook.disable()
     expect([depths.size, content(), files.unsynced()]).toEqual([7, 'new', []])

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { createQuarantineFolder, quarantineSnapshotDirectory } from '../../src/directory/quarantine-folder.ts'
+import { createQuarantineFolder, quarantinedSnapshotsPath } from '../../src/directory/quarantine-folder.ts'
 import { writeFileAtomically } from '../../src/disk/atomic-file.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
@@ -97,6 +97,6 @@ describe.runIf(process.platform !== 'win32')('modes of files', () => {
     const directories = locateDirectories(directory, directory)
     mkdirSync(directories.snapshotDirectory, 0o700)
     const folder = createQuarantineFolder(disk, directories, 0, 'restore', () => 'note')
-    expect(modeOf(quarantineSnapshotDirectory(directories, folder))).toBe('700')
+    expect(modeOf(quarantinedSnapshotsPath(directories, folder))).toBe('700')
   })
 })

@@ -6,13 +6,13 @@ import type { DiskJob } from '../../src/disk/disk-job.ts'
 import { DiskQueue } from '../../src/disk/disk-queue.ts'
 import { MemoryFile } from '../../src/disk/memory-file.ts'
 import { CorruptLogError } from '../../src/log/corrupt-log-error.ts'
-import { firstEntry } from '../../src/log/read-log.ts'
+import { readFirstLogEntry } from '../../src/log/read-log.ts'
 import { isPlausibleSnapshotJob } from '../../src/snapshot/snapshot-format.ts'
 import { snapshotEndZxidOf } from '../../src/snapshot/snapshot-tail.ts'
 import { DIRECTORY, emptyDisk, putFile, sampleLogFile } from '../log/sample-log.ts'
 
 const FILE = { name: 'file', path: `${DIRECTORY}/file`, zxid: 7 }
-const first = (disk: Disk) => firstEntry({ disk, path: FILE.path })
+const first = (disk: Disk) => readFirstLogEntry({ disk, path: FILE.path })
 
 afterEach(() => vi.restoreAllMocks())
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { runNow } from '../../src/disk/disk-job.ts'
+import { runBlocking } from '../../src/disk/disk-job.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
-import { EpochGaps } from '../../src/log/epoch-gaps.ts'
+import { EpochGapDetector } from '../../src/log/epoch-gaps.ts'
 import type { SnapshotFormat } from '../../src/snapshot/snapshot-format.ts'
 import { writeSnapshotNow } from '../../src/snapshot/snapshot-writer.ts'
 import { ListSource, sampleTree, writerOptions } from '../snapshot/sample-snapshot.ts'
@@ -22,7 +22,7 @@ function putSnapshot(
 }
 
 function jointOf(disk: MemoryDisk, previous: number, next: number): string {
-  return runNow(new EpochGaps(disk, DIRECTORY).between(previous, next))
+  return runBlocking(new EpochGapDetector(disk, DIRECTORY).between(previous, next))
 }
 
 test('there is no gap without a snapshot between the two entries', () => {

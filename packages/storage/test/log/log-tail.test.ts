@@ -1,7 +1,7 @@
 // Reading a log while it is being written.
 
 import { expect, test } from 'vitest'
-import { runLater, runNow } from '../../src/disk/disk-job.ts'
+import { runBlocking, runNonBlocking } from '../../src/disk/disk-job.ts'
 import type { LogCursor } from '../../src/log/log-cursor.ts'
 import { LogTail } from '../../src/log/log-tail.ts'
 import {
@@ -23,7 +23,7 @@ function tailOf({ disk, log }: LogFixture, zxid: number): LogTail {
 /** Reads all available entries and returns their zxids. */
 function readOn(tail: LogTail, describe = (entry: LogCursor) => entry.zxid): number[] {
   const found: number[] = []
-  for (let entry = runNow(tail.load()); entry !== null; entry = runNow(tail.load())) {
+  for (let entry = runBlocking(tail.load()); entry !== null; entry = runBlocking(tail.load())) {
     found.push(describe(entry))
     tail.advance()
   }
@@ -76,10 +76,10 @@ test('an entry stays until the tail advances', () => {
   fixture.append(1, 5)
   fixture.sync()
   const tail = tailOf(fixture, 0)
-  runNow(tail.load())
+  runBlocking(tail.load())
   tail.advance()
   tail.advance()
-  expect(runNow(tail.load())?.zxid).toBe(3)
+  expect(runBlocking(tail.load())?.zxid).toBe(3)
   expect(readOn(tail)).toEqual([3, 4, 5])
 })
 
@@ -120,7 +120,7 @@ test('a tail misses no entry that is written while it looks for the next file', 
   readOn(tail)
   const calls: (() => void)[] = []
   fixture.disk.scheduleCall = (done) => calls.push(done)
-  runLater(tail.load(), () => {})
+  runNonBlocking(tail.load(), () => {})
   fixture.disk.scheduleCall = null
   fixture.append(3, 3)
   fixture.log.roll()

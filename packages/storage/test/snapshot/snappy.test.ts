@@ -1,18 +1,24 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
-import { SnappyCompressor, SnappyError, snappyBound, snappyDecompress, snappyLength } from '../../src/snapshot/snappy.ts'
+import {
+  SnappyCompressor,
+  SnappyError,
+  snappyDecompress,
+  snappyDecompressedLength,
+  snappyMaxCompressedLength,
+} from '../../src/snapshot/snappy.ts'
 import { type ByteSink, SnappyFrameDecoder, SnappyFrameEncoder } from '../../src/snapshot/snappy-frames.ts'
 
 const compressor = new SnappyCompressor()
 
 function compress(bytes: Uint8Array): Uint8Array {
-  const out = new Uint8Array(snappyBound(bytes.length))
+  const out = new Uint8Array(snappyMaxCompressedLength(bytes.length))
   return out.subarray(0, compressor.compress(bytes, 0, bytes.length, out, 0))
 }
 
 function decompress(packed: Uint8Array): Uint8Array {
-  const out = new Uint8Array(snappyLength(packed, 0, packed.length))
+  const out = new Uint8Array(snappyDecompressedLength(packed, 0, packed.length))
   snappyDecompress(packed, 0, packed.length, out, 0)
   return out
 }
@@ -45,7 +51,7 @@ test('decompressing restores the original bytes', () => {
   fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 3000 }), repetitive), (bytes) => {
       const packed = compress(bytes)
-      expect(packed.length).toBeLessThanOrEqual(snappyBound(bytes.length))
+      expect(packed.length).toBeLessThanOrEqual(snappyMaxCompressedLength(bytes.length))
       expect(decompress(packed)).toEqual(bytes)
     }),
   )

@@ -2,7 +2,7 @@ import { adler32, ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 import { CorruptSnapshotError } from '../../src/snapshot/corrupt-snapshot-error.ts'
-import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotFormatOf } from '../../src/snapshot/snapshot-format.ts'
+import { isPlausibleSnapshot, listPlausibleSnapshots, parseSnapshotCompression } from '../../src/snapshot/snapshot-format.ts'
 import { SnapshotParser } from '../../src/snapshot/snapshot-parser.ts'
 import { loadSnapshot } from '../../src/snapshot/snapshot-reader.ts'
 import { writeSnapshotNow } from '../../src/snapshot/snapshot-writer.ts'
@@ -220,7 +220,7 @@ test('huge counts and lengths are refused without allocating memory', () => {
 
 test.each(['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy'])('a corrupt file is reported with its path: %s', async (name) => {
   const disk = emptyDisk()
-  const format = snapshotFormatOf(name.split('.')[2] ?? '')
+  const format = parseSnapshotCompression(name.split('.')[2] ?? '')
   writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(2000, 100), 7), format))
   const bytes = disk.readFile(`${DIRECTORY}/${name}`)
   for (const damage of ['cut', 'flip', 'rubbish'] as const) {
@@ -238,7 +238,9 @@ test.each(['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy'])('a corrupt file 
 test('an error from the disk or the target is not reported as a corrupt snapshot', async () => {
   for (const name of ['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy']) {
     const disk = emptyDisk()
-    writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(2000, 100), 7), snapshotFormatOf(name.split('.')[2] ?? '')))
+    writeSnapshotNow(
+      writerOptions(disk, new ListSource(sampleTree(2000, 100), 7), parseSnapshotCompression(name.split('.')[2] ?? '')),
+    )
     disk.failNext({ operation: 'read', code: 'EIO' })
     await expect(load(disk, storedSnapshot(name, 7))).rejects.toMatchObject({ name: 'DiskError', code: 'EIO' })
     const target = new CollectingTarget()
@@ -285,5 +287,5 @@ test('isPlausibleSnapshot accepts only files with the right ending or magic byte
 })
 
 test('unknown compression methods mean none', () => {
-  expect(['', 'gz', 'GZ', 'snappy', 'zstd'].map(snapshotFormatOf)).toEqual(['plain', 'gz', 'gz', 'snappy', 'plain'])
+  expect(['', 'gz', 'GZ', 'snappy', 'zstd'].map(parseSnapshotCompression)).toEqual(['plain', 'gz', 'gz', 'snappy', 'plain'])
 })

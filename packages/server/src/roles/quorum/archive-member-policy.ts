@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/core'
 import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { continuationOf } from '@tskeeper/storage/directory/earlier-history'
+import { findHistoryContinuation } from '@tskeeper/storage/directory/earlier-history'
 import { writeArchiveReport } from './link/archive-packets.ts'
 import type { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
@@ -113,7 +113,7 @@ export class ArchiveMemberPolicy {
       this.verdict === 'follow' && !isEpochStart(localOrigin.lastZxid) && counterOf(localOrigin.lastZxid) !== COUNTER_EXHAUSTED
     if (
       outcome === 'foreign' ||
-      (isComparable && continuationOf(runtime.disk, replica.directories, localOrigin.lastZxid, database) === null)
+      (isComparable && findHistoryContinuation(runtime.disk, replica.directories, localOrigin.lastZxid, database) === null)
     )
       return this.refuse("the leader's snapshot does not continue its history")
     if (database.lastZxid > localOrigin.lastZxid)

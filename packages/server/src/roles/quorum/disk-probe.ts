@@ -2,9 +2,9 @@
 // and members tend to have equally full disks, so the leader tries its own first. It never blocks: a hung disk is a usual reason for
 // these commands.
 
-import { ATOMIC_SUFFIX, writeAndClose } from '@tskeeper/storage/disk/atomic-file'
+import { TEMPORARY_FILE_SUFFIX, writeSyncAndClose } from '@tskeeper/storage/disk/atomic-file'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runLater } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 
 /** The deadline for a command that can succeed without this disk. */
@@ -24,7 +24,7 @@ export class DiskProbe {
 
   constructor(runtime: Runtime, directory: string, configDirectory: string | null) {
     this.runtime = runtime
-    this.path = `${directory}/probe${ATOMIC_SUFFIX}`
+    this.path = `${directory}/probe${TEMPORARY_FILE_SUFFIX}`
     this.configDirectory = configDirectory
   }
 
@@ -46,18 +46,18 @@ export class DiskProbe {
     // In the configuration directory only a hang matters. After an error, the member lists go to the data directory.
     if (this.configDirectory !== null) jobs.push(io(disk, 'syncDirectory', this.configDirectory))
     this.jobCount = jobs.length
-    for (const job of jobs) runLater(job, () => this.jobEnded())
+    for (const job of jobs) runNonBlocking(job, () => this.jobEnded())
   }
 
   private *write(disk: Disk): DiskJob {
     this.problem = null
     try {
       // Some disks report ENOSPC only at the sync.
-      yield* writeAndClose(yield* io(disk, 'open', this.path, 'create'), new Uint8Array(1))
+      yield* writeSyncAndClose(yield* io(disk, 'open', this.path, 'create'), new Uint8Array(1))
     } catch (error) {
       this.problem = `the leader cannot write to its dataDir (${error instanceof DiskError ? error.code : String(error)})`
     }
-    yield* orNull(io(disk, 'remove', this.path))
+    yield* nullOnError(io(disk, 'remove', this.path))
   }
 
   private jobEnded(): void {

@@ -1,10 +1,10 @@
 import { assert, type Epochs, epochAfterLogLoss } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { hasServedStandalone } from '@tskeeper/storage/directory/disk-owner'
-import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
-import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
+import { loadEpochs, raiseEpochsToMatchLog, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
+import { writeSingleSectorFile } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskRecordWriter } from '../../persistence/disk-record-writer.ts'
 
 /** The accepted and current epoch of a member. The fields change when the new value is durable. */
@@ -22,7 +22,7 @@ export class EpochStore {
     this.disk = disk
     this.directory = directory
     this.record = record
-    if (hasServedStandalone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
+    if (hasServedStandalone(disk, directory)) raiseEpochsToMatchLog(disk, directory, lastZxid)
     this.load(lastZxid)
     if (record.current?.isUnlogged !== true) return
     if (epochAfterLogLoss(lastZxid) < this.current) this.storeNow('currentEpoch', epochAfterLogLoss(lastZxid))
@@ -76,14 +76,14 @@ export class EpochStore {
       done(error)
       onIdle?.()
     }
-    runLater(this.write(name, epoch), stored, (call, answer) => {
+    runNonBlocking(this.write(name, epoch), stored, (call, answer) => {
       onProgress()
       call.later(answer)
     })
   }
 
   private *write(name: keyof Epochs, epoch: number): DiskJob {
-    yield* replaceSector(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`))
+    yield* writeSingleSectorFile(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`))
     if (name === 'currentEpoch') yield* this.record.syncAcceptedEpoch()
   }
 

@@ -3,7 +3,7 @@
 
 import { type DataConflict, type DiskDataLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
+import { formatAcceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { ElectionService } from './election/election-service.ts'
 import type { QuorumPortBindMonitor } from './leader/quorum-port-bind-monitor.ts'
@@ -128,7 +128,7 @@ export class JoinStatusReporter {
     const silent = this.deps.election().machine.silentVoters
     return (
       `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${formatDataLoss(loss)}. ` +
-      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.deps.permission.path}, or restart with ${acceptLossInstruction(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
+      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.deps.permission.path}, or restart with ${formatAcceptLossInstruction(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
     )
   }
 

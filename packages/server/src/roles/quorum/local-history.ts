@@ -13,9 +13,9 @@ import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
 import { readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { LOG_PREFIX, SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
+import { LOG_PREFIX, listStoredFilesJob, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import type { DiskRecordWriter } from '../../persistence/disk-record-writer.ts'
@@ -125,7 +125,7 @@ export class LocalHistory {
     const { window, disk, logDirectory } = this.deps
     const marks = window.size === 0 ? yield* this.marksOfLastLog() : this.marksInMemory()
     const oldest = marks.at(-1)?.zxid ?? 0
-    const older = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).filter(({ zxid }) => zxid < oldest)
+    const older = (yield* listStoredFilesJob(disk, logDirectory, LOG_PREFIX)).filter(({ zxid }) => zxid < oldest)
     for (const { path } of older.slice(-LOGS_MAX).reverse()) {
       yield* this.scan(path, (mark) => {
         marks.push(mark)
@@ -166,7 +166,7 @@ export class LocalHistory {
 
   /** Like `find`, but blocks if it needs the disk. */
   transactionAt(zxid: number): FingerprintLookupResult {
-    return this.inMemory(zxid) ?? this.lookedUp?.get(zxid) ?? runNow(this.find(zxid))
+    return this.inMemory(zxid) ?? this.lookedUp?.get(zxid) ?? runBlocking(this.find(zxid))
   }
 
   /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
@@ -185,7 +185,7 @@ export class LocalHistory {
   private *lookUp(zxid: number): DiskJob<FingerprintLookupResult> {
     const { window, disk, logDirectory } = this.deps
     if (window.indexAfter(zxid) > 0) return this.inMemory(zxid) ?? 'absent'
-    const file = selectLogFiles(yield* storedFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
+    const file = selectLogFiles(yield* listStoredFilesJob(disk, logDirectory, LOG_PREFIX), zxid)[0]
     if (file === undefined || file.zxid > zxid) return (yield* this.isKeptFromTheBeginning()) ? 'absent' : 'unknown'
     if (file.path === this.scanLimit?.path && zxid > this.scanLimit.zxid) return 'unknown'
     let local: FingerprintLookupResult = 'unknown'
@@ -213,12 +213,12 @@ export class LocalHistory {
   /** True if the initial snapshot of the empty database still exists. In that case no log has been deleted or quarantined. */
   private *isKeptFromTheBeginning(): DiskJob<boolean> {
     const { disk, snapshotDirectory } = this.deps
-    return (yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX))[0]?.zxid === 0
+    return (yield* listStoredFilesJob(disk, snapshotDirectory, SNAPSHOT_PREFIX))[0]?.zxid === 0
   }
 
   private *marksOfLastLog(): DiskJob<TransactionMark[]> {
     const { disk, logDirectory } = this.deps
-    const newest = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).at(-1)
+    const newest = (yield* listStoredFilesJob(disk, logDirectory, LOG_PREFIX)).at(-1)
     const marks: TransactionMark[] = []
     if (newest === undefined) return marks
     yield* this.scan(newest.path, (mark) => {

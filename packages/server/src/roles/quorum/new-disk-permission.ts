@@ -4,7 +4,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 
 /** An unused permission survives this many checks, because a script may create the file just before it stops and wipes the server. */
@@ -72,7 +72,7 @@ export class NewDiskPermission {
 
   /** Consumes the permission when the member begins to serve, so that it does not apply again. Throws on disk errors. */
   use(): void {
-    if (this.isGiven || this.isPresent) runNow(this.remove())
+    if (this.isGiven || this.isPresent) runBlocking(this.remove())
   }
 
   private *remove(): DiskJob {

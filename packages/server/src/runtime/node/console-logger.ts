@@ -12,7 +12,7 @@
 
 import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { escapeControls, hexText, type LogFields, type Logger, shownLines, shownText } from '@tskeeper/protocol/basics'
-import type { WarningLayout } from '@tskeeper/storage/disk/stall-detector'
+import type { WatchdogWarningFormat } from '@tskeeper/storage/disk/stall-detector'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { LogTimestampFormatter } from '../log-timestamp.ts'
 import type { Clock } from '../runtime.ts'
@@ -101,7 +101,7 @@ export class ConsoleLogger implements Logger {
   }
 
   /** How another thread must format a warning; null if warnings are not written. */
-  get warningLayout(): WarningLayout | null {
+  get warningLayout(): WatchdogWarningFormat | null {
     if (this.shared.threshold > 3) return null
     if (this.format === 'text') return { prefix: this.prefix('WARN') }
     return { members: this.members('WARN') }

@@ -1,6 +1,6 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runBlocking, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { StoreSettings, TlsSettings } from '../../config/tls-settings.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { SecureNetwork } from '../../runtime/tls.ts'
@@ -36,14 +36,14 @@ export class CertificateReloader {
     const { keyStore, trustStore } = deps.settings
     const pathsOf = ({ path, passwordPath }: StoreSettings): (string | null)[] => [path, passwordPath]
     this.paths = [...pathsOf(keyStore), ...pathsOf(trustStore)].filter((path) => path !== null)
-    this.contents = runNow(this.read())
+    this.contents = runBlocking(this.read())
   }
 
   /** Does nothing unless reloading is enabled. */
   start(): void {
     if (!this.deps.settings.isReloaded) return
     this.timer = this.deps.timers.after(INTERVAL_MS, () =>
-      runLater(this.read(), (_error, contents = this.contents) => {
+      runNonBlocking(this.read(), (_error, contents = this.contents) => {
         if (this.timer === null) return
         if (contents !== this.contents) this.reload(contents)
         this.start()
@@ -77,7 +77,7 @@ export class CertificateReloader {
   private *read(): DiskJob<string> {
     let contents = ''
     for (const path of this.paths) {
-      const bytes = yield* orNull(io(this.deps.disk, 'readFile', path))
+      const bytes = yield* nullOnError(io(this.deps.disk, 'readFile', path))
       contents += `${bytes === null ? 'missing' : Buffer.from(bytes).toString('base64')} `
     }
     return contents

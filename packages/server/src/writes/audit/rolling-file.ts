@@ -8,7 +8,7 @@
 import { dirname } from 'node:path'
 import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 
@@ -118,8 +118,8 @@ export class RollingFile {
     } catch (error) {
       this.lose(batch.lineCount, messageOf(error))
       // Remove the partial output. Reopening the file may fix the problem.
-      if (this.file !== null && batch.position !== null) yield* orNull(io(this.file, 'truncate', batch.position))
-      yield* orNull(this.closeFile())
+      if (this.file !== null && batch.position !== null) yield* nullOnError(io(this.file, 'truncate', batch.position))
+      yield* nullOnError(this.closeFile())
     }
   }
 
@@ -178,8 +178,8 @@ export class RollingFile {
     this.isClosed = true
     this.flushTimer?.cancel()
     // The process may exit before the asynchronous write completes, so repeat it at the same position.
-    if (this.writing !== null) runNow(this.write(this.writing))
-    if (this.waiting.length > 0) runNow(this.write(this.takeWaiting()))
-    runNow(orNull(this.closeFile()))
+    if (this.writing !== null) runBlocking(this.write(this.writing))
+    if (this.waiting.length > 0) runBlocking(this.write(this.takeWaiting()))
+    runBlocking(nullOnError(this.closeFile()))
   }
 }

@@ -1,12 +1,12 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { expect, test } from 'vitest'
 import { type SecurityChecklist, securityChecklist } from '../../../src/admin/http/commands/security-checklist.ts'
 import { load } from '../../config/config-fixtures.ts'
 import { FakeServerView } from '../fake-server-view.ts'
 
 function checklist(lines: string, view = new FakeServerView()): SecurityChecklist {
-  return runNow(securityChecklist(load(`dataDir=/d\nclientPort=2181\n${lines}\n`).config, view))
+  return runBlocking(securityChecklist(load(`dataDir=/d\nclientPort=2181\n${lines}\n`).config, view))
 }
 
 test.each<[keyof SecurityChecklist, string, string[], string]>([
@@ -57,5 +57,5 @@ test.each([
   ['clientPort=2181', 1],
 ])('a TLS port with %j has %i findings of anonymous clients', (line, count) => {
   const { config } = load(`dataDir=/d\nsecureClientPort=2281\nssl.keyStore.location=/zk.pem\n${line}\n`)
-  expect(runNow(securityChecklist(config, new FakeServerView()))['anonymous clients']).toHaveLength(count)
+  expect(runBlocking(securityChecklist(config, new FakeServerView()))['anonymous clients']).toHaveLength(count)
 })

@@ -1,6 +1,6 @@
 import { CommittedWindow, transactionFingerprint } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
@@ -38,14 +38,14 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
 
 test('the marks start with the last transaction, followed by earlier ones at growing distances', () => {
   const zxids = Array.from({ length: 100 }, (_, index) => index + 1)
-  expect(runNow(historyOf(zxids).latestMarks()).map(({ zxid }) => zxid)).toEqual([100, 99, 97, 93, 85, 69, 37])
+  expect(runBlocking(historyOf(zxids).latestMarks()).map(({ zxid }) => zxid)).toEqual([100, 99, 97, 93, 85, 69, 37])
 })
 
 test('a transaction from a diverged log is distinguished from a local transaction with the same zxid', () => {
   const history = historyOf([1, 2, 3])
-  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2), 0) }))).toBe('same')
-  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2, 7), 0) }))).toBe('other')
-  expect(runNow(history.agreementWith({ zxid: 4, fingerprint: 1 }))).toBe('unknown')
+  expect(runBlocking(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2), 0) }))).toBe('same')
+  expect(runBlocking(history.agreementWith({ zxid: 2, fingerprint: transactionFingerprint(transaction(2, 7), 0) }))).toBe('other')
+  expect(runBlocking(history.agreementWith({ zxid: 4, fingerprint: 1 }))).toBe('unknown')
 })
 
 test('wherever a log is cut, only transactions that the server never had are absent', () => {

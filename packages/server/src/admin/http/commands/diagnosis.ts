@@ -3,7 +3,7 @@
 import { formatMembership } from '@tskeeper/core'
 import { listQuarantinedHistories } from '@tskeeper/storage/directory/quarantine-folder'
 import { type Disk, DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, nullOnError } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { logReserveBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
 import { sharedLimits } from '../../../config/ensemble-wide-limits.ts'
@@ -152,7 +152,7 @@ function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: R
 
 /** Free bytes and inodes of a data directory; null if the system does not report them. */
 function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
-  const freeBytes = yield* orNull(io(disk, 'freeBytes', path))
+  const freeBytes = yield* nullOnError(io(disk, 'freeBytes', path))
   if (freeBytes === null) return { path, free_bytes: null, inodes: null }
   return {
     path,

@@ -26,7 +26,7 @@ import {
   type SessionClosePolicy,
 } from '@tskeeper/core'
 import { epochEnd, hexText } from '@tskeeper/protocol/basics'
-import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
+import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { checkSpaceToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
 import { writeSnapshotInSteps } from '../../../persistence/snapshot-service.ts'
@@ -196,7 +196,7 @@ export class EnsembleRestore implements RestoreTarget {
       if (error === null && neededMs <= initLimitMs) this.install(pendingRestore)
       else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
       else if (this.pendingRestore === pendingRestore)
-        this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_SPACE) : error)
+        this.giveUp(isDiskFullError(error) ? new RestoreRefusedError(409, NO_SPACE) : error)
     }
     const options = { ...replica.snapshots.writerOptions(database), publish, keepsReserve: true, isUrgent: true }
     pendingRestore.writer = new SnapshotWriter(options, written)

@@ -6,7 +6,7 @@
 import type { LearnerSync } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { runLater } from '@tskeeper/storage/disk/disk-job'
+import { runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
 import type { Timers } from '../../../runtime/runtime.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
@@ -93,7 +93,7 @@ export class CatchUpStream {
     // DIFF or TRUNC need not wait for the disk.
     link.flushLater()
     this.tail ??= new LogTail(log, sync.lastQueued)
-    runLater(this.tail.load(), (error, entry) => {
+    runNonBlocking(this.tail.load(), (error, entry) => {
       if (error !== null) timers.soon(() => this.fail(error))
       else if (entry === null) timers.after(POLL_INTERVAL_MS, () => this.proceed())
       else this.proceed()

@@ -19,8 +19,8 @@ import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, performDiskCall } from '@tskeeper/storage/disk/disk-job'
-import { SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
-import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
+import { listStoredFilesJob, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { EpochGapDetector } from '@tskeeper/storage/log/epoch-gaps'
 import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
 import { OPEN_ROOT_ACL_WARNING, type Replica } from '../../../persistence/replica.ts'
@@ -197,7 +197,7 @@ export class LearnerSyncSender implements LearnerSyncSink {
   /** Offers the log's entries to the plan until it needs no more. Returns false if the log is too long, or may have a gap. */
   private *offerLog(tail: LogTail): DiskJob<boolean> {
     const { disk, replica, learnerLimit } = this.deps
-    const snapshots = yield* storedFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX)
+    const snapshots = yield* listStoredFilesJob(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX)
     this.bytesMax = yield* this.logBytesMax(snapshots.at(-1))
     let bytesLeft = this.bytesMax
     let lastZxid = this.learnerZxid
@@ -236,7 +236,7 @@ export class LearnerSyncSender implements LearnerSyncSink {
   private isVouchedFor(lastZxid: number, { zxid, offset }: LogCursor, snapshots: readonly StoredFile[]): DiskJob<boolean> {
     const { directories, disk: keeper } = this.deps.replica
     const logEnds = keeper.record.current?.logEnds
-    const gaps = new EpochGaps(this.deps.disk, directories.snapshotDirectory, logEnds, snapshots)
+    const gaps = new EpochGapDetector(this.deps.disk, directories.snapshotDirectory, logEnds, snapshots)
     return gaps.areJoined(lastZxid, zxid, offset === LOG_HEADER_SIZE)
   }
 

@@ -12,7 +12,7 @@
 import { asError, assert, NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
 import type { DiskFile, Done } from '../disk/disk.ts'
-import { type DiskJob, io, orNull, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, nullOnError, runBlocking } from '../disk/disk-job.ts'
 import { LOG_HEADER_SIZE } from './log-cursor.ts'
 
 /**
@@ -39,7 +39,7 @@ const RETAINED_BYTES_MAX = 4 * 1024 * 1024
 /** The most write buffers kept for reuse: enough for two syncs and the entries that arrive meanwhile. */
 const SPARES_MAX = 3
 
-export interface OpenLogDeps {
+export interface ActiveLogFileDeps {
   readonly firstZxid: number
   readonly create: () => DiskJob<DiskFile>
   readonly run: (job: DiskJob, done: Done<void>) => void
@@ -61,7 +61,7 @@ interface Padding {
   readonly position: number
 }
 
-export class OpenLog {
+export class ActiveLogFile {
   readonly firstZxid: number
   /** The file gets its final name once its entries and all earlier ones are durable. */
   isNamed = false
@@ -70,7 +70,7 @@ export class OpenLog {
   /** Everything before this offset is in the file. */
   writtenTo = 0
 
-  private readonly deps: OpenLogDeps
+  private readonly deps: ActiveLogFileDeps
   /** The offset of the next entry. */
   private position: number = LOG_HEADER_SIZE
   /** Everything before this offset is durable, or with `forceSync=no`, written. */
@@ -90,7 +90,7 @@ export class OpenLog {
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
 
-  constructor(deps: OpenLogDeps) {
+  constructor(deps: ActiveLogFileDeps) {
     this.deps = deps
     this.firstZxid = deps.firstZxid
     this.nextWrite().add(logHeader(), true)
@@ -200,7 +200,7 @@ export class OpenLog {
   /** Like `sync`, but blocking. */
   syncNow(): void {
     assert(this.writes.size === 0, 'a blocking write of a log must not overtake an asynchronous one')
-    if (this.file === null) runNow(this.create())
+    if (this.file === null) runBlocking(this.create())
     const { opened } = this
     const gathering = this.nextWrite()
     if (gathering.length > 0) opened.write(gathering.bytes, 0, gathering.length, this.writtenTo)
@@ -289,7 +289,7 @@ export class OpenLog {
     const ends = [...this.sampleEnds]
     const found = new Uint8Array(SAMPLE_BYTES)
     for (const [slot, end] of ends.entries()) {
-      const count = yield* orNull(io(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
+      const count = yield* nullOnError(io(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
       // Ignore a read error here: the full content check reports it.
       if (count === null) break
       if (count < SAMPLE_BYTES || found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])) return true

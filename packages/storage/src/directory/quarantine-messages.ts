@@ -13,9 +13,9 @@ export interface QuarantineReason {
 /** The folder suffix for files that no server can start from. */
 export const CORRUPT_FOLDER_SUFFIX = 'damaged'
 /** The folder suffix for files that an operator has put in the place of the server's own. */
-export const SWAPPED_FOLDER_SUFFIX = 'swapped'
+export const SWAPPED_DIRECTORY_FOLDER_SUFFIX = 'swapped'
 /** The folder suffix for a snapshot of a tree that existed only in the server's memory. */
-export const SAVED_FOLDER_SUFFIX = 'saved'
+export const MEMORY_SNAPSHOT_FOLDER_SUFFIX = 'saved'
 
 /** What is quarantined, and why. */
 export interface QuarantinedFiles {
@@ -37,7 +37,7 @@ export interface QuarantineReadmeInput {
   readonly logs: string
 }
 
-export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadmeInput): string {
+export function formatQuarantineReadme({ change, atMs, snapshots, logs }: QuarantineReadmeInput): string {
   const isApart = snapshots !== logs
   const lines = [
     'A tskeeper server set this history aside. No server reads it here.',
@@ -47,10 +47,10 @@ export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadme
     `Why:  ${change.reason.text}`,
   ]
   if (isApart) lines.push(`The snapshots are in ${snapshots}, the logs in ${logs}.`)
-  if (change.reason.word !== SAVED_FOLDER_SUFFIX)
+  if (change.reason.word !== MEMORY_SNAPSHOT_FOLDER_SUFFIX)
     lines.push('', 'To see the transactions of a log:', '', `  bin/zkTxnLogToolkit.sh ${logs}/version-2/log.<zxid>`)
   if (isComplete(change)) lines.push('', ...howToSeeTheTree(snapshots, logs), '', ...howToTakeItBack(snapshots, logs))
-  else if (change.reason.word !== CORRUPT_FOLDER_SUFFIX && change.reason.word !== SWAPPED_FOLDER_SUFFIX)
+  else if (change.reason.word !== CORRUPT_FOLDER_SUFFIX && change.reason.word !== SWAPPED_DIRECTORY_FOLDER_SUFFIX)
     lines.push('', ...HOW_TO_REPEAT)
   lines.push('', 'Remove the whole folder when nobody needs it any more.', '')
   return lines.join('\n')
