@@ -6,16 +6,17 @@ import type { StorageOptions } from './storage.ts'
 
 const { sameAdviceFor, implementing, rule } = rules
 
-export const ARGUMENT_REPORTER: rules.ValidationReporter<unknown> = {
+export const ARGUMENT_ERROR_REPORTER: rules.ValidationReporter<unknown> = {
   error: (message) => new TypeError(message),
   warn(message) {
-    if (rules.isNewWarning(ARGUMENT_REPORTER, message)) process.emitWarning(`testing: ${message}`, { type: 'TskeeperWarning' })
+    if (rules.isNewWarning(ARGUMENT_ERROR_REPORTER, message))
+      process.emitWarning(`testing: ${message}`, { type: 'TskeeperWarning' })
   },
 }
 
 /** Checks the arguments of a function, and converts them in place. */
 export function checkArguments(call: string, signature: rules.Signature, values: unknown[]): void {
-  rules.createValidator(call, signature, ARGUMENT_REPORTER)(values, null)
+  rules.createValidator(call, signature, ARGUMENT_ERROR_REPORTER)(values, null)
 }
 
 /** The zoo.cfg keys that this package sets itself, and the options that control them. */
@@ -27,7 +28,7 @@ const propertyValue = rule(
 )
 
 /** Checks the keys here, because the server only logs unknown keys and its logger is silent by default. */
-export const properties: rules.Rule = {
+export const propertiesRule: rules.Rule = {
   check(value, warn) {
     // `start` gets unrelated arguments when it is used as a test hook or passed to `then`.
     if (typeof value === 'function' || typeof value === 'boolean' || (typeof value === 'string' && !/=|^\d+$/.test(value))) {
@@ -52,7 +53,7 @@ export const properties: rules.Rule = {
 const diskOfCaller = implementing("'memory', 'files' or a Disk", 'makeDirectory')
 
 export const commonOptionRules: rules.OptionRules<StorageOptions & Record<'properties' | 'network', unknown>> = {
-  properties,
+  properties: propertiesRule,
   disk: {
     usual: 'memory',
     check: (value, warn) => (value === 'memory' || value === 'files' ? value : diskOfCaller.check(value, warn)),
@@ -67,12 +68,12 @@ export const COMMON_OPTION_HINTS: Readonly<Record<string, string>> = {
   storage: 'disk',
 }
 
-/** Hints for zoo.cfg keys passed as top-level options instead of in `properties`. */
-export function propertyAdvice(): Readonly<Record<string, string>> {
+/** Hints for zoo.cfg keys passed as top-level options instead of in `propertiesRule`. */
+export function misplacedPropertyHints(): Readonly<Record<string, string>> {
   return Object.fromEntries(fileKeys().map((key) => [key, `properties: { ${JSON.stringify(key)}: ... }`]))
 }
 
-export const sessionId: rules.Rule = {
+export const sessionIdRule: rules.Rule = {
   check(value, warn) {
     if (typeof value === 'object') throw rules.mustBe('a bigint such as zk.sessionId', value)
     return rules.long.check(value, warn)
@@ -82,7 +83,7 @@ export const sessionId: rules.Rule = {
 /**
  * For parameterless methods. Warns of arguments that suggest a misunderstanding, and ignores others, which test hooks may pass.
  */
-export function noArguments(advice: string, isMistake: (value: unknown) => boolean): rules.Signature {
+export function noArgumentsSignature(advice: string, isMistake: (value: unknown) => boolean): rules.Signature {
   return {
     argument: rules.lenient(
       'the argument',

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers'
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
-import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
+import type { PausableResource, ServerLifecycle } from './server-lifecycle.ts'
 
 /** Backpressure: `write` returns false when more bytes than this are queued for the peer. */
 const WAITING_BYTES_MAX = 1024 * 1024
@@ -22,7 +22,7 @@ export interface LinkNetwork {
 type Item = Uint8Array | 'end' | 'gone'
 
 /** Ignores all events, until the server sets its own handler. */
-export const idleHandler: ConnectionHandler = {
+export const noOpConnectionHandler: ConnectionHandler = {
   onData(): void {},
   onDrain(): void {},
   onEnd(): void {},
@@ -30,7 +30,7 @@ export const idleHandler: ConnectionHandler = {
 }
 
 /** Returns the two ends of a new link: first the end of the member that connects, then the end of the other member. */
-export function linkPair(
+export function createLinkPair(
   network: LinkNetwork,
   from: MemberEndpoint,
   to: MemberEndpoint,
@@ -44,10 +44,10 @@ export function linkPair(
 }
 
 /** One end of a link between two members. */
-export class LinkEnd implements NetworkConnection, Resource {
+export class LinkEnd implements NetworkConnection, PausableResource {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort: number
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noOpConnectionHandler
   /** The other end of the link. Set before a server gets this end. */
   peer: LinkEnd | null = null
   readonly #network: LinkNetwork

@@ -6,8 +6,8 @@
 
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { ConnectionAttempt, ConnectionHandler, ConnectOptions, NetworkConnection } from '@tskeeper/server'
-import { LinkEnd, type LinkNetwork, linkPair, type MemberEndpoint } from './member-link.ts'
-import type { Resource } from './server-lifecycle.ts'
+import { createLinkPair, LinkEnd, type LinkNetwork, type MemberEndpoint } from './member-link.ts'
+import type { PausableResource } from './server-lifecycle.ts'
 
 interface MemberListener extends MemberEndpoint {
   readonly accept: (connection: NetworkConnection) => void
@@ -78,7 +78,7 @@ export class MemberNetwork implements LinkNetwork {
     const listener = this.#listeners.get(key)
     if (listener === undefined || !listener.life.isAlive) return null
     const { life } = listener
-    const [near, far] = linkPair(this, from, { host, life }, this.#nextPort++)
+    const [near, far] = createLinkPair(this, from, { host, life }, this.#nextPort++)
     for (const end of [near, far]) this.#ends.add(end)
     life.dispatch(() => {
       if (this.#listeners.get(key) === listener) listener.accept(far)
@@ -97,7 +97,7 @@ export class MemberNetwork implements LinkNetwork {
 }
 
 /** A connection attempt. */
-class Dial implements ConnectionAttempt, Resource {
+class Dial implements ConnectionAttempt, PausableResource {
   readonly #network: MemberNetwork
   readonly #place: MemberEndpoint
   readonly #options: ConnectOptions

@@ -11,7 +11,7 @@ import {
   type TimerHandle,
   type Timers,
 } from '@tskeeper/server'
-import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
+import type { PausableResource, ServerLifecycle } from './server-lifecycle.ts'
 import type { ServerStorage } from './storage.ts'
 import type { TestNetwork } from './test-network.ts'
 
@@ -34,11 +34,11 @@ export function pausableRuntime(
   life: ServerLifecycle,
   { network, storage: { disk, isSynced }, time = real }: PausableRuntimeDeps,
 ): Runtime {
-  const timers = new HeldTimers(life, time.timers)
-  return { ...real, clock: time.clock, timers, network, disk: new HeldDisk(life, disk, isSynced) }
+  const timers = new PausableTimers(life, time.timers)
+  return { ...real, clock: time.clock, timers, network, disk: new PausableDisk(life, disk, isSynced) }
 }
 
-class HeldTimers implements Timers, Resource {
+class PausableTimers implements Timers, PausableResource {
   readonly #life: ServerLifecycle
   readonly #timers: Timers
   /** Pending timers. They are cancelled when the server ends, so that they do not keep the test process alive. */
@@ -82,7 +82,7 @@ class HeldTimers implements Timers, Resource {
 }
 
 /** This disk has no `later`, and writes synchronously, because a call in Node's thread pool could change a file after the kill. */
-class HeldDisk implements Disk {
+class PausableDisk implements Disk {
   readonly #life: ServerLifecycle
   readonly #disk: Disk
   readonly #isSynced: boolean
@@ -158,7 +158,7 @@ class HeldDisk implements Disk {
   }
 
   open(...args: Parameters<Disk['open']>): DiskFile {
-    return new HeldFile(this.#life, this.#living.open(...args), this.#isSynced)
+    return new PausableFile(this.#life, this.#living.open(...args), this.#isSynced)
   }
 
   lock(paths: readonly string[], about: string): LockAttempt {
@@ -169,7 +169,7 @@ class HeldDisk implements Disk {
   }
 }
 
-class HeldFile implements DiskFile, Resource {
+class PausableFile implements DiskFile, PausableResource {
   readonly #life: ServerLifecycle
   readonly #file: DiskFile
   readonly #isSynced: boolean

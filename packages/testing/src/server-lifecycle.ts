@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers'
 
 /** A resource of a running server, such as a socket or an open file. It is notified when the server is paused or ends. */
-export interface Resource {
+export interface PausableResource {
   /** Called when the server is paused or resumed. */
   held(isHeld: boolean): void
   /** Called when the server has ended. The resource must not call it any more. */
@@ -17,7 +17,7 @@ export class ServerLifecycle {
   /** Events that wait for the end of a pause, oldest first. */
   #waiting: (() => void)[] = []
   #isDraining = false
-  readonly #resources = new Set<Resource>()
+  readonly #resources = new Set<PausableResource>()
 
   get isAlive(): boolean {
     return this.#isAlive
@@ -44,12 +44,12 @@ export class ServerLifecycle {
     if (!this.#isAlive) throw new Error('this server was killed')
   }
 
-  addResource(resource: Resource): void {
+  addResource(resource: PausableResource): void {
     if (this.#isAlive) this.#resources.add(resource)
     else resource.lost()
   }
 
-  removeResource(resource: Resource): void {
+  removeResource(resource: PausableResource): void {
     this.#resources.delete(resource)
   }
 

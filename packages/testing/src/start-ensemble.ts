@@ -1,10 +1,10 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
-import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, propertyAdvice } from './argument-rules.ts'
+import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, misplacedPropertyHints } from './argument-rules.ts'
 import { ClientPort, HOST } from './client-port.ts'
 import { MemberNetwork } from './member-network.ts'
 import { PausableEnvironment } from './pausable-environment.ts'
-import { COMMON_PROPERTIES } from './start-server.ts'
+import { DEFAULT_TEST_SERVER_PROPERTIES } from './start-server.ts'
 import { openStorage, type ServerStorage, type Storage, type StorageOptions } from './storage.ts'
 import { TestEnsemble } from './test-ensemble.ts'
 import { type Properties, TestServer } from './test-server.ts'
@@ -50,7 +50,7 @@ const START_ENSEMBLE: rules.Signature = {
     },
     {
       instead: {
-        ...propertyAdvice(),
+        ...misplacedPropertyHints(),
         ...COMMON_OPTION_HINTS,
         ...sameAdviceFor('port clientPort', 'members use free ports: read ensemble.connectString'),
         time: 'only startServer takes it',
@@ -71,7 +71,7 @@ export async function startEnsemble(...given: [number, TestEnsembleOptions?]): P
   const storage = openStorage(options)
   const network = new MemberNetwork(ids.map(hostOf))
   const members = Object.fromEntries(ids.map((id) => [`server.${id}`, memberLine(id, id <= voters, ports[id - 1]?.port ?? 0)]))
-  const properties = { ...COMMON_PROPERTIES, ...MEMBER_PROPERTIES, ...options.properties }
+  const properties = { ...DEFAULT_TEST_SERVER_PROPERTIES, ...MEMBER_PROPERTIES, ...options.properties }
   const servers = ids.map((id) => {
     const clientPort = ports[id - 1] as ClientPort
     const { port } = clientPort

@@ -1,6 +1,6 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
-import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, propertyAdvice } from './argument-rules.ts'
+import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, misplacedPropertyHints } from './argument-rules.ts'
 import { ClientPort, HOST } from './client-port.ts'
 import { MemberNetwork } from './member-network.ts'
 import { PausableEnvironment } from './pausable-environment.ts'
@@ -26,7 +26,7 @@ export interface TestServerOptions extends StorageOptions {
  * The defaults of all test servers. Short ticks allow short sessions: clients may choose 200 ms to a minute. A log starts with 64
  * KiB instead of 64 MiB.
  */
-export const COMMON_PROPERTIES: Properties = {
+export const DEFAULT_TEST_SERVER_PROPERTIES: Properties = {
   tickTime: 100,
   maxSessionTimeout: 60_000,
   maxClientCnxns: 0,
@@ -46,7 +46,12 @@ const START_SERVER: rules.Signature = {
       time: rule('an object { clock, timers }', (value) => 'clock' in Object(value) && 'timers' in Object(value)),
     },
     {
-      instead: { ...propertyAdvice(), ...COMMON_OPTION_HINTS, clientPort: 'port', ...sameAdviceFor('clock timers', 'time') },
+      instead: {
+        ...misplacedPropertyHints(),
+        ...COMMON_OPTION_HINTS,
+        clientPort: 'port',
+        ...sameAdviceFor('clock timers', 'time'),
+      },
     },
   ),
 }
@@ -65,7 +70,7 @@ export async function startServer(...given: [TestServerOptions?]): Promise<TestS
     id: 1,
     port: clientPort.port,
     world: new PausableEnvironment({ host: HOST, clientPort, members, storage: data, time: options.time, onDisposed }),
-    properties: { ...COMMON_PROPERTIES, ...options.properties },
+    properties: { ...DEFAULT_TEST_SERVER_PROPERTIES, ...options.properties },
     ownProperties: { clientPort: clientPort.port, dataDir: data.dataDirectory },
     logger: options.logger,
   })

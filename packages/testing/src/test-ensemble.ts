@@ -1,5 +1,5 @@
 import { rules } from '@tskeeper/server/internal/config/index'
-import { ARGUMENT_REPORTER, checkArguments, isNumber, noArguments, sessionId } from './argument-rules.ts'
+import { ARGUMENT_ERROR_REPORTER, checkArguments, isNumber, noArgumentsSignature, sessionIdRule } from './argument-rules.ts'
 import { eventually } from './eventually.ts'
 import type { MemberNetwork } from './member-network.ts'
 import type { Storage } from './storage.ts'
@@ -30,9 +30,11 @@ const ENSEMBLE_METHODS: rules.MethodSignatures<TestEnsemble> = {
   whenReady: { rejects: { servers: optional(members) } },
   // `partition` is variadic and checks its own arguments.
   partition: null,
-  heal: { throws: noArguments('heal() restores all links; to keep some cut, call partition(...) afterwards', namesMembers) },
-  expireSession: { rejects: { sessionId } },
-  stop: { rejects: noArguments('server(id).stop() stops one member', namesMembers) },
+  heal: {
+    throws: noArgumentsSignature('heal() restores all links; to keep some cut, call partition(...) afterwards', namesMembers),
+  },
+  expireSession: { rejects: { sessionId: sessionIdRule } },
+  stop: { rejects: noArgumentsSignature('server(id).stop() stops one member', namesMembers) },
 }
 
 /** An ensemble inside the test's process. */
@@ -44,7 +46,7 @@ export class TestEnsemble implements AsyncDisposable {
   readonly #storage: Storage
 
   static {
-    rules.checkMethods(TestEnsemble.prototype, 'ensemble.', ENSEMBLE_METHODS, ARGUMENT_REPORTER)
+    rules.checkMethods(TestEnsemble.prototype, 'ensemble.', ENSEMBLE_METHODS, ARGUMENT_ERROR_REPORTER)
   }
 
   /** @internal */

@@ -11,9 +11,9 @@ import {
   type NetworkConnection,
 } from '@tskeeper/server'
 import type { ClientPort } from './client-port.ts'
-import { ClientSocket } from './client-socket.ts'
-import { idleHandler } from './member-link.ts'
+import { noOpConnectionHandler } from './member-link.ts'
 import type { MemberNetwork } from './member-network.ts'
+import { PausableConnection } from './pausable-connection.ts'
 import type { ServerLifecycle } from './server-lifecycle.ts'
 
 type Accept = (connection: NetworkConnection) => void
@@ -46,8 +46,8 @@ export class TestNetwork implements Network {
   ): ConnectionAttempt {
     const life = this.#life
     if (this.#members.hosts.has(options.host)) return this.#members.connect({ host: this.#host, life }, options, handler, ready)
-    return this.#clientPort.network.connect(options, idleHandler, (error, connection) => {
-      const socket = connection === null ? null : new ClientSocket(life, connection, handler)
+    return this.#clientPort.network.connect(options, noOpConnectionHandler, (error, connection) => {
+      const socket = connection === null ? null : new PausableConnection(life, connection, handler)
       life.dispatch(() => ready(error, socket))
     })
   }
@@ -107,7 +107,7 @@ export class TestNetwork implements Network {
   }
 
   #acceptClient(connection: NetworkConnection, accept: Accept): void {
-    const socket = new ClientSocket(this.#life, connection, idleHandler)
+    const socket = new PausableConnection(this.#life, connection, noOpConnectionHandler)
     this.#life.dispatch(() => accept(socket))
   }
 }

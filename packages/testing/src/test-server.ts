@@ -8,7 +8,7 @@ import {
   startServer,
 } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
-import { ARGUMENT_REPORTER, isNumber, noArguments, properties, sessionId } from './argument-rules.ts'
+import { ARGUMENT_ERROR_REPORTER, isNumber, noArgumentsSignature, propertiesRule, sessionIdRule } from './argument-rules.ts'
 import { HOST } from './client-port.ts'
 import { eventually } from './eventually.ts'
 import type { TestServerEnvironment } from './server-environment.ts'
@@ -37,14 +37,14 @@ const { optional } = rules
 const isJobControl = (value: unknown): boolean => typeof value === 'string' && /^(?:SIG)?(?:STOP|TSTP|CONT)$/.test(value)
 
 const SERVER_METHODS: rules.MethodSignatures<TestServer> = {
-  start: { rejects: { properties: optional(properties) } },
+  start: { rejects: { properties: optional(propertiesRule) } },
   stop: { rejects: {} },
-  kill: { throws: noArguments('use pause() and resume()', isJobControl) },
-  restart: { rejects: { properties: optional(properties) } },
-  pause: { throws: noArguments('the pause lasts until resume()', isNumber) },
+  kill: { throws: noArgumentsSignature('use pause() and resume()', isJobControl) },
+  restart: { rejects: { properties: optional(propertiesRule) } },
+  pause: { throws: noArgumentsSignature('the pause lasts until resume()', isNumber) },
   resume: { throws: {} },
   whenReady: { rejects: {} },
-  expireSession: { rejects: { sessionId } },
+  expireSession: { rejects: { sessionId: sessionIdRule } },
   describe: { throws: {} },
 }
 
@@ -58,7 +58,7 @@ export class TestServer implements AsyncDisposable {
   #failure: Error | null = null
 
   static {
-    rules.checkMethods(TestServer.prototype, 'server.', SERVER_METHODS, ARGUMENT_REPORTER)
+    rules.checkMethods(TestServer.prototype, 'server.', SERVER_METHODS, ARGUMENT_ERROR_REPORTER)
   }
 
   /** @internal */

@@ -1,8 +1,8 @@
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
-import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
+import type { PausableResource, ServerLifecycle } from './server-lifecycle.ts'
 
 /** Wraps a server's real connection, so that it is suspended when the server is paused and closed when the server is killed. */
-export class ClientSocket implements NetworkConnection, ConnectionHandler, Resource {
+export class PausableConnection implements NetworkConnection, ConnectionHandler, PausableResource {
   readonly remoteAddress: string
   readonly remotePort: number
   handler: ConnectionHandler
