@@ -67,7 +67,7 @@ const UNIT = ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts']
 const SIMULATIONS = [
   'packages/simulator/test/**/*.test.ts',
   'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
-  'packages/core/test/**/{backup,compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
+  'packages/core/test/**/{backup,memory-compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
   'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
   'tests/integration/parser-fuzz.test.ts',

@@ -79,7 +79,7 @@ function crowd(port: number, count: number) {
 
 function script(lines: string) {
   const path = join(folder(), 'script.mjs')
-  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { ProcessOutput } from '${RUNTIME}non-blocking-stdio.js'`
+  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { NonBlockingStdio } from '${RUNTIME}non-blocking-stdio.js'`
   writeFileSync(path, `${imports}\n${lines}`)
   return launch(process.execPath, [path])
 }
@@ -207,7 +207,7 @@ test(
   async () => {
     const flag = join(folder(), 'written')
     const running = script(`
-      const output = new ProcessOutput(1)
+      const output = new NonBlockingStdio(1)
       output.onLost = (count) => output.write('lost ' + count + '\\n')
       for (let index = 0; index < 10_000; index++) output.write(String(index).padEnd(999) + '\\n')
       new NodeDisk().writeFile(${JSON.stringify(flag)}, Buffer.from('yes'))

@@ -57,7 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-blocking-sync',
     file: FILE,
-    text: "else runNow(this.call('sync', 'fdatasync'))",
+    text: "else runBlocking(this.call('sync', 'fdatasync'))",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /datasyncNow makes/ },
   },
@@ -106,8 +106,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'truncate-error-ignored',
     file: FILE,
-    text: 'runNow(this.jobs.truncate(length))',
-    replacement: 'runNow(orNull(this.jobs.truncate(length)))',
+    text: 'runBlocking(this.jobs.truncate(length))',
+    replacement: 'runBlocking(orNull(this.jobs.truncate(length)))',
     finder: { file: DISK_TESTS, tests: /by truncate/ },
   },
   {
@@ -162,7 +162,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'old-trust-after-renewal',
     file: ACCEPTOR,
-    text: "(options))\n    this.trust = new PeerTrust(options, 'client')",
+    text: "(options))\n    this.trust = new PeerCertificateVerifier(options, 'client')",
     replacement: '(options))',
     finder: { file: TLS_TESTS, tests: /before a renewal/ },
   },

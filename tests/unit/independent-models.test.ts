@@ -65,7 +65,7 @@ import { parentOf } from '../tree/tree-model.ts'
 import { schemes } from './workbench.ts'`
   expect(importedRules('packages/core/test/txn/model-server.ts', text)).toEqual([
     'validatePath',
-    'isAllowed',
+    'isAllowedByAcl',
     '* as core',
     'schemes',
   ])

@@ -10,12 +10,25 @@ type Names = Readonly<Record<string, string>>
 /** By a module's earlier path in `packages/`, or its specifier: today's path, and the renamed exports. */
 const MODULES: Readonly<Record<string, { readonly path?: string; readonly names?: Names }>> = {
   '@tskeeper/protocol/layouts': { names: { LINE_KINDS: 'WAIT_QUEUE_MARKERS', READ: 'READ_LOCK_MARKER' } },
+  'client/src/callbacks.ts': { path: 'client/src/callback-errors.ts' },
+  'client/src/operations/read-operations.ts': { names: { readChildren: 'decodeChildNames' } },
   'client/src/runtime/soonest.ts': { path: 'client/src/runtime/microtask.ts', names: { soonest: 'runInMicrotask' } },
+  'client/src/watch/event-position.ts': {
+    path: 'client/src/watch/resume-point-tracker.ts',
+    names: { EventPosition: 'ResumePointTracker' },
+  },
+  'recipes/src/cache/sources.ts': {
+    path: 'recipes/src/cache/observation-sources.ts',
+    names: { treeSource: 'createTreeObservationSource' },
+  },
   'recipes/src/line/directory.ts': {
     path: 'recipes/src/nodes/directory.ts',
     names: { PIN: 'CONTAINER_PIN_NAME', inDirectory: 'createInDirectory' },
   },
-  'recipes/src/line/layout.ts': { path: 'recipes/src/wait-queue/layout.ts', names: { LINE_KINDS: 'WAIT_QUEUE_MARKERS' } },
+  'recipes/src/line/layout.ts': {
+    path: 'recipes/src/wait-queue/node-name-layout.ts',
+    names: { LINE_KINDS: 'WAIT_QUEUE_MARKERS' },
+  },
   'recipes/src/line/place.ts': {
     path: 'recipes/src/wait-queue/contender-node.ts',
     names: { sortLine: 'sortWaitQueue', findObstacle: 'findBlockingNode' },
@@ -31,7 +44,12 @@ const MODULES: Readonly<Record<string, { readonly path?: string; readonly names?
       shareOf: 'assignedShards',
     },
   },
-  'recipes/src/session/cancellation.ts': { names: { firstOf: 'raceWithSignal' } },
+  'recipes/src/queue/entry-name.ts': { names: { entryKind: 'entryNamePrefix' } },
+  'recipes/src/queue/queue-view.ts': {
+    path: 'recipes/src/queue/backlog-cache.ts',
+    names: { warnIfTooLong: 'warnIfQueueTooLong' },
+  },
+  'recipes/src/session/cancellation.ts': { names: { firstOf: 'raceWithSignal', waiterCount: 'promiseWaiterCount' } },
   'recipes/src/session/persevere.ts': {
     path: 'recipes/src/session/retry.ts',
     names: { persevereAcrossSessions: 'retryAcrossSessions', persevere: 'retryInSession' },

@@ -39,7 +39,7 @@ export function parseMembersOption(
     const former = isOnLoopback || sharesHost ? [] : formerPorts
     // Only loopback members get consecutive default ports. Another repeated host is probably a typo, which `checkPorts` reports.
     const [clientPort = former[0] ?? CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
-    // Shift all ports with the client port. Other commands and the console find the admin port by this offset: see `endpointsOf`.
+    // Shift all ports with the client port. Other commands and the console find the admin port by this offset: see `guessEndpoints`.
     const shift = isOnLoopback || sharesHost ? clientPort - CLIENT_PORT : 0
     const [quorumPort = 0, electionPort = 0, adminPort = 0] =
       others.length > 0 ? others : OTHER_PORTS.map((port, at) => former[at + 1] ?? port + shift)

@@ -156,7 +156,7 @@ export class DataTree implements TreeAccess {
     return findNode(this.index, this.nodes, hash, path, start, length)
   }
 
-  /** Reports the tree's memory layout to `notify`, and then each change of it, for a `TreeReader`. Null stops the reports. */
+  /** Reports the tree's memory layout to `notify`, and then each change of it, for a `CrossThreadTreeReader`. Null stops the reports. */
   share(notify: MemoryLayoutListener | null): void {
     this.memory.onChange = notify
     if (notify === null) return

@@ -1,4 +1,4 @@
-// Read operations that `DataTree` and the `TreeReader` of other threads share.
+// Read operations that `DataTree` and the `CrossThreadTreeReader` of other threads share.
 
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import type { PathIndex } from '../lib/path-index.ts'

@@ -16,7 +16,7 @@ import { WaitingSessionKeepalive, type WaitingSessionKeepaliveDeps } from './wai
 
 /** The leader's interface for a learner's queries about sessions. */
 export interface LeaderSessionApi {
-  /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `Handshake.revalidated`. */
+  /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `SessionHandshakeHandler.revalidated`. */
   revalidate(sessionId: bigint, timeoutMs: number): void
   /** The session's client has disconnected. Its recent activity must still be reported to the leader. */
   leftBehind(sessionId: bigint, timeoutMs: number): void
@@ -199,7 +199,7 @@ export class SessionService {
 
   /**
    * Called when a closeSession has been applied. If its client requested the close, its connection ends after the reply. Otherwise
-   * the session is returned, for `Handshake.dismiss`.
+   * the session is returned, for `SessionHandshakeHandler.dismiss`.
    */
   closed(sessionId: bigint, requester: ClientConnection | null, reply: (() => void) | null): Session<ClientConnection> | null {
     this.deps.silent?.forget(sessionId)

@@ -78,7 +78,7 @@ const onTaken = (call: (entry: Recipes.TakenEntry) => unknown) => async (bulk: B
   // The first failure creates the directories.
   await (await bulk.queue.take()).fail({ reason: 'no' })
   const entries = await bulk.all(() => bulk.queue.take())
-  return (index: number) => call(entries[index])
+  return (index: number) => call(entries.at(index) ?? expect.unreachable())
 }
 
 const onFailed = (method: 'requeue' | 'discard') => async (bulk: Bulk) => {
@@ -136,7 +136,7 @@ const USES: readonly Use[] = [
       const stops = await all(() => new AbortController())
       return (index) => {
         queueMicrotask(() => stops[size - 1 - index]?.abort())
-        return queue.put('job', { signal: stops[index].signal }).catch(() => null)
+        return queue.put('job', { signal: stops.at(index)?.signal ?? expect.unreachable() }).catch(() => null)
       }
     },
   ],

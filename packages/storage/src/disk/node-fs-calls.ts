@@ -15,7 +15,7 @@ export function fsCall<T = void>(name: Name, path: string, ...given: readonly un
     now(): T {
       try {
         diskStallDetector.enter(path)
-        // Bun gives null for no result, which `orNull` would take for a failure.
+        // Bun gives null for no result, which `nullOnError` would take for a failure.
         return (invokeMethodByName(fs, `${name}Sync`, args) ?? undefined) as T
       } finally {
         diskStallDetector.leave()
