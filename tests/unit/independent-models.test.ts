@@ -58,7 +58,7 @@ test.each(MODELS)('%s imports no rule from the product', (model) => {
 
 test('an imported rule is noticed, also behind a helper or a namespace', () => {
   const text = `import { Op, type Stat,\n validatePath } from '@tskeeper/protocol/server'
-import { isAllowed } from '../../src/acl/acl-check.ts'
+import { isAllowedByAcl } from '../../src/acl/acl-check.ts'
 import type { Identity } from '../../src/acl/auth-id.ts'
 import * as core from '@tskeeper/core'
 import { parentOf } from '../tree/tree-model.ts'
