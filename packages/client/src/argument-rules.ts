@@ -11,8 +11,8 @@ import type { TlsOptions } from './transport/tls-options.ts'
 
 type Instead = NonNullable<rules.OptionAdvice['instead']>
 
-// The classes import their tables from here, so the tables' types list the methods by name. The compiler still reports a missing
-// method, where a class passes its table to `checkMethods`.
+// These types list method names instead of deriving them from the classes, because the classes import their rule tables from here. The
+// compiler still reports a missing method where a class passes its table to `checkMethods`.
 type Rejecting<Name extends string> = Readonly<Record<Name, { readonly rejects: rules.Signature }>>
 type Throwing<Name extends string, More = unknown> = Readonly<Record<Name, { readonly throws: rules.Signature } & More>>
 
@@ -267,8 +267,8 @@ const creating: rules.OptionRules<Options.TransactionCreateOptions> = {
 }
 
 /**
- * Returns advice for a key such as `ephemeral: true`, unless `mode` already agrees. Other values, as in `container: 'web'`, get
- * none.
+ * Suggests `mode` for a mistaken option such as `ephemeral: true`. Gives no advice if `mode` already includes `word`, or if the value does
+ * not mean true, as in `container: 'web'`.
  */
 function modeWith(word: string, advice: string): Instead[string] {
   return ({ mode }, value) => (rules.parseBoolean(value) === true && !String(mode).includes(word) ? advice : null)
@@ -449,7 +449,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   at: { throws: { path } },
   connect: {
     rejects: {
-      // The method reports `tls`, `sasl` and `auth` unless the client was created with them.
+      // Accept `tls`, `sasl` and `auth` here: `connect` itself reports them as misplaced, unless the constructor also got them.
       options: options<ConnectOptions & Pick<Options.ClientOptions, 'tls' | 'sasl' | 'auth'>>(
         { ...waiting, tls: CLIENT_OPTION_RULES.tls, sasl: CLIENT_OPTION_RULES.sasl, auth: CLIENT_OPTION_RULES.auth },
         { instead: { ...waitAdvice, ssl: 'tls' }, example: '{ deadlineMs, signal }' },

@@ -7,7 +7,7 @@ import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-path-mapper.ts'
 import type { WatchKind } from './watch/watch-event.ts'
 
-/** ZooKeeper 3.4 cannot remove watches. With a fallback operation, the session learns that without reporting a lost connection. */
+/** `removeWatches` with a no-op fallback, so that the session reports no lost connection when ZooKeeper 3.4 rejects the operation. */
 const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
 
 /** Gives a client its `RecipeHooks`. */

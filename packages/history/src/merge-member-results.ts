@@ -96,7 +96,7 @@ function rankOfExplanation({ last, created, reach, isContradicted, areAclsUnknow
   return gaps.length === 0 && (created !== null || last.deed.type === 'created') ? Rank.whole : Rank.partial
 }
 
-/** Whether logs that begin at `reach` go back to the ensemble's first transaction. */
+/** Whether the logs go back to the ensemble's first transaction. `reach` is their oldest point. */
 function isFirst(reach: HistoryPoint | null): boolean {
   return reach !== null && reach.zxid <= epochStart(1) + 1
 }
@@ -119,7 +119,7 @@ function combineExplanations(left: NodeStory, right: NodeStory): NodeStory {
   return { ...story, gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
 }
 
-/** Merges two lists of changes, newest first. For each transaction it takes the list that shows more of its changes. */
+/** Merges two change lists, newest first. A transaction's changes are taken from whichever list has more of them. */
 function unite<Each extends Change>(left: readonly Each[], right: readonly Each[]): Each[] {
   const united = new Map<number, Each[]>()
   for (const changes of [left, right]) {
@@ -151,7 +151,7 @@ function combinePages(left: ChangePage, right: ChangePage): ChangePage {
     ({ zxid, part }) => next === null || zxid > next.zxid || (zxid === next.zxid && part < next.part),
   )
   const gaps = remainingGaps([left.gaps, zxidOf(left.reach)], [right.gaps, zxidOf(right.reach)])
-  // A member's hidden count drops by the changes in its range that the other member shows.
+  // Subtract from a page's `hiddenCount` the changes in its zxid range that the other member's page reveals.
   const stillHidden = (page: ChangePage): number => {
     const lacking = [...page.gaps, before(zxidOf(page.reach))]
     const held = changes.filter(({ zxid, isBeforeLogs }) => !isBeforeLogs && logGapsInRange(lacking, zxid - 1, zxid).length === 0)

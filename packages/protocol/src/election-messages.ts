@@ -130,7 +130,7 @@ export function writeElectionNotification(out: ByteWriter, notification: NewNoti
 
 /** Bytes of a notification without its configuration. */
 const NOTIFICATION_SIZE = 44
-/** The marker for `isLeaderMissed`, which follows the configuration. */
+/** The magic number that encodes `isLeaderMissed`. It follows the configuration text in a notification. */
 const LEADER_MISSED = 0x74736d73
 /** The marker for `isFailoverAllowed`, which follows `LEADER_MISSED`. */
 const FAILOVER_ALLOWED = 0x74736661

@@ -81,7 +81,7 @@ class PausableTimers implements Timers, PausableResource {
   }
 }
 
-/** This disk has no `later`, and writes synchronously, because a call in Node's thread pool could change a file after the kill. */
+/** A synchronous disk, without `Disk.later`: a call in Node's thread pool could change a file after the test has killed the server. */
 class PausableDisk implements Disk {
   readonly #life: ServerLifecycle
   readonly #disk: Disk
@@ -174,7 +174,7 @@ class PausableFile implements DiskFile, PausableResource {
   readonly #file: DiskFile
   readonly #isSynced: boolean
   #isClosed = false
-  /** The number of syncs that the system has not finished. */
+  /** The number of file syncs in progress. */
   #underWay = 0
 
   constructor(life: ServerLifecycle, file: DiskFile, isSynced: boolean) {

@@ -25,7 +25,7 @@ export interface TestServerDeps {
   readonly world: TestServerEnvironment
   /** Lines of zoo.cfg that `start` and `restart` may replace. */
   readonly properties: Properties
-  /** Lines that no caller can replace, such as the port and the directory. */
+  /** The zoo.cfg settings that callers cannot override, such as the port and the directory. */
   readonly ownProperties: Properties
   readonly logger?: Logger | undefined
   /** Applies settings that zoo.cfg cannot express, such as "any free port". */
@@ -216,7 +216,7 @@ export class TestServer implements AsyncDisposable {
   #closed(life: ServerLifecycle, error: Error | null): void {
     if (this.#life !== life) return
     this.#failure = error
-    // After a normal stop, `stop` does the rest.
+    // Clean up only after a failure. After a normal shutdown, `stop` cleans up.
     if (error !== null) this.#over(life)
   }
 

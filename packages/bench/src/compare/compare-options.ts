@@ -20,7 +20,7 @@ export interface CompareOptions {
   readonly repeats: number
   /** The number of times that the load tests run, each time on freshly started, empty servers. */
   readonly starts: number
-  /** By how many percent B may be worse than A; null to report the goals instead of a verdict. */
+  /** The tolerated regression of server B against server A, in percent. Null reports the performance goals instead of a verdict. */
   readonly maxLossPercent: number | null
   readonly lifeRepeats: number
   readonly durationS: number

@@ -4,7 +4,7 @@ export interface PerformanceGoals {
   readonly throughput: number | null
   /** The maximum ratio of p99 latencies. */
   readonly p99: number
-  /** The maximum ratio of the times until every watcher has its event. */
+  /** The maximum ratio of the two servers' times to deliver a watch event to all watchers. */
   readonly allTold: number | null
   /** The minimum throughput as a share of the echo server's. */
   readonly echoShare: number | null
@@ -28,7 +28,7 @@ export interface LoadScenario {
   readonly goals: PerformanceGoals
 }
 
-/** Selects the rows that an ordinary program notices: clients that wait for each reply, and idle memory. */
+/** Matches the scenarios that matter to a typical application: one outstanding request per client, and idle memory use. */
 export const TYPICAL_SCENARIO_PATTERN: RegExp = /^[gs]et (1|128)x1$|, idle$/
 
 const NO_GOALS: PerformanceGoals = { throughput: null, p99: 1, allTold: null, echoShare: null, floorRatio: null }

@@ -16,7 +16,7 @@ export interface ReadLoadOptions {
   readonly durationS: number
 }
 
-/** The result of a `ReadLoadOptions`. */
+/** The measurements of one read load test. */
 export interface ReadLoadResult {
   readonly perS: number
   readonly latencyUs: LatencySummary

@@ -240,7 +240,7 @@ export class LoadLoop implements SessionHandler {
   /** Schedules the next due operation: with a timer if there is enough time, otherwise for the next turn. */
   private pump(): void {
     if (this.isFinished) return
-    // Block before issuing requests: the event loop has just delivered all replies, so none is waiting.
+    // Sleep before issuing requests, when it delays no received reply: the event loop has just delivered them all.
     const blockMs = Math.min(this.nextDueMs() - performance.now(), BLOCK_MS_MAX)
     if (blockMs > 0) Atomics.wait(NEVER_NOTIFIED, 0, 0, blockMs)
     const nowMs = performance.now()

@@ -39,7 +39,7 @@ export class BulkClient {
     return new BulkClient(socket)
   }
 
-  /** Sends many requests, each of which must return `code`. Returns the first number in the body of the last reply. */
+  /** Sends `count` requests, and expects the error code `code` for each. Returns the first int of the last reply's body. */
   async request(op: number, write: (out: ByteWriter, index: number) => void, count = 1, code = 0): Promise<number> {
     let first = 0
     for (let from = 0; from < count; from += BATCH_COUNT) {

@@ -108,7 +108,7 @@ export function guessMemberEndpoint(member: Member, known: readonly KnownEndpoin
   const client = reachable(member.client ?? (example.isTlsOnly ? null : listed), memberHost)
   const secure = reachable(member.secureClient ?? (example.isTlsOnly ? listed : null), memberHost)
   const port = (example.isTlsOnly ? secure?.port : null) ?? client?.port ?? member.client?.port ?? null
-  // If the user named admin ports, guess one only for TLS-only members. Other members announce theirs on the plain client port.
+  // If the user named admin ports, guess the admin port only of TLS-only members. The others report it over their plain client port.
   const isGuessed = !areAdminsNamed || example.isTlsOnly === true || (client === null && secure !== null)
   const admin = isGuessed ? adminAt(client?.host ?? memberHost, port, neighbour, example) : null
   return { id, client, admin, ...(secure !== null && { secure: { ...secure, isSecure: true } }) }

@@ -160,7 +160,7 @@ function checkSettings(path: string, keys: ReadonlyMap<string, string>, setup: C
   )
 }
 
-/** Whether the user's own zoo.cfg points to a log directory that is in use. It may differ from the style's directory. */
+/** Whether a user-supplied zoo.cfg points to a transaction log directory that has been used. It need not be the image's default. */
 function namesUsedLogs(path: string): boolean {
   const keys = isOurs(path) ? null : readPropertiesFile(path)
   const logs = nonEmptyOrNull(keys?.get('dataLogDir')) ?? nonEmptyOrNull(keys?.get('dataDir'))

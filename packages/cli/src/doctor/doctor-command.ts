@@ -146,7 +146,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const keytabs = localConfig?.config ? await examineKeytabs(localConfig.config, environment) : null
   const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
   const members = await Promise.all(asked.members.map((member) => fetchMissingDigests(member, connector)))
-  // Warnings caused only by the env scripts' flags become notes, so that a healthy server keeps the exit code of earlier releases.
+  // Downgrade warnings to notes if only flags from the env scripts cause them, so that `doctor` still exits as in earlier releases for a
+  // healthy server.
   const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.info.path, environment) : localConfig
   const added = localConfig?.info.warnings.filter((text) => plain?.config && !plain.info.warnings.includes(text)) ?? []
   sources.push(...added.map(findingFactory('note', 'The server logs this at its next start.', 'Check the flags.')))

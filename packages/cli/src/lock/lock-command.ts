@@ -178,7 +178,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     const outcome = skipped ?? (await (lease === null ? refusal(lock) : supervise(client, lease, job, signals, environment)))
     const { exitCode, message } = outcome
     if (message !== undefined) environment.error(`${message}\n`)
-    // Release explicitly: unlike `close`, `release` waits for a reconnect, so a short outage does not hold the lock until expiry.
+    // Release explicitly, because `close` does not wait for a reconnect: in a short outage the lock would stay held until session expiry.
     if (lease !== null && exitCode !== EXIT_LOCK_LOST && !interrupted.aborted)
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
     return outcome

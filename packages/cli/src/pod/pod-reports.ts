@@ -38,7 +38,7 @@ async function readReport(pod: PodSettings, id: number): Promise<PodReport | nul
     sendAdminCommand(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
     const reply = await query('/health', 'member')
-    // Release 0.2.0 reports the same fields, except for the intent, in its diagnosis.
+    // Fall back to the `diagnosis` command for release 0.2.0. Its reply has the same fields, except for the shutdown intent.
     return parsePodReport(pod, id, (reply.status === 404 ? await query(ADMIN_COMMANDS_PATH, 'diagnosis') : reply).fields)
   } catch (error) {
     // The pod is not running yet, or has no address.

@@ -182,7 +182,7 @@ function warnOfFastClock({ moment, environment }: RevertRequest, now: ReadonlyMa
   )
 }
 
-/** Adds the parent of the subtree, if the plan creates or deletes the top. Throws if it is gone. */
+/** Returns `now` plus the subtree's parent, if the plan creates or deletes the subtree's root. Throws if that parent is missing. */
 async function withParent(
   { client, path }: RevertRequest,
   now: ReadonlyMap<string, LiveNode>,

@@ -33,7 +33,7 @@ export interface RequiredCounter {
   readonly least: number
   /** The current counter; 0 for a new node. */
   readonly from: number
-  /** The command creates the node, or gives itself all permissions on it. */
+  /** True if the running command creates this node, or grants itself all permissions on it. */
   readonly isOwn: boolean
   /**
    * The node may be a container that has never had a child, and the command creates none. Raising its counter would make the
@@ -51,7 +51,7 @@ export interface CounterRaiseContext {
   readonly operation: OperationOptions
   readonly counters: CounterCopyPolicy
   readonly warn: (line: string) => void
-  /** The command deletes nodes, so a quota that is full now may then allow a raise. */
+  /** True if the command also deletes nodes, which may free enough quota to raise a counter. */
   readonly freesQuota?: boolean
 }
 
@@ -80,8 +80,8 @@ export function sequenceCounterAfterChild(name: string, counter: number): number
 }
 
 /**
- * Plans the counter raises, by path, without changing anything. A raise that is forbidden or too slow is skipped with a warning.
- * With the policy `all`, a forbidden raise throws. `firstNew` is the first node to be created.
+ * Plans how far to raise each path's sequence counter, without changing anything. Skips a counter with a warning if raising it is forbidden
+ * or too slow; with the policy `all`, throws if it is forbidden. `firstNew` is the first node to be created.
  */
 export async function planCounterRaises(
   target: CounterRaiseContext,
@@ -126,7 +126,7 @@ export async function planCounterRaises(
   const spareOf = ({ from, to, least }: RequiredCounter): number => to - Math.max(from, least)
   const stepped = [...raises.values()].filter(({ canJump }) => !canJump).sort((left, right) => spareOf(right) - spareOf(left))
   let steps = isAll ? 0 : stepped.reduce((sum, each) => sum + stepsOf(each), 0)
-  // To stay within the limit, first lower the counters to their safe minimum, and then drop the most expensive raises.
+  // To stay within `COUNTER_INCREMENTS_MAX`, first lower the target values to their safe minimum, then skip the costliest counters.
   const lowered = new Map<CounterRaise, number>()
   for (const raise of stepped) {
     if (steps <= COUNTER_INCREMENTS_MAX || spareOf(raise) <= 0) break

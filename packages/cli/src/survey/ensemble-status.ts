@@ -27,7 +27,7 @@ export interface EnsembleMemberStatus {
   readonly lag: number | null
   /** Why the member is out of contact with the present leader, although it is up. */
   readonly whyDetached: string | null
-  /** Whether the member's data at this zxid is proven to contain all that the leader had committed. */
+  /** Whether the member's data at `zxid` is known to include every transaction that the leader had committed. */
   readonly isCompleteAt: (zxid: number) => boolean
   readonly connections: number | null
   /** Since the member's start, or since its counters were reset. */
@@ -62,7 +62,7 @@ export async function measureEnsembleStatus(ensemble: DiscoveredEnsemble, connec
   return ensembleStatusOf({ ...ensemble, members: replies }, await queryLeaderFollowerCount(replies, connector))
 }
 
-/** Asks the newest leader for its number of followers. Null if it names them instead, or does not report them. */
+/** Queries the newest leader's follower count. Null if its diagnosis already lists the learner ids, or it reports no count. */
 export async function queryLeaderFollowerCount(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
@@ -71,7 +71,7 @@ export async function queryLeaderFollowerCount(members: readonly MemberInfo[], c
     : queryFollowerCount(leader.info, connector)
 }
 
-/** `followerCount` comes from a leader that does not name its followers. */
+/** Computes the status from the members' replies. `followerCount` is for a leader that reports a count instead of its followers' ids. */
 export function ensembleStatusOf(ensemble: DiscoveredEnsemble, followerCount: number | null = null): EnsembleStatus {
   const { members, membership } = ensemble
   const readings = members.map(readingOf).map((each) => {
@@ -99,7 +99,7 @@ export function ensembleStatusOf(ensemble: DiscoveredEnsemble, followerCount: nu
   const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
   const reliableIds = up.filter(countsTowardQuorum).flatMap(({ info }) => info.id ?? [])
   const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
-  // Followers keep serving for a while after their leader has stopped. But if the leader cannot be queried, their reports are trusted.
+  // Serving followers do not prove a live leader, because they serve a while longer. Trust them only if the leader cannot be queried.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
   const hasQuorum = isLed && verifier.containsQuorum(new Set([...ids, ...unknownIds]))
   return { ...found, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }

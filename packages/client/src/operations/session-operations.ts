@@ -18,7 +18,7 @@ export const closeSession: Operation<undefined, true> = {
   decode: () => true,
 }
 
-/** Holds the position of an `addAuth` among waiting requests. It succeeds in its turn, and `CredentialList` then writes the packet. */
+/** A placeholder that keeps an `addAuth` in order among queued requests. Once it is dequeued, `CredentialList` sends the auth packet. */
 export const addAuthQueuePlaceholder: Operation<undefined, undefined> = {
   op: Op.auth,
   name: 'addAuth',
@@ -55,7 +55,7 @@ export const noOpWriteOperation: Operation<undefined, undefined> = {
     try {
       checkOnlyMulti.decode(input, { ...request, body: ROOT_CHECK })
     } catch (error) {
-      // A NO_AUTH result is committed like any other transaction, so it works as a fence and the client needs no permission.
+      // Treat NO_AUTH as success: a quorum commits a failed transaction too, so it still works as a read fence and needs no permission.
       if (!(error instanceof TransactionError) || error.code !== 'NO_AUTH') throw error
     }
     return undefined
@@ -98,7 +98,7 @@ export const setWatches2: Operation<SetWatchesBody, MissedEvents | null> = {
 /** One reply to `queryWriteOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
 export interface WriteOutcomesReply {
   readonly isComplete: boolean
-  /** Null if this is the last reply. */
+  /** The zxid to pass to the next query for the remaining outcomes; null if none remain. */
   readonly restAfter: bigint | null
   readonly list: readonly { readonly xid: number; readonly wireCode: number; readonly body: Uint8Array | null }[]
 }

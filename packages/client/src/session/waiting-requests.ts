@@ -9,7 +9,7 @@ const SWEEP_LENGTH_MIN = 32
 export class WaitingRequests {
   readonly #lengthMax: number
   #requests: AnyRequest[] = []
-  /** At this length the requests that have timed out or were aborted are dropped. */
+  /** The queue length at which timed-out and aborted requests are next purged. */
   #sweepLength = SWEEP_LENGTH_MIN
 
   constructor(lengthMax: number) {

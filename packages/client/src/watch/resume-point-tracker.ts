@@ -30,12 +30,12 @@ export class ResumePointTracker {
   #eventZxid = 0n
   #delivered: string[] = []
   /**
-   * Servers before 3.9 send events without a zxid. This is the zxid of the last reply before the latest such event. The position
-   * is unknown until a reply has a higher zxid.
+   * The zxid of the last reply before the latest event that had no zxid, as servers before 3.9 send them. The resume point is unknown until
+   * a reply has a higher zxid.
    */
   #blindAfter = -1n
 
-  /** Starts tracking. Called once all watches are restored and have received their missed events or a gap. */
+  /** Starts tracking events. Called once all watches are restored, and each has received its missed events or a gap notification. */
   follow(): void {
     this.point = null
     this.#isFollowing = true

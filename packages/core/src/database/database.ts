@@ -40,8 +40,8 @@ export interface DatabaseOptions {
   /** Also recognises TTL nodes in the encoding of Apache's release 3.5.3. */
   readonly hasOldTtlNodes: boolean
   /**
-   * Treats an owner of an undefined extended type as a session. Tools set this, because they do not know the servers' settings:
-   * without extended types, the sessions of server 255 have such ids.
+   * Treats an `ephemeralOwner` with an unknown extended type as a session id. Tools set this because they do not know the servers'
+   * settings: with extended types disabled, the session ids of server 255 look like extended types.
    */
   readonly areUnknownOwnersSessions?: boolean
   readonly crc32?: Crc32 | undefined
@@ -68,9 +68,9 @@ export const CONFIG_NODE_VERSION = -1
 
 const DIGEST_HISTORY_INTERVAL = 128
 const DIGEST_HISTORY_COUNT_MAX = 1024
-/** Nodes that a quota count visits for each unit of `cleanUp` work. */
+/** The number of nodes counted for quota usage per unit of `cleanUp` work. */
 const COUNTED_PER_UNIT = 4
-/** Records that compaction visits for each unit of `cleanUp` work, and for each byte of an applied transaction. */
+/** The number of records that compaction visits per unit of `cleanUp` work, and per byte of an applied transaction. */
 const COMPACTED_PER_UNIT = 64
 const COMPACTED_PER_BYTE = 2
 const TWO_TO_32 = 4294967296
@@ -175,14 +175,14 @@ export class Database implements DatabaseState {
   }
 
   /**
-   * Transactions after this zxid had their original effects on this tree. Earlier ones may have been replayed over a fuzzy
-   * snapshot, or undone by a restore.
+   * The zxid after which every transaction changed this tree exactly as it did originally. Earlier transactions may have been replayed over
+   * a fuzzy snapshot, or undone by a restore.
    */
   get exactAfter(): number {
     return Math.max(this.comparableFrom - 1, this.restoredAt)
   }
 
-  /** Whether `recent` can give this session every change after `zxid`. */
+  /** Whether the buffer of recent changes can replay every change after `zxid` to this session. */
   hasChangesAfter(zxid: number, sessionId: bigint): boolean {
     if (zxid < this.exactAfter || zxid > this.lastZxid) return false
     return this.sessions.has(sessionId) && this.recent.covers(zxid, sessionId)
@@ -192,7 +192,7 @@ export class Database implements DatabaseState {
     const { nodes } = this.tree
     const node = this.find(CONFIG_PATH)
     assert(node !== 0, 'the tree must have the node /zookeeper/config')
-    // Rewriting the data expands the node to a full record, which has its own pzxid field.
+    // Rewrite the data to expand a compact record into a full one, because only a full record has a separate pzxid field.
     this.setReserved(
       CONFIG_PATH,
       this.tree.data(node),
@@ -248,9 +248,9 @@ export class Database implements DatabaseState {
     this.recordDigest(restoredAt)
   }
 
-  /** The tree's digest, once for each zxid that identifies its current state. Empty while the tree has part of a later transaction. */
+  /** The current digest, paired with `lastTransactionZxid` and with `lastZxid`. Empty while the tree has part of a later transaction. */
   presentDigests(): DigestRecord[] {
-    // The tree is exact from the zxid of the snapshot's digest. A leader's snapshot has no digest, and is exact one transaction earlier.
+    // The tree stops being fuzzy at the zxid of the snapshot's digest, or one zxid earlier for a leader's snapshot, which has no digest.
     const exactFrom = this.snapshotDigest === 0n ? this.comparableFrom - 1 : this.comparableFrom
     if (!this.options.isDigestEnabled || this.unfinished !== null || this.lastZxid < exactFrom) return []
     const digest = this.tree.digest.toBigInt()
@@ -366,7 +366,7 @@ export class Database implements DatabaseState {
         runRemainingSteps(applyCloseSession(this, reader, Number.POSITIVE_INFINITY))
         return ErrorCode.OK
       case Op.multi:
-        // A failed multi has no hints. If there are hints, the search for a failed op can be skipped.
+        // Skip the search for a failed op if preparing the multi left node hints, because a failed multi leaves none.
         multi.advance(multi.begin(!this.tree.hint.hasNext), zxid, timeMs)
         return multi.code
       case Op.error:
@@ -455,8 +455,8 @@ export class Database implements DatabaseState {
   }
 
   /**
-   * Resumes digest comparison after `zxid`. Call it once the local history, which ends there, has every committed transaction, and so all
-   * that a leader's fuzzy snapshot may partly contain, even if an earlier role loaded that snapshot.
+   * Resumes digest comparison after `zxid`, the end of the local history. Call it once that history has every committed transaction. It
+   * then covers all that a leader's fuzzy snapshot may partly contain, even if an earlier role loaded the snapshot.
    */
   endOverlap(zxid: number): void {
     if (this.comparableFrom !== Number.POSITIVE_INFINITY) return

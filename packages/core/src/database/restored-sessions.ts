@@ -1,6 +1,6 @@
-// Decides which sessions survive a restore. A backup has the sessions of running clients, but their ephemeral nodes are rolled back. A
-// lock released after the backup would return and never be freed, and one acquired after it would vanish while its holder continues. No
-// watch event reports that, but every client handles the expiry of its session.
+// Decides which sessions survive a restore. A backup has the sessions of running clients, but their ephemeral nodes are rolled back. A lock
+// released after the backup would return and never be freed, and one acquired after it would vanish while its holder continues. No watch
+// event reports that, so such sessions are closed instead: every client handles a session expiry.
 
 import type { Steps } from '../lib/stepwise-work.ts'
 import { CZXID } from '../nodes/node-fields.ts'

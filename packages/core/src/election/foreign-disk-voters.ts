@@ -22,9 +22,9 @@ export class ForeignDiskVoters {
     this.proofMs = proofMs
   }
 
-  /** A voter that looks for a leader has proposed itself. `epoch` is the one in which this server serves, or null. */
+  /** Records a LOOKING voter's vote for itself. `epoch` is the epoch in which this server serves, or null. */
   claimed(vote: Vote, epoch: number | null, nowMs: number): void {
-    // A voter whose epoch has changed has a different disk, so it is no longer foreign. It may later reach that epoch legitimately.
+    // Clear the foreign mark if the voter's epoch changed, which implies another disk. It may later reach the marked epoch legitimately.
     if (!this.has(vote)) this.proven.delete(vote.leader)
     if (epoch === null) return
     if (vote.peerEpoch <= epoch || isNewDiskVote(vote)) this.claims.delete(vote.leader)

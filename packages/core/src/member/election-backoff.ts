@@ -2,7 +2,7 @@
 const FIRST_JOIN_PAUSE_MS = 5
 const FIRST_SNAPSHOT_PAUSE_MS = 100
 const SNAPSHOT_PAUSE_TICKS_MAX = 5
-/** The backoff of a server that the ensemble has refused. It grows long, because only an operator can fix the cause. */
+/** The initial backoff after the ensemble has refused this server. It grows large, because only an operator can fix the cause. */
 const FIRST_OUTSIDE_PAUSE_MS = 500
 const LONGEST_OUTSIDE_PAUSE_MS = 30_000
 
@@ -29,7 +29,7 @@ export interface BackoffRandom {
 export class ElectionBackoff {
   /** The epoch of the quorum that has refused this server's data, or null. */
   outsideOf: number | null = null
-  /** Multiplies the time that an election winner waits before it yields to a server that is ahead. Doubles until this server serves. */
+  /** The multiplier for an election winner's wait before it yields to a server with newer data. Keeps doubling until this server serves. */
   aheadBackoff = 1
   private outsideMs = 0
   /** The value of `failedJoins` when the ensemble last refused this server's data. */
@@ -41,7 +41,7 @@ export class ElectionBackoff {
   private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
   private readonly attempts = new Map<number, number>()
-  /** For each leader, this server included, how often a quorum has abandoned it since this server last served. */
+  /** By leader id, including this server's: how many times a quorum has abandoned that leader since this server last served. */
   private readonly givenUp = new Map<number, number>()
 
   constructor(config: ElectionBackoffSettings, random: BackoffRandom) {
@@ -49,7 +49,7 @@ export class ElectionBackoff {
     this.random = random
   }
 
-  /** Whether the last role has served. */
+  /** Whether this server served clients in its most recent role. */
   get hasJustServed(): boolean {
     return this.failedJoins === 0
   }
@@ -68,7 +68,7 @@ export class ElectionBackoff {
     this.outsideMs = Math.min(this.outsideMs * 2 || FIRST_OUTSIDE_PAUSE_MS, LONGEST_OUTSIDE_PAUSE_MS)
   }
 
-  /** Records a conflict with the elected server's history. Returns true the first time. */
+  /** Increases the backoff after a conflict with the elected server's history. Returns true for the first conflict. */
   contradicted(): boolean {
     this.contradictedMs = Math.min(this.contradictedMs * 2 || FIRST_CONTRADICTED_PAUSE_MS, LONGEST_CONTRADICTED_PAUSE_MS)
     return this.contradictedMs === FIRST_CONTRADICTED_PAUSE_MS
@@ -114,7 +114,7 @@ export class ElectionBackoff {
 
   /** Returns the backoff in milliseconds. */
   after(wasObserving: boolean): number {
-    // Use the long backoff only directly after a refusal. It may have come from a stale leader, and must not delay all later elections.
+    // Use the long backoff only if the latest join was refused, so that one refusal by a stale leader does not delay all later elections.
     const outsideMs = this.outsideJoin === this.failedJoins ? this.outsideMs : 0
     return Math.max(this.joinPauseMs(), outsideMs || this.contradictedMs, wasObserving ? this.observerPauseMs() : 0)
   }

@@ -141,7 +141,8 @@ export class PendingTreeView {
   }
 
   /**
-   * If `isNodeKept` is false, the node is being deleted and needs no new digest, so the copy of a compact node gets no checksums.
+   * Returns the node's pending record, creating it if needed. Pass `isNodeKept` false for a delete: it needs no new digest, so the
+   * checksums of a compact node are not computed.
    */
   private recordOf(node: number, zxid: number, isNodeKept: boolean): number {
     const { nodes } = this.tree
@@ -209,7 +210,7 @@ export class PendingTreeView {
     this.digest.replace(nodes.getUint(pending, DIGEST), 0)
     nodes.setInt(pending, DIGEST, 0)
     nodes.setFlag(pending, FLAG_ABSENT, true)
-    // Applying the delete frees the borrowed path, but this record may be needed for longer.
+    // Copy the path if it is shared with the tree's node: applying the delete frees it, and this record may live longer.
     if (nodes.hasFlag(pending, FLAG_BORROWED_PATH)) nodes.ownPath(pending)
     nodes.setInt(pending, ORIGIN, 0)
     this.forgetEphemeral(pending)
@@ -285,7 +286,7 @@ export class PendingTreeView {
     return this.findPending(hash, nodes.slabs.chunk(ref).view, nodes.slabs.offset(ref), nodes.pathLength(node))
   }
 
-  /** Appends the session's pending new ephemeral nodes. Sessions end rarely, so scanning the queue is cheaper than a list for each. */
+  /** Appends the session's pending new ephemerals to `owned`. Sessions end rarely, so a queue scan is cheaper than per-session lists. */
   private addFreshEphemeralsOf(owner: bigint, owned: number[]): void {
     const { nodes } = this.tree
     for (let i = 0; i < this.queueSize; i++) {

@@ -9,9 +9,9 @@ import type { LeaderOptions } from './leader-effects.ts'
 type Finding =
   /** The disk may lack transactions that its server has acknowledged. */
   | 'new'
-  /** The disk is `new`, and is known to have had transactions that this leader lacks. */
+  /** Like `new`, and the disk is also known to have lost transactions that this leader lacks. */
   | 'lacking'
-  /** The disk is copied from another server, or is new and joined late. Its server may have accepted a later epoch with its old disk. */
+  /** A copied disk, or a new one that joined after the epoch had a quorum. Its server may have accepted a later epoch on its old disk. */
   | 'unbound'
   /** The disk's history contradicts that of this leader. */
   | 'diverged'
@@ -57,7 +57,7 @@ export class EpochAckDiskTracker {
     this.findings.set(finding, (this.findings.get(finding) ?? new Set<number>()).add(sid))
   }
 
-  /** Call once no later leader can rely on an epoch that this server accepted with its previous disk. */
+  /** Clears the `unbound` finding. Call once no later leader can rely on an epoch that server `sid` accepted with its previous disk. */
   clearUnbound(sid: number): void {
     this.findings.get('unbound')?.delete(sid)
   }
@@ -76,13 +76,13 @@ export class EpochAckDiskTracker {
   /** Call with each ACKEPOCH that counts towards the quorum. */
   promised(sid: number, currentEpoch: number, history: AckEpochHistory): void {
     const { local } = this
-    // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
-    // servers wait for the other voters in any case, because an absent one may have the first writes.
+    // An empty Apache server is not treated as a new disk while the ensemble has no transactions, because it is probably still being set
+    // up. An empty tskeeper server always is, so the leader waits for the other voters: an absent one may have the first writes.
     const isNewDisk = currentEpoch === 0 && history.zxid === 0 && (local.hasTransactions || history.knowsFingerprints)
     // Rule copied-disk-is-new: a disk from another server may lack acknowledged transactions, like a new one.
     if ((isNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
     if (history.claim === undefined) return
-    // Rule claim-is-met: the leader must have everything that the incomplete disk once had.
+    // Rule claim-is-met: the leader must have every transaction that the learner's disk reports as lost.
     const isMet = coversLostTransactions(local.currentEpoch, local.lastZxid, history.claim)
     if (!isMet || !history.claim.isExact) this.record(sid, 'new')
     if (!isMet) this.record(sid, 'lacking')
@@ -96,14 +96,14 @@ export class EpochAckDiskTracker {
     return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`
   }
 
-  /** Whether the leader may proceed with the ACKEPOCHs of `acks`, although new disks may have lost committed transactions. */
+  /** Whether the ACKEPOCHs from the servers in `acks` suffice, given that new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     return this.coversWithout(this.with('new'), verifiers, acks)
   }
 
   /**
-   * Whether the acknowledgements of NEWLEADER prove that no later leader has a quorum. The ACKEPOCHs do not, because this leader may
-   * have been paused since.
+   * Whether the acknowledgements of NEWLEADER prove that no later leader has a quorum. ACKEPOCHs cannot prove that, because this leader may
+   * have been paused after receiving them.
    */
   isConfirmed(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     return this.coversWithout(this.with('unbound'), verifiers, acks)
@@ -111,7 +111,7 @@ export class EpochAckDiskTracker {
 
   private coversWithout(doubtful: ReadonlySet<number>, verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     if (doubtful.size === 0 || this.areNewDisksApproved) return true
-    // Rule promises-cover-quorums: unless all voters have answered, every possible quorum must include a trusted disk that has.
+    // Rule promises-cover-quorums: unless all voters acknowledged, every possible quorum must include an acknowledgement by a trusted disk.
     return verifiers.every((verifier) => {
       const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || doubtful.has(sid))
       const isComplete = unseen.every((sid) => acks.has(sid) && !(doubtful.has(sid) && this.with('lacking').has(sid)))
@@ -119,7 +119,7 @@ export class EpochAckDiskTracker {
     })
   }
 
-  /** The voters whose first ACKEPOCH for this epoch was lost with a connection, or went to another leader. They can never count in it. */
+  /** The voters that can never count towards this epoch's quorum, because their first ACKEPOCH was lost or went to another leader. */
   votersWithLostEpochAck(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): number[] {
     return [...this.with('repeated')].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
   }

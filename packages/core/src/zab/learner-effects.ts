@@ -1,14 +1,15 @@
 /** The leader's answer about a session that a client wants to resume. */
 export interface SessionRevalidation {
   readonly isValid: boolean
-  /** The zxid at which the leader has logged this resumption; 0 if the leader does not say. */
+  /** The zxid at which the leader logged the session's resumption; 0 if the leader does not report it. */
   readonly resumptionZxid: number
-  /** In a confirmation of leases: the sessions whose connect requests have waited on some member since the last one. */
+  /** Only in lease confirmations: the sessions whose connect requests were queued on any member since the previous confirmation. */
   readonly waitingIds?: readonly bigint[]
 }
 
 /**
- * What a learner asks of its shell, in the order of the calls. During these calls, the shell's only input may be `stop`, or `epochStored` as the last step of its effect.
+ * The I/O that the learner state machine requests from its host (the shell), to be performed in call order. During these calls, the shell
+ * may call back into the learner only with `stop`, or with `epochStored` as the last step of storing an epoch.
  *
  * - "Durable on return" means: on disk when the call returns.
  * - Packets leave in the order of the calls.
@@ -41,7 +42,7 @@ export interface LearnerEffects {
    * this zxid, or cannot truncate its log, it quarantines all its data and the role ends.
    */
   truncateLog(zxid: number, fingerprint: number | null): void
-  /** The leader serves in an earlier epoch than that of this server's disk, so the disk has another history. `leave` follows. */
+  /** Reports that the local disk has diverged or is from another cluster: its epoch is later than the serving leader's. `leave` follows. */
   reportForeignDisk(leaderEpoch: number): void
   /**
    * WAITS for `snapshotWritten`: write the database to a snapshot, then sync and rename the file. After `loadSnapshot`, the shell
@@ -49,7 +50,7 @@ export interface LearnerEffects {
    * snapshot, and the zxids would not show the gap. So neither recovery nor learners may read the old log.
    */
   writeSnapshot(): void
-  /** WAITS for `logFlushed`: everything logged so far is synced. */
+  /** Syncs all logged transactions to disk. WAITS for `logFlushed`. */
   flushLog(): void
 
   /**
@@ -63,29 +64,29 @@ export interface LearnerEffects {
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void
   /** Append the received transaction to the log (observers without `syncEnabled`: nothing). The shell reports its sync with `logged`. */
   log(zxid: number): void
-  /** Apply the oldest unapplied transaction to the tree, and commit it in the window. */
+  /** Applies the oldest unapplied transaction to the tree, and marks it committed in the in-memory window of recent transactions. */
   apply(zxid: number): void
-  /** The tree already has the received transaction from the snapshot: drop it, or commit it in the window without applying it. */
+  /** Skips applying a transaction that the snapshot already contained: drops it, or only marks it committed in the transaction window. */
   skip(zxid: number): void
 
   /** Whether clients, an unfinished snapshot or the audit log see changes of the tree. It must then get only committed transactions. */
   isTreeObserved(): boolean
-  /** Whether this is an observer that keeps no log, and a voter in the last seen configuration. */
+  /** Whether this server is an observer without a transaction log that the last seen configuration promotes to a voter. */
   isPromotedWithoutLog?(): boolean
-  /** The most bytes of transactions that may wait in memory for the end of the synchronisation. */
+  /** The size limit for transactions that are buffered in memory until the synchronisation ends. */
   backlogBytesMax(): number
-  /** Closes the connections that were kept from the last leader, because the tree gets transactions that they must not see yet. */
+  /** Closes client connections kept open during the failover, because the tree is getting transactions that clients must not see yet. */
   dropClients(reason: 'backlog' | 'replaced'): void
   /** Like `apply`, for a transaction that may yet be truncated. Neither the audit log nor an unfinished snapshot may record it. */
   applyUnobserved(zxid: number): void
 
   /** Stores the cluster ID that a tskeeper leader has sent. */
   adoptClusterId(clusterId: number): void
-  /** Synchronised: start the request path, serve clients, advance the vote's epoch. */
+  /** Called when the synchronisation is complete. Starts processing client requests, and advances the epoch of this server's vote. */
   serve(): void
   /** PING reply with the same zxid and the sessions touched since the last one. */
   sendPingReply(zxid: number): void
-  /** Release the oldest pending sync. */
+  /** Completes the oldest client `sync` request that is waiting for the leader. */
   releaseSync(): void
   /** The leader's answer about a session that has moved to this server. */
   revalidated(sessionId: bigint, answer: SessionRevalidation): void
@@ -96,7 +97,10 @@ export interface LearnerEffects {
    * server serves or votes. `exitStatus` is not null if the process must end.
    */
   leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void
-  /** Precedes `leave` if the leader went silent before this server served. With short ticks, no quorum has abandoned it by then. */
+  /**
+   * Called before `leave` if the leader timed out before this server served. With a short tickTime, that happens before a quorum has
+   * abandoned the leader.
+   */
   joinTimedOut?(): void
 }
 

@@ -37,7 +37,7 @@ export interface ReconfigOutcome {
   readonly role: MemberRole
   /** The new current vote; null if it does not change. */
   readonly vote: SuggestedVote | null
-  /** Whether the server takes its next role at once (true) or holds an election (false). Null leaves the setting unchanged. */
+  /** Whether the server takes its next role at once (true) or holds an election (false). Null keeps the previous choice. */
   readonly skipsElection: boolean | null
   /** The role or the leader changes, so the present role ends. */
   readonly isMajor: boolean
@@ -82,7 +82,7 @@ function unchanged(state: ReconfigContext, isEnabled: boolean): ReconfigOutcome 
   }
 }
 
-/** The effects of a configuration that differs from the last one. */
+/** Computes the outcome of switching to `next`, which differs from the previous configuration. */
 function changes(
   state: ReconfigContext,
   next: QuorumVerifier,

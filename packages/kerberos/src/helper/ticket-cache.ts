@@ -14,11 +14,14 @@ const REPLACEMENT_INTERVAL_MS = 2000
 const REQUEST_TIMEOUT_MS = 60_000
 /** The limit of concurrent KDC requests. It is below the thread pool's size, so that logins with a cached ticket find a thread. */
 const KDC_REQUESTS_MAX = 24
-/** The limit of concurrent logins with a cached ticket: the rest of the thread pool. koffi fails calls if too many are pending. */
+/**
+ * The limit of concurrent logins with a cached ticket: the pool threads that KDC requests leave free. The FFI library, koffi, fails calls
+ * if too many are pending.
+ */
 const KEPT_TICKET_LOGINS_MAX = 8
-/** The longest wait for a thread. It bounds the queue while the KDC hangs. */
+/** How long a Kerberos call may wait for a pool thread. This bounds the queue while the KDC hangs. */
 const QUEUE_TIMEOUT_MS = 10_000
-/** A ticket's cache stores the offset between this clock and the KDC's. A step of this size makes the ticket due for renewal. */
+/** A wall clock jump of this size triggers a ticket renewal, because the ticket's cache stores the clock offset to the KDC. */
 const CLOCK_STEP_MS = 10_000
 /** An outside program renews a ticket cache, so the cache is checked at this interval. */
 const CACHE_CHECK_MS = 60_000
@@ -69,7 +72,7 @@ export class TicketCache {
     const slot = this.slotOf(credentials, service)
     const kept = slot.ticket
     if (kept !== null && this.now() < kept.expiresAt - MARGIN_MS) {
-      // A failure of this renewal is reported when the ticket has expired, or by `prepare`.
+      // Renew in the background and ignore errors. They are reported once the ticket has expired, or by `prepare`.
       if (this.isDue(kept)) this.renew(slot, credentials, service).catch(() => {})
       try {
         return await this.logInWith(kept)

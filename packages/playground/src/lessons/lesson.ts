@@ -24,7 +24,7 @@ export function formatServersHavingNode(run: Sandbox, path: string, data: string
   return new Intl.ListFormat('en-GB').format(ids)
 }
 
-/** The children of a node in the leader's tree. Empty while messages move, so that a step does not end in the middle of them. */
+/** A node's children in the leader's tree. Empty while messages are in flight, so that a lesson step ends only after they arrive. */
 export function childrenOnLeader(run: Sandbox, parent: string): string[] {
   const nodes = run.isBusy ? [] : (run.leader?.tree(100) ?? [])
   return nodes.flatMap(({ path }) => (path.startsWith(`${parent}/`) ? path.slice(parent.length + 1) : []))

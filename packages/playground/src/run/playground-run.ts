@@ -4,7 +4,7 @@ import type { Machine, ServerNode, Transcript, VirtualNetwork, World } from '@ts
 import { ServerInspector } from './server-inspector.ts'
 import { TrafficRecorder } from './traffic-recorder.ts'
 
-/** No run goes beyond this virtual time, so that every link replays quickly. */
+/** The virtual time limit of a run, so that a run shared by URL always replays quickly. */
 export const VIRTUAL_TIME_MAX_MS = 300_000
 
 export abstract class PlaygroundRun {
@@ -46,7 +46,7 @@ export abstract class PlaygroundRun {
     })
   }
 
-  /** Whether a message other than a heartbeat is moving. */
+  /** Whether a message other than a heartbeat is in flight. */
   get isBusy(): boolean {
     const moving = [...this.traffic.underWay].filter((message) => message.family !== 'heartbeat' && !this.traffic.isCut(message))
     return moving.some((message) => this.traffic.progressOf(message, this.nowMs) < 1.5)

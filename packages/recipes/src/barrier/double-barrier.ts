@@ -207,9 +207,9 @@ export class DoubleBarrier {
   }
 
   /**
-   * The member with the lowest name leaves last and watches the highest remaining member. All others delete their nodes and watch
-   * the lowest. So each member watches one node. The last member deletes the `ready` node and its own in one transaction,
-   * because a member without that node counts for the next round.
+   * The member with the lowest name leaves last and watches the highest remaining member. All others delete their nodes and watch the
+   * lowest. So each member watches one node. The last member deletes the `ready` node and its own in one transaction, because a member node
+   * that outlives `ready` would count towards the next round.
    */
   async #leaveStep(me: Member, left: readonly string[], roundZxid: bigint, signal: AbortSignal): Promise<void> {
     const lowest = left[0] ?? me.name

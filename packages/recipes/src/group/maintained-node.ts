@@ -45,7 +45,7 @@ interface Content {
   readonly input: DataInput
   readonly data: Uint8Array
   readonly revision: number
-  /** The latest earlier content that is smaller. It may fit if this content is refused. */
+  /** The most recent earlier update with smaller data, to try instead if the servers refuse this update. */
   fallback: Content | null
   refusal: ZooKeeperError | null
 }
@@ -56,7 +56,7 @@ export let latestMaintainedNodeData: (node: MaintainedNode) => DataInput
 /** Waits for the outcome of an update. */
 export type NodeUpdateWaiter = (options: WaitOptions | undefined) => Promise<void>
 
-/** Starts an update, and returns a function that waits for it. Unlike with `update`, skipped updates use no memory in an outage. */
+/** Starts an update, and returns a function that waits for it. Unlike `update`, retains no memory for superseded updates in an outage. */
 export let startMaintainedNodeUpdate: (node: MaintainedNode, data: DataInput) => NodeUpdateWaiter
 
 /** The state of a maintained node. */
@@ -129,8 +129,8 @@ export class MaintainedNode implements AsyncDisposable {
   }
 
   /**
-   * Starts creating the node. `ready` waits until it exists. Throws `BAD_ARGUMENTS` if the client already maintains a node at
-   * this path. If another client from `at` does so with the same data, it only warns.
+   * Starts creating the node. `ready` waits until it exists. Throws `BAD_ARGUMENTS` if the client already maintains a node at this path.
+   * Only warns if that node has the same data and belongs to another chrooted view (`zk.at`) of the client.
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
     ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS_RULE }, [
@@ -148,7 +148,7 @@ export class MaintainedNode implements AsyncDisposable {
     const isInUse = other !== null && !other.#closeController.signal.aborted
     if (isInUse) {
       const message = `this client maintains ${path} already`
-      // Earlier releases accepted a second object in a client from `at`, which works as long as both have the same data.
+      // Only warn about a duplicate in another `zk.at` view with the same data: that works, and earlier releases accepted it.
       if (other.#zk === zk || !equalBytes(other.#content.data, this.#content.data))
         throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
       checks.warn(`${message}; use one object, because two overwrite each other's updates`, zk)
@@ -214,7 +214,7 @@ export class MaintainedNode implements AsyncDisposable {
   async #untilRevision(revision: number, options: WaitOptions | undefined): Promise<void> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.path}`, options)
     const { signal } = cancellation
-    // An earlier refusal may be outdated, so let a new attempt decide.
+    // Retry at once and ignore the current state's error, because the servers may no longer refuse the write.
     const before = this.state
     if (this.#failures > 0) this.#waking.abort()
     for await (const state of this.#state.values(signal)) {
@@ -331,7 +331,7 @@ export class MaintainedNode implements AsyncDisposable {
     this.#written = content
   }
 
-  /** Fails the update of a refused content, and returns to an earlier content. Throws the error if there is none to try. */
+  /** Marks the update as refused, and reverts to the data of an earlier update. Rethrows `error` if there is none to try. */
   #fallBack(content: Content, error: unknown): void {
     if (!isRefusal(error)) throw error
     let earlier = content.fallback

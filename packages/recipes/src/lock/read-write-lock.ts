@@ -124,7 +124,7 @@ export class ReadWriteLock {
         unlessAborted(signal, exchanging),
       )
     } catch (error) {
-      // If the server refuses the deletion, too, the node disappears with its session.
+      // Release whichever lease remains, in the background. If the server refuses that too, the node disappears with its session.
       exchanging
         .then(
           (late) => late.release(),

@@ -55,9 +55,9 @@ export class GuardedEphemeralWrite {
 }
 
 /**
- * Writes to the node that has the path when the write is first sent, and retries after lost connections. A retry rejects with
- * `NO_NODE` if the node is gone, and with `BAD_VERSION` if it was replaced. An unreadable node is written unchecked.
- * `knownCzxid` saves the read before the first attempt.
+ * Writes to the node at `path`, and retries after lost connections as long as it is still the same node. A retry rejects with `NO_NODE` if
+ * the node is gone, and with `BAD_VERSION` if it was replaced. An unreadable node is written without that check. Passing `knownCzxid`
+ * avoids the read before the first attempt.
  */
 export function writeUnlessNodeReplaced<T>(
   zk: ZooKeeper,
@@ -80,7 +80,7 @@ export function writeUnlessNodeReplaced<T>(
   return retryAcrossSessions(zk, signal, () => {
     const options = guarded(zk, { path, isTrusted, refusal })
     isTrusted = false
-    // The signal withdraws a write that still waits for its check.
+    // Pass the signal, so that an abort cancels a write that is still waiting for the guard's read.
     return write({ ...options, signal })
   })
 }

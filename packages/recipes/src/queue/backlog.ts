@@ -21,7 +21,7 @@ export class QueueBacklog {
     return this.#byName.size
   }
 
-  /** When the next retry that `inOrder` has left out is due. */
+  /** The due time of the earliest retry that `inOrder` has omitted; infinity if there is none. */
   get nextRetryMs(): number {
     return this.#retries.first?.retryAtMs ?? Number.POSITIVE_INFINITY
   }
@@ -41,8 +41,8 @@ export class QueueBacklog {
   }
 
   /**
-   * The entries in order, without the retries that have never been due. Repeatedly failing jobs of one priority come in the order in which
-   * they became due, so that they do not starve each other.
+   * Returns the entries in processing order, omitting retries that have not become due yet. Repeatedly failing jobs (`repeaters`) of equal
+   * priority are ordered by due time, so that they do not starve each other.
    */
   inOrder(nowMs: number, isRankTime: boolean): Record<'repeaters' | 'others', Iterable<EntryName>> {
     for (let retry = this.#retries.first; retry !== undefined && retry.retryAtMs <= nowMs; retry = this.#retries.first) {

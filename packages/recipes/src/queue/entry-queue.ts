@@ -30,24 +30,24 @@ import type { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const RECHECK_MS = 60_000
-/** How often `take` may hit a quota or memory limit while no other claims exist, before it rejects. */
+/** `take` rejects after this many consecutive quota or memory errors during which no other consumer had claimed an entry. */
 const STANDSTILLS_MAX = 3
 /** The most entries that a consumer claims in one round trip. */
 const BATCH_MAX = 64
-/** Keeps the backoff below a second when a quota or memory limit keeps a consumer from joining the wait queue. */
+/** Caps the backoff, so that a consumer kept out of the wait queue by a quota or memory limit retries within a second. */
 const REFUSALS_COUNTED_MAX = 6
 
 const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
 
-/** Claimed entries. There are none if crash isolation makes the consumer wait, which it must not do in the wait queue. */
+/** The claimed entries. Empty if `CrashIsolation` defers the jobs; the consumer must then wait outside the wait queue. */
 type Batch = readonly TakenEntry[]
 
-/** The result of one try: a batch, the time at which the next entry is due, or null if another try may succeed. */
+/** The result of one attempt to claim entries: the claimed batch, the next entry's due time, or null to try again. */
 type Outcome = Batch | number | null
 
 /** Options of a queue. */
 export interface QueueOptions<T = never> extends AccessOptions {
-  /** How often consumers may take an entry. After that, this object moves it to the queue `failed`. No limit by default. */
+  /** The maximum number of attempts per entry, after which it is moved to the dead-letter queue `failed`. No limit by default. */
   readonly attemptsMax?: number
   /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
   readonly codec?: Codec<T>
@@ -61,8 +61,8 @@ export interface PutOptions extends WaitOptions {
    */
   readonly deduplicationKey?: string
   /**
-   * Consumers take the entry only after this many milliseconds, by their clocks, and later entries meanwhile. kazoo and releases before
-   * 0.3.0 take it at once.
+   * Delays the entry by this many milliseconds, measured by the consumers' clocks. Later entries may overtake it. kazoo and releases before
+   * 0.3.0 ignore the delay.
    */
   readonly delayMs?: number
 }
@@ -84,9 +84,9 @@ export class EntryQueue<T = never> {
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: EntryClaimer
-  /** The directories that this object may have created since its last claim. */
+  /** The container nodes that this queue may have created since it last claimed an entry. */
   readonly #unused = new Set<string>()
-  /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
+  /** The size limit of the next batch. It shrinks while claims fail because of competing consumers or a quota. */
   #batchMax = BATCH_MAX
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
@@ -109,7 +109,7 @@ export class EntryQueue<T = never> {
     return [this.zk, `${this.path}/${layouts.DEAD_LETTER_DIRECTORY}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
-  /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
+  /** Adds an entry via `EntryWriter`. Validates `job` here, because its type depends on the codec. `call` names the method in errors. */
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
     const encoded = this.#codec === undefined ? job : encodeAndLogIfUndecodable(this.zk, this.path, this.#codec, job as T)
@@ -193,7 +193,8 @@ export class EntryQueue<T = never> {
   }
 
   /**
-   * Waits for entries. Idle clients wait in the wait queue, so that a new entry wakes only one. So do the losers of a race for an entry.
+   * Waits for entries and claims them. Consumers that are idle, or have lost a race for an entry, join the wait queue, so that a new entry
+   * wakes only one of them.
    */
   async #take(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
@@ -215,7 +216,8 @@ export class EntryQueue<T = never> {
         if (signal.aborted) this.#giveUpDirectories()
         // Tolerate NO_AUTH after a lost race, because the consumer can retry without joining the wait queue.
         if (!isQuotaOrMemoryError(error) && !(isContended && isZooKeeperError(error, 'NO_AUTH'))) throw error
-        // If a limit refuses a node in the wait queue, poll. If it refuses a claim, poll as long as other claims exist or come and go.
+        // If a quota or memory limit prevents joining the wait queue, poll instead. If it prevents claiming an entry, keep polling only
+        // while other consumers hold, create or delete claims.
         if (!hasPolled) {
           const claims = await unlessAborted(signal, claimsSharingQuota(this.zk, this.path))
           standstills = claims.exist || claims.zxids !== zxids ? 0 : standstills + 1
@@ -234,7 +236,7 @@ export class EntryQueue<T = never> {
     return ensureDirectory(this.zk, path, this.#acl, signal)
   }
 
-  /** Marks the containers that were created only for waiting as used, so that the servers can delete them. */
+  /** Lets the servers delete the containers created only for waiting. Servers normally keep a container that has never had a child. */
   #giveUpDirectories(): void {
     for (const path of this.#unused) void makeContainerCollectable(this.zk, path, this.#acl)
     this.#unused.clear()
@@ -247,18 +249,19 @@ export class EntryQueue<T = never> {
       await slots.untilFree(signal)
       return await this.#claimDue(listing, slots, null, signal).catch(unlessSessionOver)
     }
-    // Calls of `take` and `poll` that begin together get an entry each. They would otherwise all race for the first.
+    // Concurrent `take` and `poll` calls share one read and get different entries, so that they do not all race for the first entry.
     const [{ names, nextMs }, position] = await coalesceReads(this.zk, `take ${this.key}`, signal, async (shared, count) =>
       this.#choose(await this.readListing(shared), count, null, shared),
     )
     if (names.length === 0) return nextMs
-    // A call that got no entry checks again, because the other calls may be cancelled.
+    // If there are fewer entries than calls, the surplus calls try again, because a call that got an entry may be cancelled.
     return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)
   }
 
   async #tryInWaitQueue(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch | null> {
     await slots.untilFree?.(signal)
-    // The claim follows after one round trip, or after two with crash isolation.
+    // `stayRoundTrips` makes a woken consumer leave the wait queue before its claim, which comes one round trip later, or two with
+    // `CrashIsolation`.
     const waiterTask = {
       acl: this.#acl,
       stayRoundTrips: slots.isolation === null ? 0.15 : 1.15,
@@ -276,8 +279,9 @@ export class EntryQueue<T = never> {
   }
 
   /**
-   * Returns a cheap check whether an entry waits. It reads the queue only if one is due, or a balance (entries minus claims) has changed:
-   * that of the present nodes, or of all that were ever created. A job that is put, claimed and finished changes neither.
+   * Returns a function that cheaply checks for a claimable entry. It lists the queue only if an entry is due, or if the number of entries
+   * minus claims has changed, counted over either the existing nodes or all nodes ever created. A job that is put, claimed and finished
+   * changes neither difference.
    */
   #workProbe(signal: AbortSignal): () => Promise<boolean> {
     const statOf = async (path: string) =>
@@ -297,11 +301,11 @@ export class EntryQueue<T = never> {
       const [backlog, claims] = await this.readListing(signal)
       const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
       knownBalances = balances
-      // Cache the due time only if the listing matches the Stat counts, which may predate a claim.
+      // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
       dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
       return names.length > 0
     }
-    // Treat errors as no work, so that a temporarily revoked permission fails only the first waiter.
+    // Report no work on an error, so that a temporarily revoked permission fails only the consumer at the head of the wait queue.
     return () => probe().catch(() => false)
   }
 
@@ -346,7 +350,7 @@ export class EntryQueue<T = never> {
     signal: AbortSignal,
   ): Promise<PickedEntries> {
     const choice = this.#picker.pick(listing, count, isolation)
-    // Create the missing claims directory first, which saves each entry a failed transaction. The claim handles a refusal.
+    // Create a missing claims directory now, to avoid a failed transaction per entry. Ignore errors, which claiming handles later.
     if (choice.names.length > 0 && listing[1] === null)
       await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     return choice

@@ -50,7 +50,7 @@ export interface Period {
 interface PeriodRecord {
   /** No period up to this time runs again. */
   readonly timeMs: number
-  /** The next period in the writer's schedule. It fixes the jitter, and lets a successor notice a changed schedule. */
+  /** The next period's time, including its jitter, as the recording instance computed it. Lets a successor detect a changed schedule. */
   readonly nextMs: number | null
 }
 
@@ -63,7 +63,7 @@ const RECHECK_MS = 60_000
 const LATE_MS = 60_000
 /** After a long stop, a short interval has millions of missed periods. One log line summarizes those beyond this number. */
 const LOGGED_SKIPS_MAX = 100
-/** How often a schedule is sampled for the same period at most, to learn the range of its jitter. */
+/** The maximum number of calls to the schedule function that are made to estimate one period's jitter range. */
 const DRAWS_MAX = 256
 
 const OPTIONS = rules.options<ScheduledJobOptions>(
@@ -186,7 +186,7 @@ export class ScheduledJob {
         if (!isDone) break
         await record(timeMs)
       }
-      // Release the lock after the delay, because another instance may succeed.
+      // The handler failed. Back off and then release the lock, because the period may succeed on another instance.
       await pause(this.#zk, handlerBackoffMs(this.#zk, this.#failures), ending.signal)
     } catch (error) {
       const isFencedOff = error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_NODE'
@@ -219,7 +219,7 @@ export class ScheduledJob {
     loggerOf(this.#zk).error(`the period ${dateOf(timeMs).toISOString()} of ${this.path} is skipped: ${reason}`)
   }
 
-  /** Returns a function that logs a missed period, and returns whether it will log further ones. */
+  /** Creates a logger for missed periods. The logger returns false once `LOGGED_SKIPS_MAX` is exceeded. */
   #missLogger(nowMs: number): (timeMs: number) => boolean {
     let count = 0
     return (timeMs) => {
@@ -269,8 +269,8 @@ export class ScheduledJob {
   }
 
   /**
-   * Returns the record with this schedule's next period. A schedule with jitter answers differently each time, so the recorded answer
-   * counts if this schedule could have given it. Otherwise the schedule has changed, and a new draw of its jitter is recorded.
+   * Reconciles the stored record with this instance's schedule. A jittered schedule returns a different time on each call, so the stored
+   * `nextMs` is kept if the schedule could have produced it. Otherwise the schedule has changed, and a newly computed time is recorded.
    */
   async #adopt(stored: PeriodRecord, nowMs: number, record: Recorder): Promise<PeriodRecord> {
     const { timeMs, nextMs } = stored
@@ -283,11 +283,11 @@ export class ScheduledJob {
     // Like a new job, a changed schedule does not make up periods from before it existed.
     const beginMs = Math.min(nowMs, (nextMs ?? Number.POSITIVE_INFINITY) - 1)
     if (lastMs >= beginMs) {
-      // A period that fails must be in the record, or its retry would find the schedule changed again and skip it.
+      // Record the period's time before it runs. Otherwise a retry after a failure would detect the schedule change again and skip it.
       if (firstMs < lastMs || this.#makesUp) await record(timeMs, Math.max(dueMs, beginMs))
       return { timeMs, nextMs: Math.max(dueMs, beginMs) }
     }
-    // Keep the record if its time is near: the new schedule has only made the same period earlier, for example with less jitter.
+    // Keep the record if `nextMs` is close to the new time: it is the same period, only moved earlier, for example by less jitter.
     if (
       this.#makesUp &&
       nextMs !== null &&
@@ -296,13 +296,13 @@ export class ScheduledJob {
     )
       return stored
     this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)
-    // The search starts earlier, so that it finds a period whose jitter has begun. The old schedule may have the same period.
+    // Search from before `beginMs`, to include a period whose jitter range has already begun. The old schedule may share that period.
     const first = this.#firstPeriod(Math.max(lastMs, beginMs - 2 * (lastMs - firstMs)), beginMs, nextMs)
     await record(first.timeMs, first.nextMs)
     return first
   }
 
-  /** The record before the first period that can be due after `beginMs`. That period keeps `recordedMs` as its time, if it can. */
+  /** Returns a record whose `nextMs` is the first period that can be due after `beginMs`. Reuses `recordedMs` if the jitter allows it. */
   #firstPeriod(fromMs: number, beginMs: number, recordedMs: number | null): PeriodRecord {
     for (let timeMs = fromMs; ; ) {
       const dueMs = this.#next(timeMs)
@@ -324,7 +324,10 @@ export class ScheduledJob {
     return [firstMs, lastMs]
   }
 
-  /** Whether the jitter could yield `timeMs`. Samples miss the extremes, so a time near their range counts if no period lies between. */
+  /**
+   * Whether the jittered schedule could return `timeMs`, given the sampled range `firstMs` to `lastMs`. Sampling misses the extremes, so a
+   * time just outside the range is accepted unless another period lies in between.
+   */
   #couldDraw(timeMs: number | null, firstMs: number, lastMs: number): boolean {
     if (timeMs === null) return false
     const distanceMs = Math.max(firstMs - timeMs, timeMs - lastMs)
@@ -335,7 +338,7 @@ export class ScheduledJob {
     return followingMs === null || this.#range(fromMs, followingMs, toMs)[0] > toMs
   }
 
-  /** The last period from `dueMs` on that is due at `nowMs`. Calls `onMissed` for those before it. */
+  /** Returns the latest period between `dueMs` and `nowMs`, and calls `onMissed` for each earlier one in that range. */
   #latest(dueMs: number, nowMs: number, onMissed: (timeMs: number) => unknown): number {
     for (let latestMs = dueMs; ; ) {
       const nextMs = this.#peek(latestMs)
@@ -395,7 +398,8 @@ export class ScheduledJob {
         await fenced().create(this.#recordPath, data, { acl: this.#acl }).commit()
       }
     })
-    // If the lease is lost, wait until shutdown: the session may be alive, and the write keeps a finished period from running again.
+    // Keep waiting for the write after losing the lease, until shutdown. The session may still be alive, and the record keeps a finished
+    // period from running again.
     await unlessAborted(lease.signal, writing).catch(() => unlessAborted(shutdown, writing))
   }
 }

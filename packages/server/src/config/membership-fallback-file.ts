@@ -22,8 +22,9 @@ export function isSameMemberList(one: Membership, other: Membership): boolean {
 }
 
 /**
- * Whether the record still overrides the configured member list: false after an operator's edit, which keeps or drops the version.
- * The committed list, or one committed before it, is no edit: a write that failed halfway may have left it in the files.
+ * Whether the fallback file still overrides `listed`, the member list in the configuration files. False after an operator has edited that
+ * list; an edit keeps or removes its version. The committed list, or an intermediate one, does not count as an edit, because a write that
+ * failed halfway may have left it in the files.
  */
 export function isMembershipRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
   const isBetween = inFiles.version < listed.version && listed.version < committed.version

@@ -27,7 +27,7 @@ export interface IncrementalReplyPart {
 
 export interface DeferredReplyPart {
   readonly list: IncrementalReplyPart
-  /** Called when its reply is about to be sent. */
+  /** Called just before the reply that contains this part is sent. */
   readonly onComplete: (() => void) | null
 }
 
@@ -83,8 +83,8 @@ export class IncrementalReplies {
     out.position = start
     const slot = connection.reserveSlot()
     const parts = [{ byteCount: frame.length }, ...gaps.map(({ list }) => list)]
-    // Count only the frame for now, and the lists from the first slice on. If the guard refuses memory during a slice, only the
-    // reply fails, whereas a refusal here would close the connection.
+    // Account only for the frame's memory now, and for the lists once their first slice is built. If the memory guard refuses memory during
+    // a slice, only this reply fails, whereas a refusal here would close the connection.
     slot.parts = parts.slice(0, 1)
     const sizeError = (): number => checkSize(sizeOf(frame, gaps) - HEADER_BYTES)
     const step = work ?? ((): boolean => sizeError() !== ErrorCode.OK || stepLists(gaps))

@@ -34,9 +34,9 @@ export function deleteRetainedHistory(config: ServerConfig, { disk, directories,
 }
 
 /**
- * Whether a leader's snapshot may fit on the disk. A full disk triggers the deletion of quarantined data, which must not happen for a
- * snapshot that would not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before
- * `retainedZxid`.
+ * Frees disk space for a leader's snapshot, and returns whether it may fit. Filling the disk triggers the deletion of quarantined data,
+ * which must not happen for a snapshot that would not fit even then. A member that has lost data cannot join without the leader's snapshot,
+ * so it may also delete its own snapshots before `retainedZxid`.
  */
 export function freeSpaceForSnapshot(
   config: ServerConfig,
@@ -51,7 +51,7 @@ export function freeSpaceForSnapshot(
     while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
     const quarantinedBytes = removableQuarantineBytes(store, directories.dataDir)
     if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
-    // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
+    // The compressed size is unknown, so try a compressed snapshot anyway if a full disk would delete no quarantined data.
     return (
       lackingBytes() <= quarantinedBytes ||
       (quarantinedBytes === 0 && parseSnapshotCompression(config.snapshotCompression) !== 'plain')

@@ -51,7 +51,7 @@ import { RestorableRangeMonitor } from './restorable-range-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
-/** How long the committed window stays extended. A member that is away for longer has lost its clients anyway. */
+/** How long `extendWindow` keeps extra transactions in memory. A member that is disconnected for longer has lost its clients anyway. */
 const EXTENDED_WINDOW_MS = 15_000
 
 export const OPEN_ROOT_ACL_WARNING =
@@ -67,7 +67,7 @@ interface ReplacedHistory {
   readonly reason: QuarantineReason
   readonly lastZxid: number
   readonly continuation: HistoryContinuation | null
-  /** True if the same history is only rewritten to new files, so the disk must still hold everything in its disk record. */
+  /** True if the same data is only rewritten to new files. The disk record, which says what the disk must hold, then stays valid. */
   readonly isSameHistory?: boolean
   /** True if the tree is unchanged since it was loaded from these corrupt files. */
   readonly isOfTree?: boolean
@@ -85,8 +85,8 @@ export class Replica {
   database: Database
   log: TxnLog
   /**
-   * The end of the log that the tree lacks, because no leader is known to have committed it. The next role takes it: see `keepUnapplied`.
-   * Votes and synchronisations must include it, since it may hold acknowledged writes.
+   * The logged transactions not yet applied to the tree, because they are not known to be committed. `keepUnapplied` hands them to the next
+   * role. Votes and synchronisations must include them, since they may be acknowledged writes.
    */
   unapplied: ReceivedBatch = new ReceivedBatch()
   /** Called before the database is dropped. All clients must then be disconnected. */
@@ -164,7 +164,7 @@ export class Replica {
     if (corruption !== null) this.rewriteCorruptFiles(corruption)
   }
 
-  /** False while the tree is being loaded, or the files are yet to be replaced. */
+  /** False while the tree is unloaded or loading, or while the disk still holds the files of a replaced history. */
   get treeMatchesDisk(): boolean {
     return this.replaced === null && !this.isUnloaded && !this.isLoading
   }
@@ -178,7 +178,7 @@ export class Replica {
     this.logAgain(unapplied)
   }
 
-  /** Completes the repair of a server that stops, blocking. */
+  /** Synchronously finishes replacing the corrupt files, at shutdown. */
   private repairNow(): void {
     this.log.rollNow()
     this.writeReplacement()
@@ -228,12 +228,15 @@ export class Replica {
     return this.unapplied.zxids.at(-1) ?? this.database.lastTransactionZxid
   }
 
-  /** Transactions that this server is known to have had, whatever its logs contain now. */
+  /** The zxids that this server is known to have stored at some time, even if its logs no longer contain them. */
   get heldZxids(): number[] {
     return [...(this.disk.record.current?.logEnds ?? []), this.lastTransactionZxid]
   }
 
-  /** Call at the end of a role, when the log is synced. From now on the window holds the history that this server would lead with. */
+  /**
+   * Saves the unapplied transactions for the next role, and aligns the transaction window with the log, in case this server leads next.
+   * Call at the end of a role, once the log is synced.
+   */
   keepUnapplied(unapplied: ReceivedBatch): void {
     this.unapplied = unapplied
     this.extendWindow()
@@ -242,8 +245,8 @@ export class Replica {
   }
 
   /**
-   * Keeps more transactions in memory for a while, because a member with clients may soon need them. A busy leader cannot read its log
-   * before those clients give up.
+   * Temporarily keeps more transactions in memory, so that a member with connected clients can catch up quickly. A busy leader could not
+   * read them from its log before those clients give up.
    */
   extendWindow(): void {
     const { config, runtime } = this.deps
@@ -366,8 +369,8 @@ export class Replica {
       database.restoredAt > localZxid
         ? { word: 'leader-snapshot-restore', text: `an operator restored a backup, and ${text}` }
         : { word: 'leader-snapshot', text }
-    // If the previous replacement was never written to disk, the files are older than the current database, and its zxid does not
-    // apply to them.
+    // If the previous replacement was never written to disk, the files are older than the current database, so `localZxid` does not
+    // describe them.
     const isStored = this.replaced === null || this.replaced.isOfTree === true
     const { config, runtime } = this.deps
     const isSameTree = config.isDigestEnabled && this.treeDigest === database.tree.digest.toBigInt()
@@ -482,8 +485,8 @@ export class Replica {
     this.snapshots.abandon()
     this.closeQuietLog()
     const appliedZxid = this.database.lastTransactionZxid
-    // Ignore later snapshots. One may be removed just because it is named after the start of an epoch, and a reload for that would
-    // needlessly close the clients' connections.
+    // Count only the snapshots that the tree may have been loaded from. Truncation may remove a later one just because its zxid is the
+    // start of an epoch, and reloading for that would needlessly close the clients' connections.
     const sourceZxidMax = Math.max(zxid, this.loadedZxid)
     const snapshotCount = this.countSnapshots(sourceZxidMax)
     const isCut = this.cutLogs(zxid, appliedZxid)
@@ -505,14 +508,14 @@ export class Replica {
   private cutLogs(zxid: number, appliedZxid: number): boolean {
     const { window, deps } = this
     const entryLengthMax = deps.config.juteMaxBuffer + deps.config.juteMaxBufferExtraSize
-    // The leader may name a transaction that this server never had.
+    // Find the last local transaction up to `zxid`, because this server may never have had the one that the leader names.
     const index = window.indexAfter(zxid) - 1
     const retainedZxid = Math.max(lastHeldZxidUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
     const logEnds = this.disk.record.current?.logEnds ?? []
     try {
       return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
     } catch (error) {
-      // Corruption is safe to report as a refusal, because `truncateLogs` reads the logs before it changes any file.
+      // On corruption, return false instead of throwing. That is safe, because `truncateLogs` reads the logs before it changes any file.
       if (!isFileCorruptionError(error) || error instanceof DiskError) throw error
       deps.logger.warn('The log cannot be truncated', { error })
       return false

@@ -1,5 +1,5 @@
-// Limits the connect requests in process. The others wait here, where one can still be dropped when its client leaves. In the leader's
-// queue it could not: once the wait there exceeds the clients' timeout, every attempt fails and causes another.
+// Limits the number of concurrent connect requests. The rest wait here, where a request can be dropped if its client disconnects. The
+// leader's queue cannot drop requests: once its delay exceeds the clients' timeout, every attempt fails and causes a retry.
 
 import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
@@ -9,25 +9,25 @@ import type { WritePath } from '../writes/write-path.ts'
 import { SessionOpLimiter } from './session-op-limiter.ts'
 
 /**
- * The newest request goes first, because the client of the oldest is about to give up. One in this many is the oldest, so that a
- * client with a long timeout does not starve.
+ * Requests are served newest first, because the oldest one's client is about to time out. Every Nth turn serves the oldest instead, so that
+ * a client with a long timeout does not starve.
  */
 const OLDEST_EVERY = 4
 const STARTS_PER_STEP = 16
 /**
- * A client may have left while it waited to be accepted, but the end of its input is read only after its request. So once this many
- * clients have left, each within `LEAVING_GAP_MS` of the last, new requests are held for `HOLD_MS`.
+ * After this many disconnects, each within `LEAVING_GAP_MS` of the last, new requests are delayed by `HOLD_MS`. The delay reveals clients
+ * that disconnected while in the accept backlog, because their EOF is read only after their connect request.
  */
 const LEAVING_COUNT_MIN = 8
 const LEAVING_GAP_MS = 1000
 const HOLD_MS = 5
 /**
- * New clients in this many turns in a row indicate a backlog in the kernel. Requests are then held until it ends, or for `BATCH_MS`:
- * a commit for each would slow down the turns that accept the others.
+ * Accepting clients in this many consecutive event loop turns indicates an accept backlog. Connect requests are then delayed until the
+ * backlog drains, or for `BATCH_MS`, because committing each one separately would slow down accepting the rest.
  */
 const BACKLOG_TURNS_MIN = 32
 const BATCH_MS = 50
-/** The most half-closed connections that may wait for a new session. A script that half-closes looks like a departed client. */
+/** The limit of half-closed connections waiting for a new session. They may be live scripts, which look like disconnected clients. */
 const HALF_CLOSED_MAX = 16
 
 export interface ConnectQueueDeps {
@@ -36,13 +36,13 @@ export interface ConnectQueueDeps {
   readonly sessionsPerCommit: number
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
-  /** See `CommitStage`. */
+  /** The number of sessions opened or resumed so far, on any member. See `CommitStage`. */
   readonly connectCount: () => number
 }
 
 export interface PendingConnectRequest {
   readonly connection: ClientConnection
-  /** 0 for a new session. Otherwise the client has shown the password. */
+  /** The session to resume, whose password the client has presented; 0 for a new session. */
   readonly sessionId: bigint
   readonly timeoutMs: number
   /** Passes the request on to the leader, or answers it. */
@@ -81,9 +81,9 @@ export class ConnectQueue {
   private isHolding = false
   private leavingCount = 0
   private leavingUntilMs = 0
-  /** This member's fraction of the ensemble's recent connect requests; 0 while an equal share of the leader is enough. */
+  /** This member's fraction of the ensemble's recent connect requests; 0 while its equal share of the leader's capacity suffices. */
   private fraction = 0
-  /** The counts from which the next fraction is measured. */
+  /** The local and ensemble-wide connect counts at the start of the current measurement of `fraction`. */
   private sample: { readonly local: number; readonly all: number } | null = null
 
   constructor(scheduler: Scheduler, deps: ConnectQueueDeps) {
@@ -100,7 +100,10 @@ export class ConnectQueue {
     return this.deps.sessionsPerCommit / this.deps.memberCount()
   }
 
-  /** This member's limit of concurrent connects, including capacity that others do not use. The fractions add up to about 1. */
+  /**
+   * The limit of concurrent connects: an equal share of the leader's capacity, or `fraction` of it if other members use less. All members'
+   * fractions add up to about 1.
+   */
   private get windowSize(): number {
     return Math.max(this.equalShare, this.deps.sessionsPerCommit * this.fraction)
   }
@@ -121,7 +124,7 @@ export class ConnectQueue {
     return this.byConnection.values()
   }
 
-  /** Returns true if the attempt has started at once. `isReturning` says that its session is known to exist. */
+  /** Starts or queues a connect request, and returns true if it started. `isReturning` means that its session is known to exist. */
   add(attempt: PendingConnectRequest, isReturning: boolean): boolean {
     const { connection, sessionId } = attempt
     const isHeld = this.areClientsLeaving || this.hasBacklog
@@ -216,12 +219,12 @@ export class ConnectQueue {
     if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), TaskPriority.HIGH)
   }
 
-  /** Updates this member's fraction of all connects. It samples a whole window, because requests reach the log in bursts. */
+  /** Updates `fraction`, but only after `windowSize` local connects, because requests reach the log in bursts. */
   private measure(): void {
     const { sample } = this
     const [local, all] = [this.window.doneCount, this.deps.connectCount()]
     if (sample === null || local - sample.local < this.windowSize) return
-    // Cap the fraction at 1, because not every leader logs session resumptions.
+    // Cap the fraction at 1: `all` can be too low, because some leaders do not log session resumptions.
     this.fraction = Math.min((local - sample.local) / (all - sample.all), 1)
     this.sample = { local, all }
   }

@@ -1,6 +1,6 @@
-// Pings are normally answered in order. The reply to a reconfig can wait for a slow disk for longer than its client's read timeout, so
-// pings overtake it. They stay in the connection's queue or input, and `ReadReplyWriter` skips them when their turn comes. A timer polls
-// for them, which also notices a renewed lease.
+// Answers pings ahead of a pending reconfig reply, which a slow disk can delay beyond the client's read timeout. Pings are otherwise
+// answered in order. The answered pings stay in the connection's queue or input, and `ReadReplyWriter` skips them later. A timer polls for
+// new pings, and so also notices when the session's lease has been renewed.
 
 import { ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -11,7 +11,7 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 const CHECK_MS = 100
 
-/** Answers pings through a slot that was just reserved, until it closes or `durationMs` has passed. */
+/** Answers pings ahead of the reply for which `slot` was just reserved, until the slot closes or `durationMs` has passed. */
 export function answerPingsEarly(
   { runtime: { clock, timers }, metrics }: { readonly runtime: Runtime; readonly metrics: ServerMetrics },
   connection: ClientConnection,

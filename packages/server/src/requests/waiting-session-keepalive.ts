@@ -1,7 +1,7 @@
-// A client that waits for the server is not silent: it sends nothing before its handshake is answered, and its pings stay unread in
-// a paused socket. So a timer treats each such wait as activity, whatever its cause. That costs the path of a request nothing.
+// Keeps a session alive while its client waits for the server: a client sends nothing until its handshake is answered, and its pings stay
+// unread in a paused socket. A timer counts every such wait as activity, which adds no cost to request processing.
 //
-// Only a connection that has created a session, or has shown its password, is attached to it. So nobody else can prolong it.
+// Only a connection that created the session or presented its password is attached to it, so no other client can keep it alive.
 
 import type { Session, SessionTimeoutLimits, SessionTracker } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -10,7 +10,7 @@ import type { ConnectQueue, PendingConnectRequest } from './connect-queue.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import type { SessionLeases } from './session-leases.ts'
 
-/** A frozen client looks like a waiting one. So a wait counts for at most this many timeouts after the client was last heard. */
+/** Waiting keeps a session alive for at most this many session timeouts of silence, because a frozen client looks like a waiting one. */
 const WAIT_TIMEOUTS_MAX = 8
 const CHECKS_PER_TIMEOUT_MIN = 4
 
@@ -34,7 +34,7 @@ export class WaitingSessionKeepalive {
   private readonly placeholders = new Map<bigint, ClientSession>()
   private timer: TimerHandle | null = null
 
-  /** `onQueued` gets the attempts in `connects` that count as activity. */
+  /** `onQueued` is called with the queued connect requests whose wait counts as session activity. */
   constructor(
     deps: WaitingSessionKeepaliveDeps,
     connects: ConnectQueue,
@@ -45,7 +45,7 @@ export class WaitingSessionKeepalive {
     this.deps = deps
   }
 
-  /** Call when a client connects. The timer runs until no session is left. */
+  /** Starts the periodic check, which runs until no session is left. Call when a client connects. */
   watch(): void {
     const { timers, limits, tracker } = this.deps
     this.timer ??= timers.after(Math.max(limits.minMs, tracker.tickMs) / CHECKS_PER_TIMEOUT_MIN, () => this.check())
@@ -55,13 +55,13 @@ export class WaitingSessionKeepalive {
     this.timer?.cancel()
   }
 
-  /** A learner tracks a session only once its leader has answered. Until then, it reports this placeholder and renews its lease. */
+  /** Adds a stand-in for a session that the leader has not revalidated, so that the learner reports its activity and renews its lease. */
   addPlaceholder(session: ClientSession): void {
     this.dropPlaceholder(session.id)
     this.placeholders.set(session.id, session)
   }
 
-  /** Removes a session's placeholder. Also call it when the session moves, or a later report would restore the old timeout. */
+  /** Removes a session's placeholder. Also call it when the session moves, or the next activity report would restore the old timeout. */
   dropPlaceholder(sessionId: bigint): void {
     const session = this.placeholders.get(sessionId)
     if (session !== undefined) session.attachment = null
@@ -90,7 +90,7 @@ export class WaitingSessionKeepalive {
   }
 }
 
-/** Returns true if the client waits, and its wait still counts. */
+/** Records that the client is waiting for the server. Returns false if it is not, or has been silent beyond `WAIT_TIMEOUTS_MAX`. */
 function recordWait(connection: ClientConnection, timeoutMs: number, nowMs: number): boolean {
   if (!connection.isWaitingForServer || nowMs - connection.lastHeardMs > WAIT_TIMEOUTS_MAX * timeoutMs) return false
   connection.lastWaitMs = nowMs

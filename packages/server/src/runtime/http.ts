@@ -65,8 +65,8 @@ export interface HttpRequest {
   /** The value of a header. The name is case-insensitive. */
   header(name: string): string | null
   /**
-   * Streams the request body, which can be read only once. Throws an `HttpError` 413 as soon as it exceeds `lengthMax`. With a
-   * finite `lengthMax`, the body counts as memory that the caller holds.
+   * Streams the request body, which can be read only once. Throws an `HttpError` 413 as soon as it exceeds `lengthMax`. With a finite
+   * `lengthMax`, the caller is assumed to buffer the body, which then counts as request memory.
    */
   body(lengthMax: number): AsyncIterable<Uint8Array>
 }

@@ -35,7 +35,7 @@ export interface TlsOptions {
   readonly clientCertificate: ClientCertificate
   /** A server's certificate must match its host name or address. */
   readonly isServerNameChecked: boolean
-  /** A client's certificate must match its address. */
+  /** Whether a client's certificate must match the address that the client connects from. */
   readonly isClientNameChecked: boolean
   /** If a certificate does not contain the peer's address, the names from a reverse DNS lookup are tried. */
   readonly areNamesLookedUp: boolean

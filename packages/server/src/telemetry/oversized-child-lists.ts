@@ -14,7 +14,7 @@ export interface OversizedChildList {
 }
 
 export class OversizedChildListTracker {
-  /** By path, the oldest first. An entry stays for at least `LOG_INTERVAL_MS`, which limits the rate of all log lines together. */
+  /** The recorded lists by path, oldest first. None is evicted before `LOG_INTERVAL_MS`, which caps the total rate of warnings. */
   private readonly lists = new Map<string, OversizedChildList & { readonly recordedMs: number }>()
 
   /** Returns true if the caller should log the list. */

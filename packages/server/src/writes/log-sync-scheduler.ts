@@ -41,7 +41,7 @@ export class LogSyncScheduler {
     this.waitingCount += count
   }
 
-  /** Takes a spare batch whose buffer the log no longer uses. A quorum can commit a batch before this server has written it. */
+  /** Takes a reusable batch from `spares`. Skips any that the log is still writing, because a quorum can commit before the local write. */
   takeSpare<Batch extends { readonly entries: { readonly bytes: Uint8Array } }>(spares: Batch[]): Batch | undefined {
     const index = spares.findLastIndex(({ entries }) => !this.deps.log.borrows(entries.bytes))
     if (index === spares.length - 1) return spares.pop()
@@ -98,11 +98,11 @@ export class LogSyncScheduler {
   }
 }
 
-/** The most requests for each write that a single active client is expected to send: the write itself, and perhaps a read. */
+/** A write counts as lone if at most this many requests arrived since the previous write: the write itself, and perhaps a read. */
 const LONE_REQUESTS_MAX = 2
 /**
- * The number of consecutive lone writes that identify a single client. A streak is required, so that several clients that start
- * together are not mistaken for one.
+ * After this many consecutive lone writes, the server assumes a single active client. Requiring a streak keeps several clients that start
+ * together from being mistaken for one.
  */
 const LONE_STREAK_MIN = 32
 

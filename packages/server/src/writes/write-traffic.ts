@@ -12,7 +12,7 @@ export function recordWriteTraffic(traffic: NamespaceTraffic, type: number, view
   else recordOp(traffic, type, view, at)
 }
 
-/** Like `recordWriteTraffic`, for a long multi at the start of `view`. Counts `step` ops in each step. */
+/** Like `recordWriteTraffic`, for a long multi at the start of `view`. Yields after every `step` operations. */
 export function* recordMultiTraffic(traffic: NamespaceTraffic, view: DataView, step: number): Steps {
   let at = TXN_HEADER_SIZE + 4
   for (let left = view.getInt32(TXN_HEADER_SIZE); left > 0; left -= step) {

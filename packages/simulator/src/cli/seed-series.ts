@@ -8,7 +8,7 @@ import { serveWorkerTasks, type WorkerOptions, type WorkerTaskRunner, withWorker
 /** The number of seeds in a batch: about a second of work. */
 const SEEDS_PER_BATCH = 20
 
-/** The results of some seeds, as one process sends them to another. */
+/** The results of a batch of seeds, which a worker process sends to its parent. */
 export interface SeedBatchOutcome {
   readonly from: number
   /** The number of seeds that were run: all of them, or those up to the first failure. */
@@ -16,7 +16,7 @@ export interface SeedBatchOutcome {
   readonly commits: number
   readonly epochs: number
   readonly virtualMs: number
-  /** See `InterruptedCallCounts`. */
+  /** The number of calls that were pending when a connection was lost. See `InterruptedCallCounts`. */
   readonly interrupted: number
   readonly unknown: number
   /** The first run that failed; null for none. */

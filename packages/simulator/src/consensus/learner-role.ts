@@ -232,7 +232,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
       return host.end(reason)
     }
     this.host.afterDisk(() => {
-      // A server also refuses if it cannot tell where its snapshots end, as with compressed ones.
+      // Also refuse at random, as a real server refuses to truncate if it cannot tell where a snapshot ends, such as a compressed one.
       if (host.shared.random.isLikely(host.shared.settings.snapshotShare) || !host.replica.truncate(zxid)) {
         host.refusedTruncation = this.joining
         return host.end('the snapshot may have later transactions')

@@ -9,7 +9,7 @@ import { Violation } from './violation.ts'
 
 /** The transaction window's share of the memory limit: the documented 10 %, plus 10 % for proposals in flight and the last chunk. */
 const WINDOW_SHARE_MAX = 0.2
-/** The most bytes that a sender may have collected when its DIFF packet leaves. */
+/** The maximum size of the socket write that carries a DIFF packet, which shows how much the sender has buffered. */
 const FIRST_CHUNK_BYTES_MAX = 300_000
 
 /** Gives each server its limit, and checks all of them every millisecond. */
@@ -30,7 +30,7 @@ export function enforceCatchUpMemoryLimits(
       memory: { read: () => ({ usedBytes: transactionWindowBytesOf(name), limitBytes, limitedBy: 'memoryLimit' }) },
     }
     const poll = (): void => {
-      // While a member serves, the limits for requests bound its uncommitted proposals.
+      // Count uncommitted proposals only while the member is not serving. While it serves, the request limits bound them.
       check(`the window of ${name}`, transactionWindowBytesOf(name, node.server?.mode === null), limitBytes * WINDOW_SHARE_MAX)
       world.after(1, poll)
     }

@@ -9,7 +9,7 @@ export interface OrderedClientCall {
   /** The position in the order of the calls. A `set` writes this number. */
   readonly number: number
   readonly kind: 'get' | 'set' | 'setAcl'
-  /** The call depends on a read fence or a write guard, whose failure rejects it out of order. */
+  /** True if the call waits for a read fence or a write guard. If that check fails, the call may be rejected out of order. */
   readonly isChecked: boolean
   /** The number of connection state changes before the call; -1 without a connection. */
   readonly period: number
@@ -22,7 +22,7 @@ export interface OrderedClientCall {
 
 interface Result {
   readonly stat: Stat
-  /** The `set` whose data a `get` shows. */
+  /** For a `get`: the call number of the `set` that wrote the returned data. */
   readonly writer?: number
   /** The ACL that a `setAcl` has stored. */
   readonly acl?: string
@@ -43,7 +43,7 @@ export class DeliveryOrderChecker {
   private lastRemoval = 0
   private state = 'connecting'
   private period = 0
-  /** `probing` lasts from a connection's first linearizable read until the first result of such a read. */
+  /** The state of the connection's read fence: `probing` from its first linearizable read until such a read first returns a result. */
   private fence: 'unused' | 'probing' | 'known' = 'unused'
   /** The mzxid of the last result, and the zxid of the last event on this connection. */
   private resultZxid = 0n
@@ -92,7 +92,7 @@ export class DeliveryOrderChecker {
     if (previous !== this.state) this.fail(`learns that ${state} follows ${previous}, but its last state was ${this.state}`)
     this.state = state
     this.period++
-    // A read that has waited for the connection begins a probe, even if it is given up later.
+    // A linearizable read queued before the connection opened starts the read fence probe, even if the read is cancelled later.
     if (state === 'connected') this.fence = [...this.unsettled].some(isLinearizable) ? 'probing' : 'unused'
     // Forget the last event's zxid, because the next server may not have applied that change yet.
     this.eventZxid = 0n
@@ -113,7 +113,7 @@ export class DeliveryOrderChecker {
     if (acl !== undefined) this.checkUsers(call, acl)
   }
 
-  /** Checks that a result is not older than the last event when the program uses it. A cache would keep it until the next event. */
+  /** Checks that a result is not older than the last watch event when it is used. A cache would stay stale until the next event. */
   used(call: OrderedClientCall, { mzxid }: Stat): void {
     if (mzxid < this.eventZxid && (call.kind === 'get' || !this.mayBeRepeated(call)))
       this.fail(`gets ${hexText(mzxid)} from ${nameOf(call)} after the event of ${hexText(this.eventZxid)}`)
@@ -132,7 +132,7 @@ export class DeliveryOrderChecker {
     for (const call of this.unsettled) this.fail(`is closed before ${nameOf(call)} has settled`)
   }
 
-  /** Checks that calls settle in order. A call that `retryWrites` moved to another connection need only follow the `isOrdered` ones. */
+  /** Checks that no earlier call is still pending. If `retryWrites` moved `call` to another connection, only `isOrdered` calls count. */
   private settle(call: OrderedClientCall, isOrdered: (earlier: OrderedClientCall) => boolean): void {
     this.unsettled.delete(call)
     for (const other of this.unsettled) {
@@ -141,7 +141,7 @@ export class DeliveryOrderChecker {
     }
   }
 
-  /** Checks that a write has the identities of all earlier `addAuth` calls. A new connection begins with all identities. */
+  /** Checks that a write ran with the identities of all earlier `addAuth` calls. After a reconnect it may also have later ones. */
   private checkUsers(call: OrderedClientCall, acl: string): void {
     for (const [user, number] of this.users) {
       const isIncluded = acl.includes(`digest:${user}:`)

@@ -1,5 +1,5 @@
-// Checks the files in which a member keeps its committed and its proposed list of members. Before each change of those files, and after
-// each change of the lists, it reads them as a start would, both after a kill and after a power failure.
+// Checks the files that store a server's committed and proposed member lists. Before each file change and after each membership change, the
+// checker reads the files as a restarting server would, both after a kill and after a power failure.
 
 import { counterOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -22,13 +22,13 @@ export class MembershipFileChecker {
   /** Caches the versions that a restart would read, by file contents. Null for a removed server, which refuses to start. */
   private readonly readings = new Map<string, MembershipVersions | null>()
 
-  /** The member has adopted these member lists, so its files must have them. */
+  /** Records that the server has adopted these membership versions, and checks that its files contain them. */
   took(node: ServerNode, versions: MembershipVersions): void {
     this.stored.set(node.disk.disk, withoutFirst(versions))
     this.check(node, (read, due) => read === due)
   }
 
-  /** The member is about to withdraw a proposal. */
+  /** Stops expecting the proposed member list in the files, because the server is about to withdraw it. */
   dropping({ disk }: ServerNode): void {
     const committed = this.stored.get(disk.disk)?.committed
     if (committed !== undefined) this.stored.set(disk.disk, { committed, lastSeen: committed })
@@ -36,7 +36,7 @@ export class MembershipFileChecker {
 
   changing(node: ServerNode, path: string): void {
     if (!path.startsWith(CONFIG_DIRECTORY) && !path.startsWith(RECORD_PATH)) return
-    // If an operator edits the files, the lists that the member has stored are no longer expected.
+    // A change from outside any server is an operator's edit, so stop expecting the member lists that the server stored.
     if (node.machine.world.active === null) this.stored.delete(node.disk.disk)
     else this.checkNothingLost(node)
   }
@@ -45,7 +45,7 @@ export class MembershipFileChecker {
     this.check(node, (read, due) => read >= due)
   }
 
-  /** Whether the member has yet to move its lists from the data directory to its configuration. */
+  /** Whether the server's member lists are still in the fallback file `membership.json` instead of its configuration files. */
   isBehind({ disk }: ServerNode): boolean {
     return disk.disk.exists(RECORD_PATH)
   }
@@ -84,7 +84,7 @@ function readLists(subject: string, node: ServerNode, disk: MemoryDisk): Members
   }
 }
 
-/** Maps the initial list's version to 0. The first leader sets it to the start of its epoch, and a member may lose that version. */
+/** Normalizes the initial membership's version to 0. The first leader changes it to its epoch's first zxid, which a member may lose. */
 function withoutFirst({ committed, lastSeen }: MembershipVersions): MembershipVersions {
   const changed = (version: number): number => (counterOf(version) === 0 ? 0 : version)
   return { committed: changed(committed), lastSeen: changed(lastSeen) }

@@ -1,10 +1,10 @@
-// Bugs in the order of our client's calls, results and events. Its classes are private, so each bug delays something at its surface by
-// some microtasks.
+// Injected bugs that reorder the client's calls, results and events. The client's internal classes are private, so each bug adds a delay of
+// some microtasks in its public API.
 
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
 import { type Mutant, methodMutant } from './mutant.ts'
 
-/** A delay in microtasks that exceeds how long the client holds an event back for earlier results. */
+/** A delay in microtasks, longer than the client postpones a watch event to let earlier results be delivered first. */
 const LONG_DELAY = 40
 
 export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [

@@ -63,7 +63,7 @@ export interface ServerEventProbe {
   acknowledged(server: string, zxid: number): void
   /** A learner serves clients. */
   serving(server: string, epoch: number): void
-  /** A main thread makes the reply to a ping or a read. */
+  /** A server's main thread builds the reply to a ping or a read. */
   answering(clientPort: number, xid: number): void
   /** A server closes a client's connection, and claims this reason. */
   closing(clientPort: number, reason: string): void

@@ -13,7 +13,7 @@ export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
 const ORACLE_PATH = '/oracle'
 const OBSERVER_MASTER_PORT = 2191
-/** A memory limit so small that the window of committed transactions holds only about ten. */
+/** A memory limit so small that the in-memory window holds only about ten committed transactions. */
 const MEMORY_LIMIT_BYTES = 128 * 1024
 /** Makes the reaper check often but delete slowly, so that clients can act between two deletions. */
 const QUICK_REAPER: readonly (readonly [string, string])[] = [
@@ -33,7 +33,7 @@ export class Ensemble {
     const { closingServer, freeMemoryBytes, linkBytesPerMs, favouredServer } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
-      // Only the super user may reconfigure or write below a restricted root, and the runs have none, so ACLs are skipped.
+      // Skip ACL checks where a super user would be needed, to reconfigure or to write below a restricted root: simulations have none.
       ['zookeeper.skipACL', scenario.isReconfigEnabled || scenario.closedRoots !== undefined ? 'yes' : 'no'],
       ['zookeeper.enforceQuota', 'true'],
       ['readonlymode.enabled', String(scenario.traits.isReadOnlyServed)],

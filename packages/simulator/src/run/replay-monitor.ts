@@ -29,7 +29,7 @@ export class ReplayMonitor {
     this.model = model
   }
 
-  /** Keeps a copy of the file if it is a new snapshot, and the server has applied transactions while it wrote it. */
+  /** Keeps a copy of the file if it is a new fuzzy snapshot, meaning that the server applied transactions while writing it. */
   publishing(server: string, disk: MemoryDisk, path: string): void {
     const zxid = Number.parseInt(UNFINISHED_NAME.exec(path)?.[1] ?? '', 16)
     if (zxid < (databaseOf(server)?.lastZxid ?? 0)) this.snapshots.push({ server, zxid, bytes: disk.readFile(path) })
@@ -44,7 +44,7 @@ export class ReplayMonitor {
       this.checkTree('trees equal the model', server, database, this.history.transactionAt(lastZxid))
   }
 
-  /** Checks the servers' snapshots, and about `count` more. */
+  /** Checks log replay over the servers' fuzzy snapshots, and over about `count` generated ones. */
   async checkSnapshots(random: SeededRandom, count: number): Promise<void> {
     const committed = this.history.committed.flatMap((zxid) => this.history.transactions.get(zxid) ?? [])
     for (const snapshot of [...this.snapshots, ...generateFuzzySnapshots(committed, random, count)]) {
@@ -56,7 +56,7 @@ export class ReplayMonitor {
     }
   }
 
-  /** With `areClosesBare`, the ends of sessions lack their lists of paths, as in logs of `closeSessionTxn.enabled=false`. */
+  /** Replays the log over a snapshot. `areClosesBare` omits the paths from closeSession, as with `closeSessionTxn.enabled=false`. */
   private async replay(subject: string, snapshot: StoredSnapshot, areClosesBare = false): Promise<void> {
     const { history } = this
     const { zxid, bytes } = snapshot
@@ -64,7 +64,7 @@ export class ReplayMonitor {
     const disk = new MemoryDisk()
     disk.writeFile('/snapshot', bytes)
     const { digest } = await loadSnapshot(disk, { path: '/snapshot', name: 'snapshot', zxid }, new DatabaseRestorer(database))
-    // The digest names the last transaction that the snapshot may show.
+    // The digest's zxid is the last transaction that the fuzzy snapshot may contain.
     const end = digest?.zxid ?? 0
     if (end <= zxid || !history.isCommitted(end)) return
     const overlapped = history.committed.flatMap((one) => (one > zxid && one <= end ? (history.transactions.get(one) ?? []) : []))

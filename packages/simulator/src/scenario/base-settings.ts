@@ -8,7 +8,7 @@ export interface QuorumGroupsAndWeights {
   readonly weights: readonly number[]
 }
 
-/** The `tickTime` of plain runs. Like the other timeouts it is short, so that much happens in a few seconds. */
+/** The default `tickTime` of a simulation. Like the other timeouts it is short, so that much happens in a few seconds. */
 export const TICK_MS = 100
 export const SESSION_TIMEOUT_MS = 1500
 export const INIT_LIMIT = 10
@@ -27,7 +27,7 @@ export interface BaseSettings {
   readonly isReaperQuick: boolean
   /** Reconfiguration requests list all members, instead of only the joining or leaving ones. */
   readonly areMembersListed: boolean
-  /** Servers use the fan-out for watch events, instead of each connection's buffer. */
+  /** Servers write a watch event directly to many sockets through `FanOut`, instead of copying it into each connection's buffer. */
   readonly areEventsShared: boolean
   /** The number of I/O threads in each server. */
   readonly threadCount: number
@@ -43,7 +43,7 @@ export interface BaseSettings {
   readonly counterMax: number | null
   /** All clients use `retryWrites`. */
   readonly areWritesRetried: boolean
-  /** The buffer of recent changes has this number of pages, each for a few records; null for the real buffer. */
+  /** The number of tiny pages (a few records each) in the buffer of recent changes; null for the production size. */
   readonly recentPageCount: number | null
   /** Null if a quorum is a majority of the voters. */
   readonly hierarchy: QuorumGroupsAndWeights | null

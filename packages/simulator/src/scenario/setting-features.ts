@@ -4,9 +4,9 @@ import type { BaseSettings, QuorumGroupsAndWeights } from './base-settings.ts'
 import type { OptionalScenarioSettings, Scenario } from './scenario.ts'
 import type { ScenarioDraft, ScenarioFeature, ScenarioFeatures } from './scenario-draft.ts'
 
-/** The smallest `jute.maxbuffer` of `request-limits`. */
+/** The smallest `jute.maxbuffer` that the scenario feature `request-limits` gives a server. */
 export const SMALLEST_REQUEST_LIMIT_BYTES = 2000
-/** The time that new members get to copy the only disk with data, before the first fault. */
+/** The delay before the first fault, so that new members can synchronise with the only server that has data. */
 const GROWTH_MS = 1500
 
 function shape(rate: number, make: (draft: ScenarioDraft) => Partial<Scenario>): ScenarioFeature {
@@ -114,6 +114,6 @@ function initialize(d: ScenarioDraft): void {
 export function enableSlowSnapshots(d: ScenarioDraft): void {
   d.scenario.snapCount = d.pick([6, 20])
   d.settings.snapshotPauseMs = d.pick([100, 300, 900])
-  // Keep the slice size: with one node per delayed slice, a learner could not store its leader's snapshot within `initLimit`.
+  // Do not shrink already delayed snapshot slices to one node: a learner could not store its leader's snapshot within `initLimit`.
   d.settings.keepsSlowSlices = true
 }

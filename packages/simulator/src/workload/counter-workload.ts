@@ -124,7 +124,7 @@ export class CounterWorkload {
   }
 }
 
-/** Deletes the node, or one that has never existed. */
+/** A write that deletes `existing`. If that is undefined, it targets a path that never existed, and expects NO_NODE. */
 function deletion(existing: string | undefined, value: string): Write {
   const path = existing ?? `${COUNTER_PATH}/${value}`
   const start: Write['start'] = async (zk, options) => {
@@ -143,7 +143,7 @@ function aclChange(value: string): Write {
   return { mark: aclText(acl), code: 'OK', start }
 }
 
-/** The set comes last, because the model has only the Stat at the end of a transaction. */
+/** A multi with a create and a set. The set comes last, because the model knows a node's Stat only at the end of a transaction. */
 function multi(mark: string, code: string, version: number): Write {
   const start: Write['start'] = async (zk, options) => {
     const create = { type: 'create', path: CHILD_PREFIX, data: mark, ...SEQUENTIAL } as const

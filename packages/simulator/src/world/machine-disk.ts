@@ -16,7 +16,7 @@ export interface DiskLatency {
 
 export const HEALTHY_DISK_LATENCY: Readonly<DiskLatency> = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
 
-/** The methods of disks, files and pins that never wait. */
+/** Matches the names of the non-blocking methods of disks, open files and pinned files. */
 const NOT_BLOCKING = /[lL]ater$|^(datasync|writeDurably|prefetch|whenFull|guard)$/
 
 export class MachineDisk {
@@ -47,7 +47,7 @@ export class MachineDisk {
     return this.hangMs('sync') > 0
   }
 
-  /** Makes calls hang until `untilMs`. The end must be known now, because it decides when a blocked turn's messages are sent. */
+  /** Makes disk calls hang until `untilMs`. That time is needed in advance, to schedule the messages that a blocked server sends next. */
   hang(calls: 'syncs' | 'all', untilMs: number): void {
     const { hungUntilMs } = this
     hungUntilMs.sync = Math.max(hungUntilMs.sync, untilMs)
@@ -86,7 +86,7 @@ export class MachineDisk {
       return [method, args, (error: Error | null, result: unknown) => done(error, this.resultOf(method, args, result))]
     }
     if (name !== 'guard') return given
-    // A guard's disk calls count as part of the call that invokes the guard.
+    // Disk calls inside the `mayChange` callback of `guard` count as part of the disk call that triggered the callback.
     const [directory, mayChange] = given as Parameters<MemoryDisk['guard']>
     const ask = (): boolean => {
       this.isInGuard = true

@@ -25,7 +25,7 @@ export interface QuarantinedFiles {
   /** The files to quarantine. */
   readonly snapshots: readonly StoredFile[]
   readonly logs: readonly StoredFile[]
-  /** A log to truncate to `length`. The caller has already copied the removed entries to the staged file for the name `rest`. */
+  /** A log to truncate to `length`. `rest` is the final name of the staged file to which the caller has copied the removed entries. */
   readonly cut?: { readonly log: StoredFile; readonly length: number; readonly rest: string }
 }
 

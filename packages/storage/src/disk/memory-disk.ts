@@ -375,7 +375,7 @@ export class MemoryDisk implements Disk {
     return this.sequence
   }
 
-  /** Does the work when the call completes, unless the power has failed by then. */
+  /** Simulates an asynchronous disk call. `work` runs when the call completes, and never if the power fails first. */
   beginCall(work: () => unknown, done: Done, isWrite = false): void {
     const { generation } = this
     const complete = (): void => {

@@ -30,7 +30,10 @@ export interface ReadLogsOptions {
   readonly isStartTrusted: boolean
   /** Detects gaps between epochs. If omitted, only gaps within an epoch are detected. */
   readonly epochGaps?: EpochGapDetector
-  /** The logs are known to have reached this zxid, so an earlier end is no torn write. The caller must compare it with the result. */
+  /**
+   * A zxid that the logs are known to have reached, so a torn write cannot explain an earlier end. The caller must check that the result's
+   * `lastZxid` reaches it.
+   */
   readonly floor?: number
   /** Called for each file that was read to its end, with its last zxid. */
   readonly onFile?: (path: string, lastZxid: number) => void
@@ -57,8 +60,8 @@ export function selectLogFiles(files: readonly StoredFile[], zxid: number): Stor
 }
 
 /**
- * The logs that end inside or before an entry, without padding, as an interrupted copy does. Only the last log of each epoch is
- * read, because a gap in the zxids reveals the others.
+ * Finds the logs that are cut off inside or before an entry, without padding, as after an interrupted copy. Reads only the last log of each
+ * epoch, because truncating any other log leaves a detectable zxid gap.
  */
 export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): string[] {
   return files.flatMap(({ path, zxid }, index) => {
@@ -68,10 +71,10 @@ export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): str
       if (disk.size(path) <= LOG_HEADER_SIZE) return next === undefined ? path : []
       const isTruncated = readLogBlocking({ disk, path }, (cursor) => {
         while (cursor.next()) {
-          // Only the ending matters.
+          // Skip all entries: only how the file ends matters.
         }
         const { ending, fileSize } = cursor
-        // A running server may be appending the entry.
+        // The log is not truncated if the next log continues it, or if it has grown because a running server is appending the entry.
         const isComplete = next?.zxid === cursor.zxid + 1 || disk.size(path) > fileSize
         return ending?.kind === 'torn' && ending.stoppedAt >= fileSize && !isComplete
       })
@@ -126,7 +129,7 @@ export class TxnLogScan {
     return true
   }
 
-  /** Returns false once `untilZxid` is reached. Earlier file endings then need no check. */
+  /** Reads one log file. Returns false once `untilZxid` is reached; the ends of earlier files then need no check for torn writes. */
   private readFile(file: StoredFile): boolean {
     const { disk, entryLengthMax, untilZxid = Number.POSITIVE_INFINITY } = this.options
     const reader = new LogCursor(disk, file.path, entryLengthMax, this.buffer)
@@ -168,9 +171,9 @@ export class TxnLogScan {
   }
 
   /**
-   * Called when an entry follows in a later file. Within an epoch, consecutive zxids prove that nothing is missing. The first
-   * zxid of a new epoch proves nothing, so the endings of the earlier files must then be checked. The floor says nothing about
-   * them, because a torn write stays in its file while the floor rises. `epochGaps` knows where they must end.
+   * Called when an entry follows in a later file. Within an epoch, consecutive zxids prove that nothing is missing. The first zxid of a new
+   * epoch proves nothing, so the endings of the earlier files must then be checked. That check ignores the option `floor`, which keeps
+   * rising while an old torn write stays in its file. `epochGaps` knows where those files must end.
    */
   private dismissEnds(zxid: number): void {
     if (epochOf(zxid) !== epochOf(this.lastZxid)) for (const end of this.ends) this.judge(end, 0)

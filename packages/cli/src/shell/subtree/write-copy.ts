@@ -27,8 +27,8 @@ export function copyTargetOf(
 }
 
 /**
- * Writes the nodes, and returns the paths of the open-ACL nodes that keep a restrictive ACL under `acl.inherit`. Without `-f`, it throws
- * and lists the paths if nodes already exist. `/` always exists, so it does not count.
+ * Writes the copied nodes. Returns the paths that have a restrictive inherited ACL (`acl.inherit`) instead of the source's open ACL.
+ * Without `-f`, throws and lists the paths if any target node other than `/` already exists.
  */
 export async function writeCopy(
   target: CopyDestination,
@@ -52,7 +52,7 @@ export interface CopyCheckOptions {
   readonly hasAcl: boolean
   /** Whether the descendants were copied, too. */
   readonly isDeep: boolean
-  /** The target's paths whose ACLs are known to differ, because they are inherited. */
+  /** The target paths whose ACL is inherited, and so is expected to differ from the source's. */
   readonly closed: ReadonlySet<string>
 }
 

@@ -14,7 +14,7 @@ export const PauseReason = {
   REQUEST_LIMIT: 8,
   /** The connection has requests in progress, and `globalOutstandingLimit` is exceeded. */
   OUTSTANDING_LIMIT: 16,
-  /** The output waits for the server: everything in front of an open `OutputSlot` has been sent. */
+  /** Output is blocked by an `OutputSlot` reserved for a reply that is not ready. All earlier output has been sent. */
   SLOT_OPEN: 32,
   /** The next request is a write, and it waits for its turn because the server's `WriteBudget` is used up. */
   WRITE_BUDGET: 64,
@@ -29,7 +29,7 @@ export const PauseReason = {
   PAUSED_BY_MAIN: 512,
   /** Too much forwarded input is still waiting for the main thread. */
   INPUT_UNREAD: 1024,
-  /** The thread holds much memory, and the memory guard has not yet approved the growth of this connection's buffers. */
+  /** The I/O thread's memory use is high, and the memory guard has not yet allowed this connection's buffers to grow. */
   MEMORY_UNAPPROVED: 2048,
 } as const
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
@@ -41,8 +41,8 @@ export const READ_AHEAD_BYTES: number = 64 * 1024
 /** While one of these reasons applies, no replies can be sent. */
 const BLOCKS_OUTPUT = PauseReason.REPLIES_UNREAD | PauseReason.SLOT_OPEN
 /**
- * While one of these reasons applies, complete requests may be waiting in the connection's input, and can become too old.
- * `WRITE_BUDGET` is not among them, because it must cause no errors.
+ * The pause reasons during which buffered requests accumulate wait time, and may be rejected for waiting too long. `WRITE_BUDGET` is
+ * excluded, because that backpressure must not cause errors.
  */
 const HOLDS_REQUESTS = BLOCKS_OUTPUT | PauseReason.WRITE_WAITS | PauseReason.REQUEST_LIMIT
 

@@ -32,7 +32,7 @@ export class SharedTreeReader {
   private readonly childCountMax: number
   private readonly cacheLimits: ChildrenCacheLimits
   private children: ChildrenCache
-  /** The node whose children the current read has cached, or 0. */
+  /** The node whose child list the current read added to the cache, or 0. The entry is dropped if the read must be retried. */
   private cachedNode = 0
   readonly totals: ThreadReadMetrics = new ThreadReadMetrics()
   /** Zxid of the last reply. */
@@ -43,9 +43,9 @@ export class SharedTreeReader {
   /** The position and length of the last request's path. */
   pathStart = 0
   pathLength = 0
-  /** The last request needed an ACL that the connection's permit does not cover. */
+  /** True if the last request read a node whose ACL this connection has not been cleared to read in the I/O thread. */
   lacksGrant = false
-  /** All messages that the main thread sent before this version have been processed. */
+  /** The tree version at the last `catchUp`. All earlier messages from the main thread have been processed. */
   private knownVersion = -1
 
   /** `catchUp` processes all pending messages of the main thread, so that clients get events before they can read the changes. */
@@ -83,7 +83,7 @@ export class SharedTreeReader {
         this.catchUp()
         this.knownVersion = version
       }
-      // Checked only after `catchUp`, whose messages may have revoked the permit or written an event for this client.
+      // Check the read permit only after `catchUp`, which may revoke it or write a watch event for this client.
       if (!permit.isGiven) return false
       const start = beginReply(out)
       this.cachedNode = 0

@@ -1,5 +1,5 @@
-// Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are diverged data or that of another
-// cluster, a new or incomplete disk in an established ensemble, or a port that cannot be bound.
+// Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are diverged data, another cluster's
+// data, a new or incomplete disk in an established ensemble, or a port that cannot be bound.
 
 import { type DataConflict, type DiskDataLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -10,7 +10,7 @@ import type { QuorumPortBindMonitor } from './leader/quorum-port-bind-monitor.ts
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { Role } from './role.ts'
 
-/** How often a waiting server checks whether the situation has changed, for example because of an operator's permission. */
+/** How often a server that cannot join polls for changes, such as an operator's approval of its disk. */
 const CHECK_INTERVAL_MS = 1000
 const CONTRADICTION =
   'The history of this server contradicts that of the elected server. If a quorum follows the elected server, this server sets its data aside and gets a copy from the leader. ' +
@@ -28,7 +28,7 @@ export interface JoinStatusReporterDeps {
 
 export class JoinStatusReporter {
   private readonly deps: JoinStatusReporterDeps
-  /** The last warning about a new disk. An operator may give up the servers that it names, so each change is logged. */
+  /** The last warning about a new disk. Every change is logged, because an operator may declare the servers that it names lost. */
   private loggedWaitReason = ''
   private isWatching = false
 
@@ -60,8 +60,8 @@ export class JoinStatusReporter {
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   startPolling(): void {
     const { member, permission } = this.deps
-    // Check at once if a permission is waiting. A data loss is accepted only during an election, and each election may end before the
-    // first poll, with a winner that cannot lead without this disk.
+    // Check at once if an operator has already approved the data loss. The approval takes effect only during an election, and every
+    // election may end before the first poll, with a winner that cannot lead without this disk.
     this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
   }
 

@@ -40,7 +40,7 @@ export class HttpConnectionLimiter {
 
   add(socket: Socket): void {
     const name = peerName(socket)
-    // Sockets that were reset before they were accepted have no address, so they all have the same name.
+    // Evict a connection with the same name. Names collide for sockets that were reset before being accepted, which have no address.
     const displaced = this.connections.has(name) ? name : this.connections.size >= this.connectionsMax ? this.choose(false) : null
     if (displaced !== null) this.remove(displaced)?.socket.destroy()
     this.connections.set(name, { socket, address: socket.remoteAddress ?? '', request: null, pipelined: [] })

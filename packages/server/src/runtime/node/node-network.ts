@@ -265,7 +265,7 @@ class NodeConnection implements NetworkConnection {
 /** Writes an event straight to the descriptors of many sockets, which saves a buffer and a write request for each of them. */
 export class NodeFanOutWriter implements FanOut {
   readonly audienceMin: number = 256
-  /** Writing to this many sockets takes a few milliseconds. */
+  /** The maximum number of sockets per event loop turn. Writing to this many takes a few milliseconds. */
   readonly countMax: number = 384
   readonly lengthMax: number = 4096
   /** Returns a negative number if the connection must not be written to directly. */

@@ -73,7 +73,7 @@ export const lastSnapshot: Command = defineCommand(
   },
 )
 
-/** An array of members for each key. */
+/** Builds a lazy JSON object that maps each key's name to the array of its values. */
 function groups<Key>(entries: LazyList<readonly [Key, LazyList<JsonValue>]>, nameOf: (key: Key) => string): LazyJsonObject {
   return new LazyJsonObject(membersOf(entries, nameOf))
 }

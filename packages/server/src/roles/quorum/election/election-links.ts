@@ -44,7 +44,7 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly localAddresses: readonly ElectionAddress[]
   /** The addresses of another server, best first; empty if the configuration does not contain it. */
   readonly addressesOf: (serverId: number) => readonly ElectionAddress[]
-  /** Why the server that announces these addresses must get no link, or null. */
+  /** Returns the reason to refuse a connection from the server that announces these addresses, or null to accept it. */
   readonly whyRefused?: (serverId: number, announced: readonly ElectionAddress[]) => string | null
   /** A payload from another server, valid during the call. */
   readonly receive: (serverId: number, payload: ByteReader) => void
@@ -78,11 +78,11 @@ interface Peer {
   replacement: TimerHandle | null
   /** A timer that runs while this server waits for an answer over the link. */
   silence: TimerHandle | null
-  /** Whether a vote has arrived since the last attempt began. */
+  /** Whether this peer has sent a vote since the last connection attempt began. */
   hasAnswered: boolean
-  /** Until then, a server with a larger id may still be connecting back. Another request would make it drop that connection. */
+  /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
-  /** The connection errors since the last link. Attempts repeat every second, but each distinct error is logged once. */
+  /** The connection errors logged since the peer was last connected. Retries run every second, but each distinct error is logged once. */
   readonly problems: Set<string>
   /** The newest vote that has not been sent. */
   waiting: Uint8Array | null
@@ -96,7 +96,7 @@ export class ElectionLinks {
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
   private readonly handshakes = new Set<ElectionHandshakeReader>()
-  /** Connections to servers with larger ids, which wait until the other side closes them. */
+  /** Outgoing connections to servers with larger ids, kept open only until the peer closes them. */
   private readonly leaving = new Set<NetworkConnection>()
   /** Connections whose remote side has sent its server id, but has not authenticated yet. */
   private readonly unproven = new Set<NetworkConnection>()
@@ -149,7 +149,7 @@ export class ElectionLinks {
     for (const peer of this.peers.values()) stopWaiting(peer)
   }
 
-  /** Replaces every vote that waits, or that a new link would repeat. Sends nothing. */
+  /** Replaces each peer's queued vote with `frame`, and also the vote to resend after a reconnect. Sends nothing. */
   replaceVotes(frame: Uint8Array): void {
     for (const peer of this.peers.values()) {
       peer.waiting &&= frame
@@ -264,7 +264,7 @@ export class ElectionLinks {
     const options = { host: address.host, port: address.port, timeoutMs, noDelay: true, keepAlive }
     const { link } = peer
     peer.hasAnswered = false
-    // The remote side sends nothing before it has read the handshake.
+    // No data handler is needed yet, because the peer sends nothing before it has read the handshake.
     peer.attempt = this.runtime.network.connect(options, noopConnectionHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {

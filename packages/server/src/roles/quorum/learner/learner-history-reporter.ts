@@ -64,7 +64,7 @@ export class LearnerHistoryReporter {
     return this.onCompared !== null
   }
 
-  /** Whether an operator has approved the disk since ACKEPOCH, the only packet that reports the approval to the leader. */
+  /** Whether an operator approved the new disk after ACKEPOCH was sent, leaving the leader unaware. */
   get isOutdated(): boolean {
     return !this.isWaiting && !this.wasApproved && this.deps.newDiskPermission.isGranted()
   }
@@ -82,7 +82,7 @@ export class LearnerHistoryReporter {
       currentEpoch: this.joining.currentEpoch,
       isRepeated: epoch === EPOCH_ALREADY_ACKED,
       comparesHistories: this.comparesHistories,
-      // Apache's leader may keep a differing root whether its ACL is open or closed. Releases before 0.5.0 do so only if it is open.
+      // An Apache leader may leave a differing root ACL in place, open or restricted. Releases before 0.5.0 leave only an open one.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
       wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, localHistory.refusedTruncation),
     })

@@ -43,7 +43,7 @@ export class PacketLimitProbe {
     this.send(PROBE_BYTES)
   }
 
-  /** True if the packet is an answer to the probe. */
+  /** Handles the packet if it answers the probe, and returns whether it did. */
   take({ type, zxid, authStart }: QuorumPacketSpan, view: DataView): boolean {
     if (type !== this.deps.type || zxid !== PROBE_ZXID) return false
     const { step } = this
