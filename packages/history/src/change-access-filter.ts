@@ -53,7 +53,7 @@ export class ChangeAccessFilter {
   private readonly history: NodeHistory
   /** The changes not read yet. They are consumed lazily, only as far back as needed. */
   private readonly unread: Generator<Change, void, undefined>
-  /** The zxid of the last change taken from `unread`; -1 once it is exhausted. */
+  /** The zxid of the last change taken from `unread`; -1 once `unread` is exhausted. */
   private readZxid = Number.POSITIVE_INFINITY
   /** The ACLs of each path, newest first. `isReplacing`: the same transaction also changed the node under its previous ACL. */
   private readonly lists = new Map<string, (ListInForce & { isReplacing: boolean })[]>()
@@ -82,7 +82,7 @@ export class ChangeAccessFilter {
     return 'acl' in deed ? { ...change, deed: { ...deed, acl: maskAcl(deed.acl) } } : change
   }
 
-  /** Like `visible`, for the origin of the queried node. */
+  /** Like `visible`, for the `NodeOrigin` of a queried node that predates the logs. */
   async visibleOrigin(origin: NodeOrigin | null): Promise<NodeOrigin | null> {
     if (origin === null || this.reader === null) return origin
     return (await this.mayRead(this.top, origin.aclZxid ?? origin.created.zxid, [origin.acl]))
@@ -115,9 +115,7 @@ export class ChangeAccessFilter {
     return last === undefined || last.zxid <= zxid || reader.mayRead(last.acl)
   }
 
-  /**
-   * Whether a gap after this zxid makes ACLs unknown, so that readable nodes may be hidden. The result depends only on the files.
-   */
+  /** Whether a log gap after `zxid` leaves ACLs unknown, which may hide readable nodes. The result depends only on the files. */
   isUncertainAfter(zxid: number): boolean {
     return this.reader !== null && this.hasGap(zxid, Number.POSITIVE_INFINITY)
   }
@@ -177,7 +175,8 @@ export class ChangeAccessFilter {
   }
 
   /**
-   * Takes the ACL from the oldest tree after the preceding gap. Null if the ACL may have changed between `zxid` and that tree.
+   * Reads the ACL from the oldest tree available after the last log gap before `zxid`. Null if the ACL may have changed between `zxid` and
+   * that tree.
    */
   private async listBeforeLogs(path: string, zxid: number): Promise<readonly Acl[] | null> {
     const afterZxid = this.history.gaps.find((gap) => gap.afterZxid < zxid)?.afterZxid ?? -1
@@ -190,7 +189,7 @@ export class ChangeAccessFilter {
   }
 }
 
-/** The oldest tree after the gap that follows `afterZxid`, or of the whole history for -1. */
+/** Opens the oldest available tree after the log gap that follows `afterZxid`. For -1, opens the oldest tree of the whole history. */
 export async function earliestTreeAfterGap(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
   if (afterZxid < 0 && historySegments(source).length === 1) return PastTree.earliest(source)
   const zxid = firstTreeAfter(source, afterZxid)

@@ -46,7 +46,7 @@ export type AnswerItem =
   /** Comes first, once per moment in the query. For the present, it is sent only if the files may be outdated. */
   | { readonly item: 'moment'; readonly name: (typeof QUERY_POINT_IN_TIME_FIELDS)[number]; readonly moment: ResolvedMoment }
   | { readonly item: 'change'; readonly change: Change }
-  /** Follows the changes of a node that is older than the logs. */
+  /** Describes the creation of a node that predates the logs. Sent after the node's changes. */
   | { readonly item: 'origin'; readonly origin: NodeOrigin }
   /** Follows all changes, once for each session that made one. */
   | { readonly item: 'session'; readonly session: SessionLife; readonly clients: readonly SessionClient[] }
@@ -63,8 +63,8 @@ export type AnswerItem =
   | { readonly item: 'ensemble'; readonly past: EnsemblePast }
   | { readonly item: 'story'; readonly story: NodeStory }
   /**
-   * Precedes the nodes or differences: the zxid of the tree, and whether the tree is exact. `hasNode` announces an item for the
-   * queried node, so that an answer that was cut here does not look like that for an absent node.
+   * Sent before the nodes or differences: the tree's zxid, and whether the tree is exact. `hasNode` means that an item for the queried node
+   * follows, so that a truncated answer is not mistaken for a missing node.
    */
   | { readonly item: 'tree'; readonly zxid: number; readonly isExact: boolean; readonly hasNode?: boolean }
   | { readonly item: 'node'; readonly path: string; readonly node: PastNode }

@@ -10,7 +10,7 @@ export interface TransactionMark {
   readonly fingerprint: number
 }
 
-/** Whether the learner's log has the leader's last transaction, a different one at that zxid, or cannot tell. */
+/** The learner's transaction at the leader's last zxid: the same as the leader's, a different one, or unknown. */
 export type Agreement = 'same' | 'other' | 'unknown'
 
 /** The root ACL with which a cluster began: the open default, or the restricted one of `tskeeper init`. */
@@ -25,7 +25,7 @@ export interface DiskClaim {
 }
 
 export interface HistoryFacts {
-  /** Set if the disk has lost transactions, but not its accepted epoch. Releases before 0.6.0 see only `isFromElsewhere`. */
+  /** The disk's last position, if it lost transactions but kept its accepted epoch. Releases before 0.6.0 see only `isFromElsewhere`. */
   readonly claim?: DiskClaim | undefined
   /** The cluster's initial root ACL. Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
   readonly firstRoot?: FirstRoot | undefined

@@ -26,8 +26,8 @@ export class PortPool {
     const [min, max] = portRange(env['TSKEEPER_TEST_PORTS'] ?? DEFAULT_RANGE)
     const poolId = env['VITEST_POOL_ID']
     if (poolId === undefined) return new PortPool(min, max - min)
-    // Vitest can give two running workers the same pool id. So a worker listens on the first port of its part until it exits.
-    // Workers share a part only if all are taken.
+    // Vitest can give two running workers the same pool id. So a worker claims a subrange by listening on its first port until the worker
+    // exits. Workers share a subrange only if all are claimed.
     const count = Math.floor((max - min) / PARTS)
     for (let step = 0; ; step++) {
       const first = min + ((Number(poolId) + step) % PARTS) * count

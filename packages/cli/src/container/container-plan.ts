@@ -146,7 +146,7 @@ function isNo(name: string, variables: ContainerVariables): boolean {
   return /^(no|false|0)$/i.test(variables.peek(name) ?? '')
 }
 
-/** Whether a variable from `protections` restricts access. Key stores and passwords do not: other applications set them too. */
+/** Whether a security variable requests access restrictions. Key stores and passwords do not, because other applications set them too. */
 function asksForProtection(name: string, variables: ContainerVariables): boolean {
   return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isHarmlessSecurityVariable(name))
 }

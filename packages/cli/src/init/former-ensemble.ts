@@ -27,7 +27,10 @@ import { configKeyOfProperty, isServerSystemProperty, readSystemPropertyFlags } 
 /** The settings that are not inherited, because they describe the old disks and the old member list. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
 const ARCHIVE_ONLY = /^(history\.(retain|diskShare)|autopurge\.(purgeInterval|setAsideRetainDays))$/
-/** If false, these settings block a restore at the admin port. They are inherited anyway, because the restored root may be open. */
+/**
+ * Settings that must not be false for a restore over the admin port. A false value is inherited anyway, because the restored root's ACL may
+ * be open to everyone.
+ */
 const RESTORE_NEEDS = ['admin.enableServer', 'DigestAuthenticationProvider.enabled']
 
 export interface FormerEnsemble {

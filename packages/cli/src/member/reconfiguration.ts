@@ -117,7 +117,8 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 
 /** Opens a session with the operator's login, if possible on another member than `id`. */
 export async function openOperatorSession(id: number, { status }: PolledEnsemble, connector: Connector): Promise<ZooKeeper> {
-  // Avoid member `id`, which may drop clients when removed. Prefer the leader: replies wait for the disk, and slow disks rarely lead.
+  // Avoid member `id`, which may drop clients when removed. Prefer the leader, because replies wait for the member's disk, and a member
+  // with a slow disk is rarely the leader.
   const endpoints = status.members
     .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
@@ -149,8 +150,8 @@ export async function openOperatorSession(id: number, { status }: PolledEnsemble
 }
 
 /**
- * Commits a transaction that changes nothing. A member acknowledges it only after storing the present list, so a quorum then restarts
- * without the former members. Returns why it must be repeated, or null.
+ * Commits a no-op transaction. A member acknowledges it only after storing the current member list, so a quorum would then restart without
+ * the removed members. Returns null on success, or the reason to retry.
  */
 export async function commitNoOp(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   try {

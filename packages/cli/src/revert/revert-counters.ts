@@ -53,7 +53,7 @@ export async function requiredSequenceCounters(
   const creations = creationCounts(steps)
 
   const wanted: RequiredCounter[] = []
-  /** Nodes with an unknown counter and no sign that they use it. They can be many, so they share one warning. */
+  /** Nodes whose sequence counter is unknown and appears unused. There can be many, so they share one warning. */
   const doubtful: string[] = []
   for (const [path, past] of lasting) {
     const later = lives.get(path)
@@ -64,7 +64,7 @@ export async function requiredSequenceCounters(
       names.reduce((most, name) => Math.max(most, sequenceCounterAfterChild(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
     if (later !== undefined && !request.isTrusted) {
-      // A missing part of the history may hold a restore, or a whole lifetime of a deleted node.
+      // The counter is unknown if the history has a gap, which may hide a restore, or a node's creation and deletion.
       const isKnown = isComplete && (later.hasSurvived || later.isDeleted || source.successor !== null)
       const isCounterUsed = isSequential || then > past.stat.numChildren
       if (!isKnown && !isCounterUsed) doubtful.push(path)
@@ -82,7 +82,7 @@ export async function requiredSequenceCounters(
     if (to <= from + (isSequential ? 0 : count) || isUnusedContainer(past)) continue
     const least = byName(past.children.filter((name) => created.has(childPath(path, name)))) - count
     const mayVanish = live?.stat.cversion === 0 && count === 0 && (source.reapablePaths?.has(path) ?? path !== '/')
-    // A new container gets its first child before its counter is raised, so the raise is smaller by one.
+    // Subtract one for a recreated container, because it gets its first child before its counter is raised.
     const early = Number(live === undefined && past.kind === 'container' && count > 0)
     wanted.push({ path, from, to: to - early, least, isOwn: live === undefined, mayVanish })
   }
@@ -130,7 +130,7 @@ async function parentCounter(
   return stat === null ? [] : [{ path: parentPath(path), from: sequenceCounterOf(stat), to, least: to - 1, isOwn: false }]
 }
 
-/** Updates `lives` from the history. Returns whether that is complete from the target moment until now. */
+/** Updates `lives` with the changes since the target moment. Returns false if the history of that period is incomplete. */
 async function readLaterHistories(
   { location, zxid, successor, isBehind }: RevertSource,
   lives: ReadonlyMap<string, LaterNodeHistory>,
@@ -163,8 +163,8 @@ async function readLaterHistories(
 }
 
 /**
- * A restore resets the counters to those of the backup, so only the names of children show how far they rose afterwards. Returns
- * false if that history has a gap.
+ * Updates `lives` with the creates after a restore. The restore reset the sequence counters to the backup's, so only child names show how
+ * far they rose afterwards. Returns false if that history has a gap.
  */
 async function readHistoriesAfterRestore(
   location: HistoryLocation,

@@ -13,7 +13,7 @@ export type CompleterFn = (line: string) => Promise<[string[], string]>
 export type ColourizeFn = (text: string) => string
 
 export interface Terminal {
-  /** The terminal has failed, so results may be lost. Unset if the output goes through the environment. */
+  /** True after a terminal I/O error, which may have lost output. Undefined for terminals that print through `Environment`. */
   readonly isLost?: boolean
   /** Prints whole lines on stdout. */
   out(text: string, paint?: ColourizeFn): void

@@ -45,10 +45,7 @@ export interface SubtreeCopyPlan {
   readonly counters: readonly RequiredCounter[]
 }
 
-/**
- * If the source does not show whether a name is sequential, it counts as sequential when its number is less than this far above
- * the parent's counter.
- */
+/** A name of unknown type is assumed to be sequential if its number exceeds the parent's sequence counter by less than this. */
 const NEAR_NUMBERS = 10_000
 
 /**
@@ -154,7 +151,7 @@ async function parentCounter(
   return { ...counter, to, least: to }
 }
 
-/** Plans a pin child for each container that gets new data, so that the servers do not reap it. Keyed by container path. */
+/** Plans a pin (a child that prevents automatic deletion) for each container that gets new data. Keyed by container path. */
 async function findPins(
   { client, operation, warn }: CopyDestination,
   wanted: ReadonlyMap<string, NodeRecord>,
@@ -169,7 +166,7 @@ async function findPins(
     if (now !== null && Buffer.compare(now.data, data) === 0) return
     if ((await client.children(container, { ...operation, withPin: true })).includes(PIN_NAME)) return
     const refusal = await dryRun(client, [{ type: 'create', path }])
-    // Warn if the pin is refused. NO_AUTH is harmless if the command replaces the ACL, because it then grants itself access.
+    // Warn if the pin cannot be created. Ignore NO_AUTH if the command replaces the ACL, because it then grants itself access.
     if (refusal !== null && (refusal.code !== 'NO_AUTH' || acl === null))
       return warn(
         `${container} is a container, so its value ends with its last child: the servers refuse a pin (${refusal.code})`,
@@ -190,7 +187,7 @@ export async function addSequenceCounterRaises(
   const report: ChangePlan['report'] = ({ done, isUnknown }) => {
     const paths = steps.map(({ path }) => path).filter((path) => baseName(path) !== PIN_NAME)
     const count = paths.filter((path) => done.has(path)).length
-    // Mention the path order only if it was followed: at a full quota, nodes whose data shrinks are written first.
+    // Report "up to <path>" only if nodes were written in path order. At a full quota, nodes whose data shrinks are written first.
     const order = paths.slice(0, count).every((path) => done.has(path))
       ? `, in the order of their paths, up to ${paths[count - 1]}`
       : ''

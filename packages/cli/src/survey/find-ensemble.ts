@@ -137,7 +137,7 @@ export async function readMembership(
   }
 }
 
-/** The URL of a member's admin commands; null if the member cannot be asked there. A guess must at least have the right ports. */
+/** The URL of a member's admin commands. Null unless that port has returned a diagnosis or is verified to be the member's. */
 export function adminUrlOf({ endpoint, diagnosis, isAdminVerified }: MemberInfo): URL | null {
   return diagnosis !== null || isAdminVerified ? endpoint.admin : null
 }
@@ -154,8 +154,8 @@ export function adminUnavailableReason(member: MemberInfo): string {
 }
 
 /**
- * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
- * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
+ * Returns the admin ports for a mutating command: those that the user named, or the named members' verified ones. Members forward such
+ * commands to the leader. Throws a `CommandError` if there is no port. `option` names the flag that supplied `target.admin`.
  */
 export async function resolveAdminTarget(
   target: ConnectTarget,
@@ -178,9 +178,9 @@ export async function resolveAdminTarget(
 }
 
 /**
- * Runs before a login is sent to the default admin port, because other programs often have that port. Unlike `backup`, a command
- * that changes something never prefers the server in zoo.cfg: a script of an earlier release would then act on another ensemble
- * than before. `usage` is the command as far as the address, such as `restore BACKUP`.
+ * Checks that the default admin port belongs to tskeeper before credentials are sent, because other programs often use that port. Only
+ * warns if zoo.cfg names another server: preferring that one, as `backup` does, would redirect existing scripts' changes to another
+ * ensemble. `usage` is the command line before the address, such as `restore BACKUP`.
  */
 export async function verifyDefaultAdminPort(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
   const { fields } = await sendAdminCommand(server, 'diagnosis', anonymous)

@@ -25,7 +25,7 @@ interface Aspect<T extends { readonly stat: Stat }> {
 
 /** The number of events of each kind since the last read began. */
 interface EventCounts {
-  /** Creations and deletions of the node. */
+  /** The number of `created` and `deleted` events. */
   lives: number
   changes: number
   gaps: number

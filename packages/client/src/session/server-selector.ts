@@ -44,7 +44,7 @@ interface Attempt {
   /** The untried addresses. */
   addresses: TransportTarget[]
   addressCount: number
-  /** When the wait for the lookup or the current address ends. */
+  /** The deadline for the DNS lookup, or for connecting to the current address. */
   endMs: number
 }
 
@@ -52,7 +52,7 @@ function attemptAt(server: HostPort): Attempt {
   return { server, socket: null, addresses: [], addressCount: 1, endMs: Number.NEGATIVE_INFINITY }
 }
 
-/** Continues an attempt with these addresses. */
+/** Returns a follow-up attempt that tries these addresses of the same server. */
 function restOf({ server, addressCount }: Attempt, addresses: TransportTarget[]): Attempt {
   return { ...attemptAt(server), addresses, addressCount }
 }
@@ -65,7 +65,7 @@ export class ServerSelector {
   readonly #dialer: AddressResolver
   readonly #hosts: HostList
   #current: Attempt | null = null
-  /** Late results and interrupted attempts. They go before the next server of the list. */
+  /** Attempts that were interrupted, or whose lookup or socket completed late. They run before the next server in the list. */
   #deferred: Attempt[] = []
   /** The dialled sockets, oldest first. Apart from the newest socket, at most one is pending per server address. */
   #sockets: ReattachableSocket[] = []
@@ -97,8 +97,8 @@ export class ServerSelector {
   }
 
   /**
-   * Whether to leave a working server for one that is not among `tried`, `waitedMs` after the loss of a connection. The search ends
-   * after a third of the session timeout, so that a last round through hung servers still ends before the waiting calls are given up.
+   * Whether to leave a working server and look for one outside `tried`. `waitedMs` is the time since the connection was lost. The search
+   * stops at a third of the session timeout, which leaves time for a last round through hung servers before pending calls fail.
    */
   mayFindOther(tried: readonly HostPort[], waitedMs: number): boolean {
     return waitedMs < this.#sessionTimeoutMs / 3 && this.#hosts.hasOtherThan(tried)
@@ -129,7 +129,7 @@ export class ServerSelector {
     this.tryNextAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
   }
 
-  /** Tries the next server after a pause, which replaces a running one. */
+  /** Schedules the next connection attempt after `pauseMs`, and cancels any that was scheduled before. */
   tryNextAfter(pauseMs: number): void {
     this.#pause?.cancel()
     this.#pause = this.#settings.runtime.timers.after(pauseMs, () => this.#attempt())
@@ -197,7 +197,7 @@ export class ServerSelector {
     if (mustMove) connection?.close(new Error('the list of servers has changed'))
   }
 
-  /** Cancels the pending lookups and sockets of all other servers. */
+  /** Cancels the pending lookups and sockets of servers that are not in `hosts`. */
   #keepDials(hosts: readonly HostPort[]): void {
     const isRetained = (server: HostPort): boolean => hosts.some((host) => isSameServer(host, server))
     for (const socket of this.#sockets) if (socket.isPending && !isRetained(socket.target)) socket.discard()
@@ -250,7 +250,7 @@ export class ServerSelector {
   /** The time that a deferred attempt has left for its lookup or socket. */
   #remainingMs(attempt: Attempt): number {
     const limitMs = this.#limitMs(attempt)
-    // A late socket delays the regular attempts, so its handshake counts against its time.
+    // A socket that connected late delays the regular attempts, so subtract its handshake time from its timeout.
     if (attempt.socket?.isReady === true)
       return Math.max(limitMs - attempt.socket.handshakeMs, Math.min(limitMs, FIRST_ATTEMPT_MS))
     const { isPending } = attempt.socket ?? this.#lookupOf(attempt.server)
@@ -326,7 +326,7 @@ export class ServerSelector {
       handler: connection,
       onHandshake: (durationMs) => {
         this.handshakeMs = durationMs
-        // A slow TLS handshake predicts a slow answer. A slow TCP handshake only shows that SYNs were lost.
+        // After a slow TLS handshake, allow more time for the connect response. A slow TCP handshake only shows that SYNs were lost.
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
         const predictedMs = isSlow ? Math.min(2 * durationMs, this.#shareMs / attempt.addressCount) : 0
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
@@ -422,8 +422,8 @@ function attemptTimeoutMs({ addressCount, sessionTimeoutMs, roundsFailed, deadli
 }
 
 /**
- * Returns the minimum time for the answer to a connect request, however much of the attempt the lookup and the handshake have used.
- * Once attempts have grown to `shareMs`, the lookup does not count.
+ * Returns the minimum wait for a connect response, even if DNS and the handshake have used up the attempt's timeout. Once that timeout has
+ * grown to `shareMs` (one server's share of the session timeout), DNS time does not shorten the wait.
  */
 function replyTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number, predictedMs: number): number {
   const restMs = shareMs - handshakeMs

@@ -60,7 +60,7 @@ export class WatchDispatcher {
     this.#notify(watchers, name, serverPath, zxid > 0n ? zxid : null)
   }
 
-  /** Records the position of all watches when the connection closes. `replyZxid` is the highest zxid of the session's replies. */
+  /** On disconnect, records the zxid from which watches must resume. `replyZxid` is the highest zxid of the session's replies. */
   hold(replyZxid: bigint): void {
     this.oneShotZxid ??= replyZxid
     this.position.hold(replyZxid)
@@ -77,7 +77,7 @@ export class WatchDispatcher {
     this.#paused = this.#paused.filter((paused) => paused !== watchers)
   }
 
-  /** Delivers the missed events to these persistent watches, except those that the last connection delivered. */
+  /** Delivers missed events to the persistent watches in `resumed`. Skips events that the previous connection already delivered. */
   replay(resumed: ReadonlySet<WatchFn>, { events }: MissedEvents, { since, delivered }: ResumePoint): void {
     const deliveredCounts = new Map<string, number>()
     for (const key of delivered) deliveredCounts.set(key, (deliveredCounts.get(key) ?? 0) + 1)
@@ -111,7 +111,7 @@ export class WatchDispatcher {
     return removed.some(({ watchers }) => watchers.size > 0)
   }
 
-  /** Ends the one-shot watches when the session is renewed. Persistent watches get a gap later. */
+  /** Ends the one-shot watches when a new session replaces the old one. Persistent watches get a `gap` event later. */
   endOneShots(): void {
     this.position.lose()
     for (const [path, watchers] of this.table.takeOneShots()) this.#notify(watchers, 'none', path, null)

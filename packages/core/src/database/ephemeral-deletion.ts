@@ -30,7 +30,7 @@ export class EphemeralDeletion {
   private readonly owned: readonly number[]
   private position = 0
 
-  // The current run. `parent` is 0 between runs.
+  // The current run of consecutive nodes with the same parent. `parent` is 0 between runs.
   private parent = 0
   private runCount = 0
   private runBytes = 0

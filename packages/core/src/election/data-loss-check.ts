@@ -5,13 +5,13 @@ import { epochOf } from '@tskeeper/protocol/basics'
 import type { DiskClaim } from '@tskeeper/protocol/server'
 import { IMPORTED_EPOCH_MAX } from '../membership/reconfig.ts'
 
-/** What a disk must hold. The record may lag behind the files, but never names more than was synced. */
+/** The disk record: the minimum state that the data files must contain. It may lag behind them, but lists only synced data. */
 export interface DiskIntegrityRecord {
   /** The last transaction that is known to be synced, or 0. */
   readonly floor: number
   /** Nothing was logged after `floor`. */
   readonly isSettled: boolean
-  /** The last zxid of each recent log that is followed by a new epoch, ascending. Losing such a log would leave no gap in the zxids. */
+  /** The last zxid of each recent log that precedes a new epoch, ascending. Zxid gaps alone would not reveal the loss of such a log. */
   readonly logEnds: readonly number[]
   /** When the most recent log was started: the latest timestamp among the first entries of all logs. */
   readonly logBegunMs: number
@@ -92,7 +92,7 @@ export interface Epochs {
 /** The content of an epoch file. */
 export type EpochFileContent = number | 'missing' | 'damaged'
 
-/** The epochs that a member is known to have had. If `areLost`, it may have accepted a later epoch, and its disk must count as new. */
+/** A member's last known epochs. With `areLost`, the member may have accepted a later epoch, so its disk must be treated as new. */
 export interface RecoveredEpochs extends Epochs {
   readonly areLost: boolean
 }
@@ -112,10 +112,12 @@ export function recoverEpochs(
   const isAcceptedEpochLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
   const areLost = isAcceptedEpochLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
   if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
-  // Repair nothing if the log is beyond all readable epochs. Startup must refuse it: it may be another server's, and follow a gap.
+  // Repair nothing if the log's epoch exceeds all readable epochs. Startup must reject that log, which may come from another server and
+  // follow a gap.
   const hasNumber = typeof accepted === 'number' || typeof current === 'number'
   if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
-  // Rule lost-logs-forget-epoch. The `currentEpoch` file may be wrong, so it raises only the accepted epoch, which wins no election.
+  // Rule lost-logs-forget-epoch. The `currentEpoch` file may be wrong, so use it only to raise the accepted epoch, which cannot help this
+  // server win an election.
   const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
   const usedEpoch = numberIn(current) < IMPORTED_EPOCH_MAX ? numberIn(current) : 0
   return { acceptedEpoch: Math.max(acceptedEpoch, heldEpoch, usedEpoch), currentEpoch: heldEpoch, areLost }
@@ -123,7 +125,7 @@ export function recoverEpochs(
 
 /** A change to the data files that deliberately discards transactions. */
 export interface RecordChange {
-  /** `cut` keeps the history up to `floor`. The others replace it, with a snapshot or with nothing. */
+  /** `cut` truncates the history after `floor`, `replaced` replaces it with a snapshot, and `emptied` discards all of it. */
   readonly kind: 'cut' | 'replaced' | 'emptied'
   readonly floor: number
 }
@@ -139,19 +141,19 @@ export function applyDiskRecordChange(record: DiskIntegrityRecord, { kind, floor
   }
 }
 
-/** What loading the files has shown. */
+/** The results of loading the snapshots and logs. */
 export interface DiskLoadFindings {
   /** The end of the newest valid snapshot and the logs that continue it without a gap. Null if there is no data. */
   readonly lastZxid: number | null
-  /** The highest zxid in the name of a file. */
+  /** The highest zxid among the data files' names. */
   readonly namedZxid: number
   /** The corruption that stopped loading before the end of the files, or null. */
   readonly corruption: string | null
   /** The logs were replayed onto an empty tree, although the first snapshot may have had ACLs or nodes. */
   readonly lacksFirstSnapshot?: boolean
-  /** A sign that the logs are not those of the last run, or null. */
+  /** A reason to suspect that these are not the logs that the server last ran with, or null. */
   readonly doubt: string | null
-  /** The last commit in the heartbeat file if no log has an entry, and otherwise 0. */
+  /** If all logs are empty, the last committed zxid recorded in the heartbeat file. Otherwise 0. */
   readonly unloggedCommit: number
   /** The epochs of a member; 0 for a standalone server. */
   readonly acceptedEpoch: number
@@ -169,19 +171,19 @@ export interface DiskDataLoss {
   readonly lacksFirstSnapshot?: boolean
   /** The time of the last remaining transaction, for operators. */
   readonly lastTimeMs?: number
-  /** Null if the disk cannot tell which transactions its server has acknowledged and which epoch it has accepted. */
+  /** The position that the disk reached before the loss. Null if its acknowledged transactions and accepted epoch are unknown. */
   readonly claim: DiskClaim | null
 }
 
 /**
- * Who has used a disk that lacks no file: only this member, another one (`foreign`), or a standalone server, whose transactions may not
- * be the ensemble's.
+ * Which server has used an intact disk: only this member (`whole`), another member (`foreign`), or a standalone server, whose transactions
+ * may not be the ensemble's.
  */
 export type LastDiskUser = 'whole' | 'foreign' | 'standalone'
 
 export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskDataLoss)
 
-/** Checks the loaded files against the disk record. Without `isSyncForced`, the record's floor rises only at a snapshot or a shutdown. */
+/** Checks the loaded files against the disk record. Without `isSyncForced`, `record.floor` advances only at a snapshot or shutdown. */
 export function checkDiskForDataLoss(
   record: DiskIntegrityRecord | null,
   findings: DiskLoadFindings,

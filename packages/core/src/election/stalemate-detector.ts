@@ -51,13 +51,13 @@ export class StalemateDetector {
     this.moved(nowMs)
   }
 
-  /** A voter has sent a vote of this round or a newer one. */
+  /** Records a vote from the current round or a newer one. */
   heard(from: number, vote: CastVote, nowMs: number): void {
     this.newest = Math.max(this.newest, vote.round)
     if (this.votes.put(from, vote)) this.moved(nowMs)
   }
 
-  /** To be called while the server gathers votes. The caller must carry out the verdict. */
+  /** Decides whether to wait, resend the vote or abandon the round. Call it while collecting votes, and act on the result. */
   verdict(verifier: QuorumVerifier, nowMs: number): StalemateVerdict {
     if (nowMs - this.movedAtMs < this.timeoutMs || !this.votes.hasQuorum(verifier)) return 'wait'
     if (this.isAsked) {

@@ -36,7 +36,10 @@ export class EpochSkip {
     return (mark.zxid === this.committed?.restoredAt ? lastEpochSkippedByRestore(mark, accepted) : null) ?? accepted
   }
 
-  /** The zxid to vote with. No server has more of an epoch than its leader, so the leader may claim the whole epoch. */
+  /**
+   * The zxid to vote with. A leader that resigned to skip epochs votes with its epoch's highest possible zxid. That is safe because no
+   * server has more of an epoch's transactions than its leader.
+   */
   get votedZxid(): number {
     const { current } = this.info.epochs
     return current === this.committed?.epoch ? epochEnd(current) : this.info.replica.lastZxid

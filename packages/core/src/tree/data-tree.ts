@@ -292,7 +292,7 @@ export class DataTree implements TreeAccess {
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeChanging?.(node)
   }
 
-  /** Like `beforeChange` for a parent whose child is deleted with its session. The `readers` were notified once, in advance. */
+  /** Like `beforeChange`, for the parent of an ephemeral node whose session is closing. Skips `readers`, which were notified earlier. */
   beforeOwnedDeletion(parent: number, child: number, zxid: number): void {
     for (const cursor of this.cursors) {
       cursor.nodeChanging?.(parent)
@@ -432,7 +432,7 @@ export class DataTree implements TreeAccess {
     this.checksums.copyContentCrc(node, to)
   }
 
-  /** Moves a compact node into another compact record. */
+  /** Gives a compact node a new node number by moving it to another compact record. */
   private renumber(node: number): void {
     const { compact } = this.nodes
     this.replaceRecord(node, compact.duplicate(node))
@@ -461,7 +461,7 @@ export class DataTree implements TreeAccess {
     } else page.setBigInt64(at + OWNER, owner)
   }
 
-  /** Removes a node from the table of its kind, and then from the tree. Call `leave` first. */
+  /** Removes a node from the ephemeral, container or TTL table, and then from the tree. Call `leave` first. */
   remove(node: number): void {
     const { nodes } = this
     const kind = nodes.kind(node)
@@ -490,7 +490,7 @@ export class DataTree implements TreeAccess {
     else quotas.changed(node, -nodes.getInt(node, DATA_LENGTH), -1)
   }
 
-  /** Unlinks and frees a node. The caller has updated its parent, its quota and the table of its kind. */
+  /** Unlinks and frees a node. The caller has already updated the parent, the quota, and the ephemeral, container or TTL table. */
   dismiss(node: number): void {
     const { nodes } = this
     assert(nodes.getInt(node, FIRST_CHILD) === 0, 'a node must have no children when it is removed')

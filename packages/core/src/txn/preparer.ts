@@ -63,7 +63,7 @@ export class TransactionPreparer {
     this.lastZxid = database.lastZxid
   }
 
-  /** The ops of the last multi that are logged with another type, or null. */
+  /** The operations of the last multi whose logged type differs from the requested one, or null. */
   get requestedOps(): readonly RequestedOp[] | null {
     return this.multis.requestedOps
   }

@@ -59,14 +59,14 @@ export class FastHeartbeats<Link extends object> {
   private readonly settings: FastHeartbeatSettings
   private readonly leader: Leader<Link>
   private readonly effects: FastHeartbeatEffects<Link>
-  /** Until the leader serves, it records which servers it hears, and sends heartbeats only while its disk works. */
+  /** `listening` lasts until the leader serves: it records incoming packets, and sends heartbeats only while its disk makes progress. */
   private stage: 'listening' | 'signing' | 'over' = 'listening'
   /**
    * Time is measured by counting timer intervals, so that a pause of this process is not mistaken for silence of the other
    * servers.
    */
   private interval = 0
-  /** The interval in which each server was last heard. Infinity for Apache's servers, which never leave a leader early. */
+  /** The timer interval of each server's latest packet. Infinity for Apache's servers, which never start an early failover. */
   private readonly heardIn = new Map<number, number>()
   private readonly ackedZxids = new WeakMap<Link, number>()
   private diskIntervalsLeft = 0
@@ -153,7 +153,7 @@ export class FastHeartbeats<Link extends object> {
     const { leader } = this
     if (this.interval - this.progressIn <= NO_COMMIT_MS / FAST_HEARTBEAT_INTERVAL_MS) return false
     const waiting = leader.forwarding.filter((each) => (this.ackedZxids.get(each) ?? -1) > leader.lastCommitted)
-    // No failover if those that acknowledged are a quorum: the proposal awaits a reconfiguration's new quorum, as any leader's would.
+    // Do not fail over if a quorum has acknowledged. The proposal then awaits a reconfiguration's new quorum, so a new leader cannot help.
     return (
       waiting.includes(link) && !leader.committed.containsQuorum(new Set(waiting.flatMap((each) => leader.sidOf(each) ?? [])))
     )
@@ -181,9 +181,9 @@ export class FastHeartbeats<Link extends object> {
   }
 
   /**
-   * A follower of an earlier release treats its first fast heartbeat as a permanent permission for early failover. So it gets them
-   * only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with the
-   * old leader.
+   * Whether this follower may get fast heartbeats. Earlier releases treat the first one as permanent permission for early failover. So they
+   * get heartbeats only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with
+   * the old leader.
    */
   private maySendHeartbeat(link: Link): boolean {
     const { hasLeases, isAnnounced } = this.effects.capabilitiesOf(link)

@@ -3,7 +3,7 @@ import type { LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerState } from './learner-state.ts'
 import type { LearnerSyncKind } from './learner-sync.ts'
 
-/** The effects about links, which `LeaderEffects` and `ObserverMasterEffects` have in common. */
+/** The link callbacks that `LeaderEffects` and `ObserverMasterEffects` have in common. */
 type LearnerLinksEffects<Link extends object> = Pick<LeaderEffects<Link>, 'synchronising' | 'closeLink'>
 type SlotLimits = Pick<LeaderOptions, 'snapshotSyncsMax' | 'diffSyncsMax'>
 
@@ -59,12 +59,12 @@ export class LearnerLinks<Link extends object> {
     return kind === 'snap' ? this.limits.snapshotSyncsMax : this.limits.diffSyncsMax
   }
 
-  /** All kinds without a snapshot share their slots. */
+  /** Counts the running synchronisations that share a limit with `kind`. SNAP has one limit, and all other kinds share another. */
   private slotsTaken(kind: LearnerSyncKind): number {
     return [...this.learners.values()].filter(({ slot }) => slot !== null && (slot === 'snap') === (kind === 'snap')).length
   }
 
-  /** The synchronisation has ended, with or without success. */
+  /** Frees the learner's synchronisation slot, whether the synchronisation succeeded or failed. */
   releaseSlot(learner: LearnerState): void {
     const { slot } = learner
     learner.slot = null
@@ -77,7 +77,7 @@ export class LearnerLinks<Link extends object> {
     if (learner !== undefined) learner.silentBeats = 0
   }
 
-  /** All missing transactions are queued, and live packets follow. Returns false if the link is closed. */
+  /** Starts broadcasting to a learner once all its missing transactions are queued. Returns false if the link is closed. */
   startForwarding(link: Link): boolean {
     const learner = this.learners.get(link)
     if (learner === undefined) return false
@@ -96,7 +96,7 @@ export class LearnerLinks<Link extends object> {
     this.effects.closeLink(link, reason)
   }
 
-  /** The connection has ended. */
+  /** Removes a learner whose connection has closed. */
   forget(link: Link): void {
     const learner = this.learners.get(link)
     if (learner === undefined) return

@@ -38,7 +38,7 @@ export class ReachableVoters<Link extends object> {
     return activeVerifiers(this.configs.committed, this.configs.lastSeen)
   }
 
-  /** Half a tick has passed. Returns true if this completes a tick. */
+  /** Call every half tick. Returns true if this completes a tick. */
   beat(): boolean {
     this.isHalfTick = !this.isHalfTick
     if (this.isHalfTick) return false
@@ -96,8 +96,8 @@ export class ReachableVoters<Link extends object> {
   }
 
   /**
-   * Whether all voters but `exceptSids` have answered this confirmation round or a later one. Rule every-voter-answers: a quorum is too
-   * few for the fence, because an answer does not keep a voter from accepting another winner's epoch afterwards.
+   * Whether all voters but `exceptSids` have answered this confirmation round or a later one. Rule every-voter-answers: a quorum is not
+   * enough for `ReplacedDiskFence`, because a voter that has answered can still accept another elected leader's epoch.
    */
   haveOthersReplied(exceptSids: readonly number[], round: number): boolean {
     const sids = new Set<number | null>([this.sid, ...exceptSids])
@@ -124,12 +124,12 @@ export class ReachableVoters<Link extends object> {
     return partner
   }
 
-  /** Counts one heartbeat (half a tick). `isAllowed` is true if this server may act for the absent second voter. */
+  /** Counts one heartbeat (half a tick). `isAllowed` is true if the second voter is absent and this server may lead alone. */
   beatPartner(isAllowed: boolean): void {
     this.loneBeats = isAllowed ? this.loneBeats + 1 : 0
   }
 
-  /** Whether this server has been without its partner for long enough to act for it. */
+  /** In an ensemble of two, whether the other voter has been absent long enough for this server to lead alone. */
   get standsInForPartner(): boolean {
     return this.loneBeats >= LONE_BEATS_MIN
   }

@@ -58,7 +58,7 @@ export const electionLesson: Lesson = {
     'A vote compares the epoch first, then the last zxid, and only then the server’s number. Every committed change is on a majority, and a leader needs the votes of a majority. The two groups overlap, so the winner has every committed change. Click a vote under “Messages” to see its fields.',
 }
 
-/** The request with which server 1 has passed on the write of the first step, once it has reached the leader. */
+/** The request in which server 1 forwarded the first step's write to `/config`. Undefined until it reaches the leader. */
 function configRequest(run: Sandbox): RecordedMessage | undefined {
   const requests = messagesSentSince(run, 'request', Number(run.progress[0]?.beganMs)).filter(
     ({ endedMs, isLost }) => endedMs && !isLost,
@@ -178,7 +178,7 @@ export const quorumLesson: Lesson = {
     'There can be only one majority, so two leaders can never both commit. Three servers survive one failure, four also survive only one, and five survive two. That is why ensembles have odd sizes.',
 }
 
-/** Reports on a failover during the step, if `lostCount` clients have lost their connections and all are back. */
+/** Describes the step's failover once exactly `lostCount` clients have disconnected and all have reconnected. False otherwise. */
 function afterChange(run: Sandbox, { beganMs, epoch }: LessonProgress, lostCount: number): string | false {
   if (!hasNewLeader(run, epoch) || run.isBusy || !run.clients.every(({ zk }) => zk?.state === 'connected')) return false
   const changes = run.clients.map((client) => client.changes.filter(({ atMs }) => atMs >= beganMs))

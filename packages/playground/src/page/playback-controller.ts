@@ -20,7 +20,7 @@ const FLIGHT_MS_MAX = 700
 const FLIGHT_MS_MIN = 150
 /** A step forward waits this long for a message. */
 const STEP_MS_MAX = 5000
-/** At the automatic speed, time stops after so long without a message, so that an idle page does not use up its run. */
+/** At automatic speed, playback stops after this long without a message, so that an idle page does not reach the run's time limit. */
 const QUIET_MS = 10_000
 const SCENARIO_BYTES_MAX = 2_000_000
 
@@ -30,7 +30,7 @@ export class PlaybackController {
   /** The scenario from a file. A link cannot hold it. */
   file: { readonly name: string; readonly scenario: Scenario } | null = null
   isPlaying = false
-  /** Virtual time for each unit of real time; 0 slows down whenever messages move. */
+  /** The ratio of virtual time to real time. 0 selects automatic speed, which slows down while messages are in flight. */
   speed = 0
   /** The latest time that this run has reached. */
   furthestMs = 0
@@ -164,7 +164,7 @@ export class PlaybackController {
     Object.assign(this, { link, run })
   }
 
-  /** Stops the time, runs an operation, and updates the link. */
+  /** Pauses playback, runs an operation, and updates the permalink. */
   private async operate(operation: (run: PlaygroundRun | null) => Promise<void>): Promise<void> {
     this.pendingCount++
     this.onChange()

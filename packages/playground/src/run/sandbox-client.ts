@@ -51,7 +51,7 @@ export class SandboxClient {
     const { network, homeId, serverCount } = this.deps
     this.machine.boot()
     const all = Array.from({ length: serverCount }, (_, index) => serverAddress(index + 1))
-    // The client picks a random server. The lessons need a known one, so the first lookup of the name finds only that.
+    // The client picks a random server, but lessons need a known one. So the first DNS lookup returns only the server `homeId`.
     let lookups = 0
     const runtime = machineClientRuntime(this.machine, network)
     const zk = new ZooKeeper(`ensemble:${CLIENT_PORT}`, {
@@ -78,7 +78,7 @@ export class SandboxClient {
       if (call.endedMs === null) Object.assign(call, { endedMs: this.machine.world.nowMs, error: 'the client was killed' })
   }
 
-  /** Runs a command, after the end of a pause if there is one. */
+  /** Runs a command line. If the client's process is paused, the command runs when it resumes. */
   type(line: string): void {
     const { zk, machine } = this
     if (zk === null) return this.say(`is down, and cannot run ${line}`)

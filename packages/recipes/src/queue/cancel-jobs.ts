@@ -47,7 +47,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
     for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []
       for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
-      // Search again for a missing entry, which may have been renamed. One that is gone after a lost reply counts as cancelled.
+      // Search again for a missing entry, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
   })
@@ -62,7 +62,8 @@ async function remove(
   const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
   const commit = (): Promise<unknown> => {
     const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES_DIRECTORY}/${name}`)
-    // Claim twice. With one claim, a cancel plus a put would look like a finished job to idle consumers: see `EntryQueue`.
+    // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
+    // see `EntryQueue`.
     for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
     return changes.track(transaction.commit({ retry: retries.none, signal }))
   }

@@ -40,7 +40,7 @@ import { nodeQuotaAboveReserve, quotaErrorForPut, remainingNodeQuota } from './q
 
 /** A new entry. */
 export interface NewQueueEntry {
-  /** The text between the entry's unique prefix and its number. */
+  /** The part of the entry's name between its unique prefix and its sequence number. */
   readonly kind: string
   /** When a delayed entry is due; otherwise 0. */
   readonly dueMs: number
@@ -64,9 +64,9 @@ interface PendingEntry extends NewQueueEntry {
 /** The entries that a transaction adds. */
 interface Plan {
   readonly added: readonly PendingEntry[]
-  /** The paths of the queue's entries that have one of the batch's keys. */
+  /** Maps each of the batch's deduplication keys that is already in the queue to its entry's path. */
   readonly present: ReadonlyMap<string | null, string>
-  /** The version of the receipts' directory before the entries were listed. Null for a batch without keys. */
+  /** The receipts directory's version before listing the entries; detects concurrently added keys. Null for a batch without keys. */
   readonly keysVersion: number | null
 }
 
@@ -81,7 +81,7 @@ const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
 /** A batch uses only a share of the remaining quota, so that the batches of this many producers fit at once. */
 const PRODUCERS_MAX = 16
-/** Below this many free nodes, each transaction waits for a fresh quota read. Otherwise it uses the previous transaction's read. */
+/** If the quota allows fewer new nodes than this, each transaction waits for a fresh quota read instead of using the previous one. */
 const NEAR_QUOTA = 64
 /** The longest backoff after losing a race to another producer. It is short, because a producer that waits longer keeps losing. */
 const OVERTAKEN_MS_MAX = 20
@@ -117,7 +117,7 @@ export class EntryWriter {
   static of(zk: ZooKeeper, path: string): EntryWriter {
     const writers = writersOfClient.get(rootClientOf(zk)) ?? new Map<string, EntryWriter>()
     writersOfClient.set(rootClientOf(zk), writers)
-    // A writer returns paths below its client's root, so clients from `at` share it only if their roots are equal.
+    // A writer returns paths relative to its client's chroot, so clients from `zk.at()` share a writer only if their chroots are equal.
     const key = `${zk.chroot}/${path}`
     const writer = writers.get(key) ?? new EntryWriter(zk, path)
     // Reinsert, to keep the map in least-recently-used order.
@@ -128,7 +128,7 @@ export class EntryWriter {
       if (candidate === writer) break
       writers.delete(other)
       if (candidate.#isWriting) {
-        // Stop here, or each put into one of many busy queues would visit them all. The next call goes on behind this writer.
+        // Move the busy writer to the end and stop evicting. Otherwise, with many busy queues, each put would scan all writers.
         writers.set(other, candidate)
         break
       }
@@ -192,7 +192,7 @@ export class EntryWriter {
     try {
       const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
       for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
-      // Check the backlog's length after one entry in 10,000, however many producers there are.
+      // Check the queue's length once per 10,000 entries. Using the sequence number keeps that rate for any number of producers.
       if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
     } catch (error) {
       // Retry a failed batch in parts, so that an invalid ACL or a permission that only keyed entries need does not fail the rest.
@@ -214,7 +214,7 @@ export class EntryWriter {
       : await quotaErrorForPut(this.#zk, this.#path, capacity - (this.#receipt === null ? 1 : 0), first.acl)
   }
 
-  /** Rejects with the refusal. The entries whose keys are in the queue need no quota, and get their paths first. */
+  /** Rejects with the quota error `refusal`. Duplicates of queued entries need no quota, so they first resolve with the existing paths. */
   async #refuse(batch: readonly PendingEntry[], refusal: unknown): Promise<never> {
     const { present } = await this.#plan(batch)
     for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
@@ -252,7 +252,7 @@ export class EntryWriter {
           return pathsOf(batch, plan, await committing)
         } catch (error) {
           isLost ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-          // The receipt has passed its check, so no earlier attempt was applied.
+          // The transaction failed only after the receipt's version check passed, so no earlier attempt was applied.
           if (isOvertaken(error)) isLost = false
           if (!isRefusedByReceipt(error)) await this.#prepareNextAttempt(batch, error, failures)
           else if (!isLost) this.#receipt = null
@@ -261,17 +261,18 @@ export class EntryWriter {
       }
     } catch (error) {
       if (!isLost) throw error
-      // Discard the receipt, whose version is now unknown. A later batch would mistake BAD_VERSION for proof that it was added.
+      // Discard the receipt, whose version is now unknown. Otherwise a later batch would take BAD_VERSION as proof of its own success.
       this.#retire()
       throw unknownOutcome(this.#entries, error)
     }
   }
 
-  /** Waits behind the other producers with deduplication keys. If a limit or an ACL keeps it out of the wait queue, it only pauses. */
+  /** Queues behind the other producers with deduplication keys. If a limit or an ACL prevents that, sleeps for a random time instead. */
   async #untilTurn(batch: readonly PendingEntry[]): Promise<Waiter | null> {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null
-    // `#plan` takes two round trips. A shorter stay would overlap the turns so much that producers of earlier releases would starve.
+    // Stay in the wait queue for most of the two round trips of `#plan`. Leaving sooner would overlap the producers' turns so much that
+    // producers of earlier releases would starve.
     const waiterTask = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
     const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#waitQueue.hasLeftovers
     const waiter = mayJoin ? await this.#waitQueue.join(waiterTask, null).catch(() => null) : null
@@ -290,10 +291,10 @@ export class EntryWriter {
     }
   }
 
-  /** Leaves out the entries whose keys are in the queue, or earlier in the batch. */
+  /** Selects the entries to add. Skips those whose deduplication key is already in the queue, or earlier in the batch. */
   async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
     if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
-    // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
+    // Without `sync`, a lagging server could still list a finished entry, and the new job would be dropped as its duplicate.
     const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
       Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
     )

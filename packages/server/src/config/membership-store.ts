@@ -74,7 +74,7 @@ export class MembershipStore {
     const { disk, configPath, dataDir } = this.deps
     // Sync the directory, because a killed process may have left a rename only in the page cache.
     const sync = io(disk, 'syncDirectory', directoryOf(configPath))
-    // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
+    // Treat a failed sync as a failed write, because the member will acknowledge the loaded member list proposal without storing it again.
     runBlocking(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
     runBlocking(failureOf(io(disk, 'syncDirectory', dataDir)))
     this.needsBackup = isInline
@@ -144,7 +144,8 @@ export class MembershipStore {
     const isEdited = listed !== null && !isMembershipRecordActive(record, listed)
     const failure = isEdited ? 'its list was edited' : yield* failureOf(this.record === null ? writeChange : this.catchUp())
     if (failure === null) return
-    // The first leader only adds a version to the configured member list. Do not record that: it would override the operator's next edit.
+    // The first leader only adds a version to the configured member list. Write no membership record for that, because the record would
+    // override the operator's next edit.
     if (this.record === null && [this.committed, this.next].every((list) => counterOf(list?.version ?? 0) === 0)) {
       this.deps.logger.warn(`${this.deps.configPath} cannot be written (${failure}). The server keeps running`)
       return
@@ -154,7 +155,10 @@ export class MembershipStore {
     this.failed(failure)
   }
 
-  /** The configured member list that the record overrides. Only a new reconfiguration overrides an operator's edit, not a resent one. */
+  /**
+   * Returns the configured member list that the record in the data directory overrides. A new reconfiguration overrides an operator's edit,
+   * but a resent one does not.
+   */
   private *supersededList(): DiskJob<Membership> {
     const { record, committed, next } = this
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles

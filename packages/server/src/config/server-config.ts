@@ -60,7 +60,7 @@ export interface ServerConfig {
   readonly preAllocSizeKb: number
   readonly snapshotCompression: SnapshotCompression
   readonly snapshotTrustEmpty: boolean
-  /** Admit no client while the tree `isNeverUsedTree`. */
+  /** Whether to refuse clients while the tree has never been used (see `isNeverUsedTree`), so that a backup can be restored first. */
   readonly awaitsRestore?: boolean
   /** The data losses that an operator has accepted with `acceptLoss`, by name. */
   readonly acceptedLosses?: readonly string[]
@@ -86,7 +86,7 @@ export interface ServerConfig {
   readonly juteMaxBufferExtraSize: number
   /** The longest transaction in bytes that a member is assumed to accept if it does not announce its limit. */
   readonly silentReadableBytes: number
-  /** True if `jute.maxbuffer.others` is set, so that no probe may raise `silentReadableBytes`. */
+  /** True if `jute.maxbuffer.others` is set. Probing a member's size limit then cannot raise `silentReadableBytes`. */
   readonly isSilentLimitSet?: boolean
   readonly globalOutstandingLimit: number
   /** 0 or less turns the request throttle off. */

@@ -73,7 +73,7 @@ export interface DiskIntegrityMonitorDeps extends DatabaseDeps {
 }
 
 interface Repair {
-  /** The last transaction that only the corrupt files may have. Infinity while the server still appends to one of them. */
+  /** The last zxid that may be stored only in the corrupt files. Infinity while the server still appends to one of those files. */
   zxid: number
   readonly paths: readonly string[]
   readonly problem: string
@@ -208,7 +208,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
       this.report(`${snapshotDirectory}/${name} was corrupt or missing, and has been written again`)
   }
 
-  /** Marks the disk as intact up to `zxid`, and adds `epochEnds` to the disk record. They may predate it, as after an upgrade. */
+  /** Marks the disk as intact up to `zxid`, and adds `epochEnds` to the disk record, which may lack them after an upgrade, for example. */
   private markIntact(zxid: number, epochEnds: readonly number[] = []): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
@@ -236,7 +236,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     const needed = selectLogFiles(logs, (newest?.zxid ?? 0) + 1)
     for (const [index, { path }] of needed.entries()) {
       const end = this.zxidBefore(needed[index + 1]?.zxid) ?? change.floor
-      // A log need not contain a transaction that the snapshot covers.
+      // Pass -1 (no required last zxid) if the snapshot already covers all of the log's transactions.
       this.scrubber.addLog(path, end > (newest?.zxid ?? 0) ? end : -1)
     }
   }
@@ -254,7 +254,10 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     this.scrubber.clear()
   }
 
-  /** Records that the disk belongs to this member, which now has its leader's history. Blocks only if that changes the verdict. */
+  /**
+   * Records that the disk belongs to this member, which now has its leader's history. Writes in the background if the disk already counts
+   * as intact and this member's own; otherwise blocks.
+   */
   claim(serverId: number): void {
     const { disk, directories, logger } = this.store
     if (this.verdict.kind !== 'whole') {
@@ -280,7 +283,8 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     // The server exits if it cannot create a log, so recreate a deleted directory.
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
-    // Quarantine a foreign file at this path. A server without transactions exits instead, to restart with the operator's files.
+    // Quarantine a file that another program put at this path. A server without transactions exits instead, so that its restart loads the
+    // operator's files.
     if (this.writtenZxid > 0) this.attempt(() => this.quarantineIfForeign(path))
   }
 
@@ -363,7 +367,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     })
   }
 
-  /** Blocking checks and repair steps run only when needed, and only right after the disk has responded. */
+  /** Polls the files in the background. Blocking checks and repairs run only when needed, right after the disk has responded. */
   private poll(onTick: () => void): void {
     this.isPolling = true
     const done = (_error: Error | null, seemsChanged?: boolean): void => {
@@ -394,22 +398,25 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     if (overwritten !== null) this.scrubber.reportOverwritten(overwritten)
   }
 
-  /** Checks for a swapped directory. Returns `swap`, unless this server can undo the swap. */
+  /** Tries to recover if a data directory was replaced by another. Returns a description of the swap if it remains, or null. */
   private checkDirectories(): string | null {
     if (this.swap === null) return null
     this.keepOwnHistory()
     return this.swap
   }
 
-  /** True for a running member that has joined and has all its data. An incomplete one exits on a directory swap, to load the new data. */
+  /**
+   * True for a running member that has joined and has all its data. A member that has lost data exits if its directory is replaced, so that
+   * a restart loads the new directory.
+   */
   private get isMemberWithHistory(): boolean {
     const hasJoined = (this.record.current?.currentEpoch ?? 0) > 0
     return this.inspected.member !== null && this.replica !== null && this.loss === null && hasJoined
   }
 
   /**
-   * A member must not vote with a foreign directory, which may be an older copy. So it empties the directory, and writes its data again
-   * as after a deletion.
+   * Quarantines the files of a directory that has replaced the member's own, because the member must not vote with what may be an older
+   * copy. The member then rewrites its data, as it does after a deletion.
    */
   private keepOwnHistory(): void {
     const { disk, directories, member } = this.inspected
@@ -489,8 +496,8 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   }
 
   /**
-   * Quarantines the corrupt files, so that no start and no learner reads them. Call it when a snapshot has replaced them. The logs
-   * with transactions after `retainedZxid` go too, and the caller must write those again.
+   * Quarantines the corrupt files, so that neither startup nor learner synchronisation reads them. Call it once a snapshot has replaced
+   * them. Also quarantines logs with transactions after `retainedZxid`, which the caller must then rewrite.
    */
   endRepair(retainedZxid: number = Number.POSITIVE_INFINITY): void {
     const { logger, metrics, ownFiles } = this.deps
@@ -531,7 +538,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     this.scrubber.stop()
   }
 
-  /** Call when the log has been closed without an error. */
+  /** Closes the disk record. Call it after the log has closed without an error. */
   close(): void {
     const { record } = this
     if (!this.deps.config.forceSync && this.loss === null) {

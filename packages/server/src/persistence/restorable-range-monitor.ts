@@ -22,7 +22,7 @@ const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
 /** If nobody requests a scan, one starts this long after the cached result has expired, so that readers get a recent one. */
 const IDLE_RESCAN_DELAY_MS = 10_000
-/** Corruption does not change a file's size. So all files are read again after this multiple of the time that reading them took. */
+/** The delay before rereading all files, as a multiple of the last full read's duration. File sizes alone do not reveal corruption. */
 const REST_PER_READING = 500
 /** Only the newest gaps are reported. */
 const GAPS_MAX = 16
@@ -34,7 +34,7 @@ interface WatchedReplica {
 }
 
 export class RestorableRangeMonitor {
-  /** Resolves at the end of the latest search. */
+  /** Resolves when the latest scan of the files has finished. */
   searched: Promise<void> = Promise.resolve()
   private readonly deps: DiskIntegrityMonitorDeps
   private readonly replica: WatchedReplica
@@ -112,12 +112,12 @@ export class RestorableRangeMonitor {
     this.pausedUntilMs = nowMs + Math.min(Math.max(REST_PER_SEARCH * (nowMs - beganMs), REST_MS_MIN), REST_MS_MAX)
   }
 
-  /** The first moment that this archive could restore since the last restore; Infinity if there was none yet. */
+  /** The earliest time that this archive's restorable range has covered since the last restore; Infinity if there is none yet. */
   private startMs(oldestMs: number | null, stored: string): number {
     const { config, runtime } = this.deps
     const { restoredAt } = this.replica.database
     const [storedMs = 0, hours = 0, storedRestore] = (this.startText ?? stored).split(' ').map(Number)
-    // A longer retention does not bring back what the shorter one has purged.
+    // If the retention was increased, expect no history from before the old retention period, because that was already purged.
     const purgedMs = hours < config.historyRetainHours ? Math.ceil(runtime.clock.nowMs() - hours * HOUR_MS) : 0
     const startMs = storedMs > 0 && storedRestore === restoredAt ? Math.max(storedMs, purgedMs) : oldestMs
     if (startMs !== null) this.startText = `${startMs} ${config.historyRetainHours} ${restoredAt}\n`

@@ -13,7 +13,10 @@ const READ_COST_MAX = 8 * 1024 * 1024
 /** This many reads of any size may precede a write. */
 export const LARGE_READS_BEFORE_WRITE_MAX = 16
 const LARGE_COST = READ_COST_MAX / LARGE_READS_BEFORE_WRITE_MAX
-/** The minimum cost of a read, since even tiny ones delay other clients. It allows about the default `globalOutstandingLimit`. */
+/**
+ * The minimum cost of a read, since even tiny ones delay other clients. This caps queued reads at about the default
+ * `globalOutstandingLimit`.
+ */
 const LEAST_COST = READ_COST_MAX / 512
 const OP_COST = 1024
 const CHILD_COST = 64
@@ -34,8 +37,8 @@ const LISTS: readonly number[] = [Op.getChildren, Op.getChildren2, KeeperOp.filt
 const PART = new MultiReadOpCursor()
 
 /**
- * Whether the queue's next write must wait. All connections share twice the limit, in proportion to their share of the server's
- * `deferredReads`.
+ * Whether the queue's next write must wait for earlier reads. A budget of twice `READ_COST_MAX` is divided among all connections, in
+ * proportion to their share of the server's `deferredReads`.
  */
 export function areReadsTooCostly({ readCost, frameCount }: RequestQueue, deferredReads: number): boolean {
   if (readCost > READ_COST_MAX) return true

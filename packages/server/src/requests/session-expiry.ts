@@ -16,7 +16,7 @@ export class SessionExpiry {
   expiresFromMs: () => number = () => 0
   /** Calls `done` when the tracker knows of all activity so far. */
   afterReports: (done: () => void) => void = (done) => done()
-  /** How many more sessions may expire now. Its owner must call `reschedule` when that grows. */
+  /** Returns how many more sessions may expire now. The code that sets this callback must call `reschedule` when the number grows. */
   available: () => number = () => Number.POSITIVE_INFINITY
   /** True between `start` and `stop`. */
   isRunning = false
@@ -84,13 +84,13 @@ export class SessionExpiry {
     })
   }
 
-  /** Expires the sessions that were due at `firedMs`. Activity since then may be unreported, if the process has paused again. */
+  /** Expires only the sessions that were due at `firedMs`, because later client activity may be unreported after a process pause. */
   private *expire(firedMs: number): Steps {
     while (this.isRunning && this.available() > 0) {
       const nowMs = this.clock.monotonicMs()
       const fromMs = this.expiresFromMs()
       if (nowMs < fromMs) return this.schedule(fromMs)
-      // A session is marked as closing only when its closeSession is submitted, because a handshake waits for just that write.
+      // Mark a session as closing only when submitting its closeSession, because a handshake for that session waits only for that write.
       for (const session of this.tracker.expired(firedMs, Math.min(ENDED_PER_TURN, this.available())))
         if (this.isRunning) this.onExpired(session, nowMs)
       if (this.tracker.nextExpiryMs() > firedMs) return this.reschedule()

@@ -30,7 +30,7 @@ export class WatchResumption {
     this.database = database
     this.schemes = schemes
     this.isAclSkipped = isAclSkipped
-    // A server serves clients only when it has replayed everything.
+    // The tree is exactly at `lastZxid`, because a server serves clients only after it has replayed all transactions.
     database.recent.settle(database.lastZxid)
   }
 

@@ -244,7 +244,7 @@ class StandaloneServer implements RunningServer {
     database.createReservedNodes()
     // The backup may contain the membership of another ensemble.
     database.setConfig('', 0, nowMs)
-    // The zxid is already beyond the skipped epochs.
+    // No epochs need to be skipped later, because `zxid` is already beyond them.
     markRestored(database, { ...plan, zxid, skipsEpochs: false })
     runRemainingSteps(endRestoredSessions(database, replica.database, request.ending, zxid))
     database.lastZxid = zxid
@@ -290,11 +290,12 @@ class StandaloneServer implements RunningServer {
     replica.disk.checkFiles()
     const reason = replica.disk.swap ?? replica.disk.corruption
     if (reason === null || !replica.treeMatchesDisk) return this.settleClosed(error)
-    // If one directory is still the server's own, its disk record keeps a restart from silently serving less than the saved tree.
+    // Close the disk record. If one directory was not replaced, its record stops a restart from silently serving older data than the saved
+    // tree.
     replica.disk.record.close()
     for (;;) {
       try {
-        // A long transaction that was committed before a failure is still being applied.
+        // Save the tree only when no long transaction, committed before the failure, is still being applied.
         if (replica.database.unfinished === null) {
           const text = `${reason}. ${formatMemorySnapshotMessage(replica.saveTree(reason), replica.database.lastZxid)}`
           return this.settleClosed(new StartupError(text, DATA_DIRECTORY_EXIT_CODE))
@@ -317,7 +318,7 @@ class StandaloneServer implements RunningServer {
     if (this.stopping !== null) return
     this.metrics.failures.unrecoverable++
     this.options.logger.error('Severe unrecoverable error, exiting: no write is acknowledged any more', { error })
-    // The log of a swapped directory still works, so the accepted writes get their replies.
+    // If a data directory was replaced, the open log still works, so shut down gracefully and answer the accepted writes.
     const isOrderly = this.replica.log.failure === null && this.replica.treeMatchesDisk && this.replica.disk.swap !== null
     this.stopping = isOrderly ? this.shutDown(error) : this.abort(error)
   }

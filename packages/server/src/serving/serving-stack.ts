@@ -68,8 +68,8 @@ export interface ServingStackDeps<Writes extends WritePath> {
   readonly onEnding: (connection: ClientConnection) => void
   readonly onClosed: (connection: ClientConnection) => void
   /**
-   * Set for a member of an ensemble, whose sessions and leases need a leader. It must close the given connection, whose session has
-   * moved.
+   * Must close the given connection, whose session has moved. Set only on ensemble members, so its presence also means that sessions and
+   * leases need a leader.
    */
   readonly onMoved?: (connection: ClientConnection) => void
   /** See `CommitStageDeps`. */
@@ -79,7 +79,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
    * and the tree.
    */
   readonly receivedZxid?: () => number
-  /** Caps the zxid in the journal's heartbeat. With `forceSync=no`, startup requires that zxid, so it must not be ahead of the files. */
+  /** Caps the zxid in the journal's heartbeat file, because with `forceSync=no` startup requires the data files to reach that zxid. */
   readonly heartbeatZxidMax?: () => number
   /** The sessions that only this server knows; null if local sessions are disabled. */
   readonly local: LocalSessions | null
@@ -120,7 +120,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
-    // The previous stack may have left cleanup work.
+    // Finish any cleanup that the previous `ServingStack` left.
     this.cleanup.wake()
     this.tracker = new SessionTracker<ClientConnection>(config.tickTimeMs)
     this.commits = new CommitStage({

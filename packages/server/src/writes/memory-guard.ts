@@ -20,7 +20,7 @@ const RESERVE_MAX = 1024 * MIB
 const RESERVE_SHARE_MAX = 0.25
 /** The most bytes that may be allocated between two measurements. */
 const CREDIT_MAX = 4 * MIB
-/** The bytes that a full server still gives to empty ephemeral nodes and containers. Freed nodes are reused without counting. */
+/** The bytes still allowed for empty ephemeral nodes and containers when memory is full. Reusing freed nodes does not count. */
 const ALLOWANCE_BYTES = MIB / 4
 /** The interval between measurements while new data is being refused. */
 const POLL_INTERVAL_MS = 100
@@ -37,10 +37,10 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
 const WATCH_BYTES_MIN = MIB
 /** The fraction of the JavaScript heap that ACLs and quotas may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
-/** The fraction of the limit that the window of recent transactions may use, and the smaller one that even a full server gives it. */
+/** The maximum and minimum fractions of the memory limit for caching recent transactions. The minimum applies even if memory is full. */
 const WINDOW_SHARE_MAX = 0.1
 const WINDOW_SHARE_MIN = 0.01
-/** The fraction of free memory for the window of recent transactions. A catching-up learner needs as much again, and data must fit. */
+/** The fraction of free memory for caching recent transactions. Synchronising a learner needs as much again; the rest is for data. */
 const WINDOW_FREE_SHARE = 1 / 3
 /** The number of copies of a write in flight: for resending, in its batch, in the transaction window and in link buffers. */
 const WRITE_COPIES = 4
@@ -149,7 +149,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     else logger.info(`The server takes new data again: ${useOf(level)}`)
   }
 
-  /** The bytes that the window of recent transactions may have, if it now has `heldBytes`. */
+  /** The byte limit for the window of recent transactions, given its current size `heldBytes`. */
   windowCapacity(heldBytes: number): number {
     if (this.deps.meter === undefined || this.deps.limitBytes < 0) return Number.POSITIVE_INFINITY
     const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
@@ -210,7 +210,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     if (spareOf(available.level) < 0 && this.deps.clock.monotonicMs() - this.closedMs < FREED_AFTER_MS) return false
     this.bufferCredit = CREDIT_MAX
     if (heldBytes <= available.bytes) return true
-    // Refuse the asking connection if its buffers would not fit even after closing all others.
+    // Refuse `requester` if its buffers would not fit even after closing all other connections.
     if (ownBytes > bufferCapacityOf({ ...available.level, freeBytes: available.level.freeBytes + heldBytes - ownBytes })) {
       this.dropped(ownBytes)
       return false
@@ -255,8 +255,8 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   // --- measuring -------------------------------------------------------------------------------
 
   /**
-   * Measures the memory and computes the available bytes with `capacityOf`. If memory is short and enough garbage is likely, collects
-   * it first.
+   * Measures the memory and computes the available bytes with `capacityOf`. Runs a garbage collection first if memory is short and enough
+   * garbage has probably accumulated.
    */
   private measure(capacityOf: (level: Level) => number, neededBytes: number): { readonly bytes: number; readonly level: Level } {
     let level = this.read()

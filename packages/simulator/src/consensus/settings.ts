@@ -57,7 +57,7 @@ export interface ScheduleSettings {
   readonly faults: readonly FaultName[]
   readonly members: QuorumVerifier
   readonly config: ServerConfig
-  /** The server that the oracle lets lead alone. */
+  /** The server that the quorum oracle allows to lead alone; null without an oracle. */
   readonly favouredId: number | null
   readonly windowEntries: number
   /** The longest time for a message, for a disk sync, and for one chunk of a learner's synchronisation. */
@@ -66,9 +66,9 @@ export interface ScheduleSettings {
   readonly chunkMs: number
   /** The longest time between two writes, outside of bursts. */
   readonly writePauseMs: number
-  /** The share of the new epochs and synchronisations that get a burst of writes. */
+  /** The probability that a new epoch or a learner synchronisation triggers a burst of writes. */
   readonly burstShare: number
-  /** The shares of the synchronisations that must use a snapshot, and whose learners have clients. */
+  /** The probability that a synchronisation must use a snapshot, and (next field) that its learner has clients. */
   readonly snapshotShare: number
   readonly clientShare: number
 }
@@ -114,7 +114,7 @@ export function randomSettings(
   }
 }
 
-/** Settings for the rules of `ReplacedDiskFence`, which need too many features at once for `randomSettings`. */
+/** Random settings that exercise `ReplacedDiskFence`. `randomSettings` rarely enables all the necessary features together. */
 export function randomReplacedDiskSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): ScheduleSettings {
   const more = (['reset', 'crash', 'pause', 'delay', 'slow-disk', 'copied-disk'] as const).filter(() => random.isLikely(0.3))
   const faults: FaultName[] = ['lost-disk', 'stale-vote', ...more]

@@ -27,7 +27,7 @@ export interface DiskReplacementTrackerDeps {
   /** The voters' names, starting with server 1. */
   readonly voters: readonly string[]
   readonly hierarchy: QuorumGroupsAndWeights | null
-  /** Voters leave and return in this run. */
+  /** Whether this run removes and re-adds voters by reconfiguration. */
   readonly areMembersChanged: boolean
   readonly diskOf: (server: string) => MemoryDisk
   readonly history: ReplicatedHistory
@@ -35,9 +35,9 @@ export interface DiskReplacementTrackerDeps {
 
 export class DiskReplacementTracker {
   private readonly deps: DiskReplacementTrackerDeps
-  /** Servers whose disk is new to the ensemble, until they have a leader's history. */
+  /** Servers whose disk was replaced, and that have not yet received a leader's history. */
   private readonly newcomers = new Map<string, DiskOrigin>()
-  /** Servers that have not served since their disk was replaced. They may still treat it as new. */
+  /** Servers that have not served clients since their disk was replaced, and so may still treat the disk as new. */
   readonly unproven: Set<string> = new Set()
   /** The last transaction on the server's previous disk. */
   private readonly heldBefore = new Map<string, number>()
@@ -82,7 +82,7 @@ export class DiskReplacementTracker {
     this.unproven.delete(server)
   }
 
-  /** Whether this transaction was on a previous disk of the server, which may have acknowledged it then. */
+  /** Whether this transaction was on the server's previous disk, so that the server may have acknowledged it before the replacement. */
   hadBefore(server: string, zxid: number): boolean {
     return zxid <= (this.heldBefore.get(server) ?? 0)
   }
@@ -102,7 +102,8 @@ export class DiskReplacementTracker {
   isSafe(changes: readonly DiskChange[], acknowledged: readonly number[]): boolean {
     const { voters, diskOf, history } = this.deps
     const after = new Map(changes.map((change) => [change.server, change]))
-    // Even all voters together cannot elect a leader that lacks what a voter with corrupt files has lost. So the others must have served.
+    // Even a unanimous vote cannot elect a leader that lacks the transactions that a voter lost to corruption. So with corruption, a
+    // replaced disk counts as new until its server has served clients.
     const hasCorruption = voters.some((server) => (after.get(server)?.origin ?? this.originOf(server)) === 'damaged')
     const isNew = (server: string): boolean => {
       const change = after.get(server)

@@ -11,7 +11,7 @@ interface Lifetime {
   readonly connection: object
   readonly openedMs: number
   readonly timeoutMs: number
-  /** When the client sent the last request that was answered on that connection. */
+  /** When the client sent the last request that was answered on `connection`. */
   askedMs: number
 }
 
@@ -44,7 +44,8 @@ export class SessionExpiryChecker {
     const session = this.sessions.get(sessionId)
     if (session === undefined || this.nodes.expiryOf(sessionId) !== zxid) return
     const silentMs = this.world.nowMs - session.askedMs
-    // A leader does not notice that an observer behind an observer master is partitioned, so it does not extend the timeout by a third.
+    // With observer masters, require only two thirds of the timeout. The leader cannot detect that an observer behind a master is
+    // partitioned, so it does not extend the timeout by a third.
     const promisedMs = traits.hasObserverMasters ? (session.timeoutMs * 2) / 3 : session.timeoutMs
     if (silentMs * Math.max(...clockRates) >= promisedMs) return
     throw new Violation(

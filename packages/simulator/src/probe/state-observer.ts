@@ -40,8 +40,8 @@ export function listenToAudits(): () => void {
 }
 
 /**
- * Calls `onTaken` whenever a member's changed lists must be durable: when it says so, and when it begins to write its log. Calls
- * `onDropping` before it withdraws a proposal. Returns a function that undoes this.
+ * Calls `onTaken` whenever a server's changed member lists must be durable: when the server reports them as stored, and when it begins to
+ * write its log. Calls `onDropping` before a server withdraws a proposed list. Returns a function that stops listening.
  */
 export function listenToMemberLists(
   onTaken: (server: string, lists: EnsembleMembership) => void,

@@ -7,9 +7,12 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { type ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
-/** Sync counts from "Slow disks" in ensemble.md. `failover` covers two pending syncs, the failover, and a client's resumption and write. */
+/**
+ * The number of disk syncs per operation, from "Slow disks" in ensemble.md. `failover` adds up two pending syncs, the failover itself, and
+ * a client's session resumption and write.
+ */
 const SYNCS = { failover: 2 + 4 + 2, clusterId: 4, reconfiguration: 7 + 5, truncation: 24 }
-/** Storing an epoch takes this many file calls for its one sync. */
+/** The number of file system calls per disk sync when a server stores an epoch. */
 const CALLS_PER_SYNC = 8
 /** A server has resolved its peers' names this long after its start. */
 const RESOLVED_MS = 300
@@ -22,7 +25,7 @@ export class FaultConditions {
   /** Maps each member that may have exited for a storage failure to the start time of the affected process. */
   private readonly mayExit = new Map<number, number>()
   private readonly diskChanges = new Map<number, { readonly origin: DiskOrigin; readonly atMs: number }>()
-  /** When the last acknowledged write through each member was sent. */
+  /** For each member, the send time of the last client write that it acknowledged. */
   private readonly writtenMs = new Map<number, number>()
   private lists: VoterList[]
   private reconfiguredMs = 0
@@ -36,7 +39,7 @@ export class FaultConditions {
     this.lists = [{ voters: nodes.slice(0, scenario.voterCount).map(({ id }) => id) }]
   }
 
-  /** Declares that the server can surely store no more than this. Returns a function that ends the limit. */
+  /** Records that the server is only guaranteed to store its epoch, or nothing at all. Returns a function that lifts the limit. */
   limitStorage({ id: server }: ServerNode, stores: 'epoch' | 'nothing'): () => void {
     const limit = { server, stores }
     this.storageLimits.add(limit)
@@ -47,7 +50,7 @@ export class FaultConditions {
     this.diskChanges.set(id, { origin, atMs: this.network.world.nowMs })
   }
 
-  /** Records a reconfiguration request. Call the result with the id of the member that acknowledges it, or with null if it is refused. */
+  /** Records a reconfiguration request. Returns a callback that takes the acknowledging member's id, or null if the request is refused. */
   reconfiguring(voters: readonly number[]): (server: number | null) => void {
     const list = { voters }
     this.lists.push(list)
@@ -57,7 +60,7 @@ export class FaultConditions {
         this.lists = this.lists.filter((each) => each !== list)
         return
       }
-      // A member that leaves does not store the new list.
+      // Use 0 (no server) if the acknowledging member is leaving, because it does not store the new member list.
       const supersededAt = voters.includes(server) ? server : 0
       this.lists = this.lists.map((each, at) => (at < index ? { ...each, supersededAt } : each))
       this.reconfiguredMs = this.network.world.nowMs
@@ -90,7 +93,7 @@ export class FaultConditions {
   }
 
   private syncCount(): number {
-    // A running member that has dropped out of service may have proposals that the others lack.
+    // Allow for a log truncation if a running member has stopped serving, because it may have proposals that the others lack.
     const isOut = ({ id, machine }: ServerNode): boolean =>
       machine.isUp && (this.writtenMs.get(id) ?? 0) < this.servedMs - this.scenario.traits.tickMs
     return (
@@ -127,7 +130,7 @@ export class FaultConditions {
     }
   }
 
-  /** Whether a process that exited by itself still counts as running, because no injected fault excuses the exit. */
+  /** Whether the process has exited although no injected fault explains it. Such a server is still expected to serve. */
   private shouldRun({ id, exitError, isOutsider, startedMs }: ServerNode, stores: MemberConditions['stores']): boolean {
     if (exitError === null || isOutsider) return false
     return this.mayExit.get(id) !== startedMs || (stores === 'epoch' && this.scenario.settings?.restartMs !== undefined)
@@ -135,7 +138,7 @@ export class FaultConditions {
 
   private diskOf({ id, startedMs }: ServerNode): MemberConditions['disk'] {
     const { origin, atMs } = this.diskChanges.get(id) ?? { origin: 'empty', atMs: 0 }
-    // Corruption can stay unnoticed until a start needs the file.
+    // A corrupted disk needs an acknowledged write since the latest restart, because corruption can go unnoticed until startup.
     if ((this.writtenMs.get(id) ?? -1) >= Math.max(atMs, origin === 'damaged' ? startedMs : 0)) return 'own'
     return origin === 'foreign' ? 'foreign' : 'new'
   }

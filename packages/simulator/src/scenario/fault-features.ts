@@ -8,14 +8,14 @@ import { enableSlowSnapshots } from './setting-features.ts'
 
 /** Long enough for a leader to resign, enter read-only mode, and finish a slow snapshot. */
 const STRANDED_MS = 6000
-/** Longer than the five seconds in which a healthy quorum must serve. */
+/** A fault duration that exceeds the five seconds within which a healthy quorum must serve. */
 const OBSTACLE_MS = 5500
 /** The size of a connect response plus one reply without a body. */
 const FIRST_REPLY_END = 41 + 20
 
 type ServerFaultTiming = FaultTiming & { readonly server: number }
 
-/** Adds up to three faults, one after the other, so that each can aim at the preceding ones. */
+/** A feature that adds one to three faults. They are added one at a time, so that each can be timed relative to the earlier ones. */
 function fault(rate: number, make: (draft: ScenarioDraft, when: FaultTiming) => Fault | Fault[]): ScenarioFeature {
   return [rate, (d) => d.some(1, 3, () => d.add(...[make(d, d.when())].flat()))]
 }
@@ -24,7 +24,10 @@ function atServer(rate: number, make: (draft: ScenarioDraft, where: ServerFaultT
   return fault(rate, (d, when) => make(d, { ...when, server: d.server() }))
 }
 
-/** A fault that only matters in an election, usually with another fault that causes one. The highest server id wins among equal logs. */
+/**
+ * Adds a fault that only matters in an election, and usually another fault that triggers an election. Prefers the highest server id, which
+ * wins if the logs are equal.
+ */
 function electionFault(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     const [atMs, durationMs] = [d.moment(), d.pick([d.duration(), OBSTACLE_MS])]
@@ -183,7 +186,7 @@ export const LASTING_FAULT_FEATURES: ScenarioFeatures = {
     0.35,
     (d) => {
       const mayLast = ({ kind }: Fault): boolean =>
-        // With a quorum oracle, port faults must end: the affected server still votes, so the other one may not continue alone.
+        // With a quorum oracle, port faults cannot be permanent: the affected server still votes, so the other may not lead alone.
         !(kind.endsWith('-port') && d.settings.favouredServer !== undefined)
       for (const [index, one] of d.faults.entries())
         if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
@@ -213,7 +216,7 @@ function congestion(d: ScenarioDraft): void {
   d.add({ kind: 'congestion', atMs: d.moment(), durationMs, server: d.server(), growth: d.pick([0.5, 3, 4, 6]) })
 }
 
-/** One voter after the other leaves and returns. Servers often fail near both steps, and leaders between them. */
+/** Removes and re-adds voters one at a time. Often adds a server failure near each step, and a leader failure between the steps. */
 function reconfigurations(d: ScenarioDraft): void {
   d.scenario.isReconfigEnabled = true
   let atMs = d.firstMs
@@ -257,7 +260,7 @@ function stranded(d: ScenarioDraft): void {
   d.add({ kind: 'isolate', atMs: d.moment(), durationMs: STRANDED_MS, roles: ['leader'], way: 'both' })
 }
 
-/** Changes a disk: at a random time, on a newly elected leader, or together with the failures that `addDiskFaultWithPeerFailures` adds. */
+/** Adds a disk fault: at a random time, on a newly elected leader, or with peer failures (see `addDiskFaultWithPeerFailures`). */
 function diskChange(rate: number, make: (draft: ScenarioDraft, where: ServerFaultTiming) => Fault): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     const atMs = d.pick([d.moment(), d.endMs]) + 500 + d.below(d.pick([100, 1000]))
@@ -293,7 +296,7 @@ function addCorruptions(d: ScenarioDraft): void {
   add(d)
 }
 
-/** A running server notices corruption within a second, but often cannot begin its repair yet. */
+/** Corrupts a running server's logs, which it notices within a second, and makes its disk briefly unwritable to delay the repair. */
 function lateRepair(d: ScenarioDraft): void {
   const where = { atMs: d.moment() + 500, server: d.server() }
   const harms: FileCorruption[] = [{ ...corruption(d), files: 'logs', way: d.pick(['deleted', d.pick(CORRUPTION_KINDS)]) }]
@@ -332,7 +335,7 @@ function addDiskFaultWithPeerFailures(d: ScenarioDraft, step: Fault, server: num
   d.add(loss(d, { ...when, durationMs: 500 + d.below(1500), server: third }))
 }
 
-/** Up to `countMax` faults for each client, each just after one of its operations has begun. */
+/** Adds up to `countMax` faults per client, each just after the client has begun an operation. */
 function atClient(
   rate: number,
   make: (draft: ScenarioDraft, when: FaultTiming & { client: number }) => Fault | Fault[],
@@ -347,7 +350,7 @@ function atClient(
   return [rate, add]
 }
 
-/** Replies come later and later, and then the link fails. The delay grows in two steps, because a client leaves a silent server. */
+/** Delays a client's replies, then cuts its link. The delay grows in two steps, because a long silence makes the client disconnect. */
 function failingLink(d: ScenarioDraft, { atMs, client }: FaultTiming & { client: number }): Fault[] {
   const timeoutMs = Math.min(4000, d.traits.sessionTimeoutMs)
   const extraMs = Math.floor((0.2 + 0.55 * d.random.next()) * timeoutMs)
@@ -360,7 +363,7 @@ function failingLink(d: ScenarioDraft, { atMs, client }: FaultTiming & { client:
   ]
 }
 
-/** Failovers that no client of a running member may notice. Each begins with a healthy ensemble. */
+/** Adds failovers that must be invisible to the clients of running members. Each begins with a healthy ensemble. */
 function smoothChanges(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 500, sessionTimeoutMs: 10_000 })
   d.scenario.mustKeepConnections = true
@@ -383,7 +386,7 @@ function smoothChanges(d: ScenarioDraft): void {
 function stalls(d: ScenarioDraft): void {
   const [sessionTimeoutMs, intervalMs, count] = [2400, 2200, 7]
   Object.assign(d.traits, { tickMs: 250, sessionTimeoutMs })
-  // The ensemble serves for about a third of the time, and a resumed session may last a third longer than its timeout.
+  // Allow 4.5 timeouts for expiry: the ensemble serves about a third of the time, and a resumed session may last a third longer.
   Object.assign(d.scenario, { silenceMsMax: 4.5 * sessionTimeoutMs, calmMs: (count + 1) * intervalMs })
   for (let atMs = intervalMs; atMs <= count * intervalMs; atMs += intervalMs) {
     if (d.chance(0.3)) d.add({ kind: 'move-leader', atMs, durationMs: 0, server: 1, to: 0 })

@@ -11,7 +11,7 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 /** After this time without an answer the change is tried again. */
 const DEADLINE_MS = 3000
-/** The deadline in runs with the availability oracle. It outlasts a leader's disk test, so that the oracle learns of a refusal. */
+/** The request deadline in runs that check availability. It outlasts the leader's disk test, so that the checker sees a refusal. */
 const JUDGED_DEADLINE_MS = 8000
 const RETRY_INTERVAL_MS = 200
 
@@ -33,9 +33,9 @@ function memberLine(id: number, role: 'participant' | 'observer'): string {
 }
 
 export class ReconfigClient {
-  /** Whether every server has its original role, as far as this administrator knows. */
+  /** Whether every server has its original role, as far as this client knows. */
   isDone = true
-  /** The servers that are away or about to return. */
+  /** The servers that this client has removed or made observers, until they are voters again. */
   away: readonly number[] = []
   private readonly deps: ReconfigClientDeps
   private readonly zk: ZooKeeper
@@ -66,7 +66,7 @@ export class ReconfigClient {
     this.reconfigure(servers, becomesObserver ? 'observer' : null).catch((error: unknown) => this.failed(error))
   }
 
-  /** Makes the servers voters again if they were away. It tries until it succeeds. */
+  /** Undoes `sendAway` by making the servers voters again. Retries until it succeeds. */
   bringBack(servers: readonly number[]): void {
     if (this.away.join() !== servers.join()) return
     this.reconfigure(servers, 'participant').then(
@@ -81,9 +81,7 @@ export class ReconfigClient {
     )
   }
 
-  /**
-   * Returns the request that gives the servers this role, or removes them. The request names the change or all members.
-   */
+  /** Returns a reconfig request, incremental or with the full member list, that gives the servers `role`. A null role removes them. */
   private changeTo(servers: readonly number[], role: 'participant' | 'observer' | null): Change {
     const { voterCount, observerCount, traits } = this.deps.scenario
     if (!traits.areMembersListed)

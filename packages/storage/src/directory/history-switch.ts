@@ -103,7 +103,7 @@ export function switchHistory(store: HistoryStore, change: HistorySwitch): void 
   const { continuation = null } = change
   // Read the earlier segments before creating the new folder. A folder that is missing from the stored list makes that list invalid.
   const parts = runBlocking(readEarlierSegments(disk, directories))
-  // Even an empty tree links the earlier segments to the next one.
+  // Keep even an empty history if it connects the earlier history segments to the next one.
   const isLink = continuation !== null && parts.length > 0
   const isEmpty = !isLink && change.cut === undefined && isEmptyHistory(disk, change.snapshots, change.logs)
   const folder = isEmpty ? null : makeFolder(store, change)

@@ -23,7 +23,7 @@ export class EpochGapDetector {
   private readonly snapshots: readonly StoredFile[]
   private readonly loggedZxids: readonly number[]
 
-  /** `loggedZxids` are transactions that the server is known to have had. Blocks unless it is given the `snapshots`. */
+  /** `loggedZxids` are transactions that the server is known to have had. Without `snapshots`, lists the directory synchronously. */
   constructor(disk: Disk, snapshotDirectory: string, loggedZxids: readonly number[] = [], snapshots?: readonly StoredFile[]) {
     this.loggedZxids = loggedZxids
     this.disk = disk

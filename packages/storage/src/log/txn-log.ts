@@ -22,7 +22,7 @@ import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** The maximum number of concurrent syncs. */
 const SYNCS_MAX = 2
-/** After a sync that took this long with its write, no write blocks for `SLOW_PERIOD_MS`. */
+/** If a write and its sync take this long, the log avoids blocking writes for the next `SLOW_PERIOD_MS`. */
 const SLOW_MS = 100
 const SLOW_PERIOD_MS = 60_000
 
@@ -33,9 +33,9 @@ export interface TxnLogListener {
   /** Called if a new log's path is taken or its file could not be created. The log then tries once more. */
   vacatePath(path: string): void
   appended(lastZxid: number): void
-  /** Takes the place of `synced` with `forceSync=no`. */
+  /** Called instead of `synced` when `forceSync=no`. */
   written(zxid: number): void
-  /** A file has got its final name. */
+  /** Called when a log file has been renamed from its temporary name to its final one. */
   named(path: string, firstZxid: number): void
   /** The disk has confirmed all entries up to this one. Never called with `forceSync=no`. */
   synced(zxid: number): void
@@ -122,8 +122,8 @@ export class TxnLog {
   }
 
   /**
-   * Whether the caller must stop appending until a sync ends. Only a disk that lags behind the quorum's can be backlogged, so a quorum
-   * always keeps going. The limits on requests bound the entries that are not committed.
+   * Whether the caller must stop appending until a sync ends. True only if this disk lags behind the committed zxid, so backpressure never
+   * stalls a quorum. Uncommitted entries are bounded by the request limits instead.
    */
   isBacklogged(committedZxid: number): boolean {
     const bytesMax = this.options.backlogBytesMax?.() ?? Number.POSITIVE_INFINITY
@@ -135,7 +135,7 @@ export class TxnLog {
     return this.syncedBytes < this.appendedBytes ? this.syncedZxid : Number.POSITIVE_INFINITY
   }
 
-  /** How far the log that begins with `firstZxid` may be read, if it is open. A reader could see any part of a write in progress. */
+  /** The safely readable length of the log starting at `firstZxid`, if it is open. Later bytes may belong to an unfinished write. */
   readableBytes(firstZxid: number): number | undefined {
     return this.openFiles().find((file) => file.firstZxid === firstZxid)?.writtenTo
   }

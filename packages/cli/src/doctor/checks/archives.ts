@@ -27,7 +27,7 @@ export function checkArchives(info: EnsembleInfo): readonly Finding[] {
   ])
 }
 
-/** Extends a check of the members to the archives. An archive that this machine cannot reach is not reported. */
+/** Wraps a member check so that it also covers archive servers. By default it skips archives that this machine cannot reach. */
 export function extendCheckToArchives(
   run: DoctorCheck['run'],
   isIncluded: (archive: MemberInfo) => boolean = isReached,
@@ -39,7 +39,7 @@ function isReached({ diagnosis, client }: MemberInfo): boolean {
   return diagnosis !== null || client.kind === 'not serving'
 }
 
-/** Whether the archive follows the leader. One that refuses the leader deliberately keeps another ensemble's member list. */
+/** Whether the archive follows the leader. An archive that rejects the leader keeps another ensemble's member list on purpose. */
 export function isArchiveFollowing({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.phase === 'broadcast'
 }

@@ -24,8 +24,8 @@ export async function watchAndRun(call: CommandInvocation, context: SessionComma
   const stopped = new AbortController()
   let child: ChildProcess | null = null
   let [runCount, exitCode] = [0, 0]
-  // The command must not outlive this process, or it could run concurrently with that of the next `watch`. It has no process group of its
-  // own, because it would lose the terminal, at which sudo or ssh may ask for a password.
+  // Track the command's descendants: if the command outlived this process, it could overlap with the command of the next `watch`. A
+  // separate process group would detach it from the terminal, where sudo or ssh may ask for a password.
   let descendants: number[] = []
   const stop = (signal: NodeJS.Signals): void => {
     // Forward all signals but SIGINT to the descendants. They get Ctrl-C from the terminal, and background jobs ignore it.

@@ -41,7 +41,7 @@ class TreeSource implements RecipeNodeSource {
   isTooLarge = false
   private readonly top: string
   private readonly deps: TreeSearchDeps
-  /** The nodes that have been read. */
+  /** The paths read so far, whose ACLs `checkAgain` rechecks. */
   private readonly revealed = new Set<string>()
   private listedCount = 0
 

@@ -45,7 +45,7 @@ export interface ConnectionService {
   recordThreadReads(connection: ClientConnection, reads: ServedReads): void
   /** The client has closed its sending side, and may still wait for replies. */
   inputEnded(connection: ClientConnection): void
-  /** The connection's buffered requests may be able to continue. */
+  /** Resumes handling the connection's buffered requests if they no longer have to wait. */
   continueInput(connection: ClientConnection): void
   /** A write of this connection has been applied, and its reply is in `replies()`. */
   writeAnswered(connection: ClientConnection): void
@@ -157,7 +157,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   get isWaitingForServer(): boolean {
     const { pause } = this
     if (!this.isOpen || this.hasClientLeft) return false
-    // A client with unread replies must show by its pings that it is alive, unless the server would not read them.
+    // A client with unread replies must keep pinging, so it counts as waiting only if the server has stopped reading its input.
     if (pause.has(PauseReason.REPLIES_UNREAD)) return pause.blocksInput
     return this.state === ConnectionState.CONNECTING || this.queue.size > 0 || pause.isPaused || pause.isQueued || this.isBlocked
   }
@@ -258,7 +258,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     if (gathered !== null) return gathered
     const { sharedEvents } = this
     this.sharedEvents = null
-    // Register before taking a buffer. `add` may flush the flusher's list, which may still contain this connection.
+    // Register with the flusher before taking a buffer, because `add` may flush earlier registrations, including this connection's.
     this.service.flusher.add(this)
     const out = this.output.begin()
     if (sharedEvents !== null) out.writeBytes(sharedEvents)

@@ -9,7 +9,7 @@ import type { TlsOptions } from '../../runtime/tls.ts'
 export const ToThreadRecordKind = {
   /** Bytes for the client. Events are complete, but a reply may be split anywhere after its header. */
   OUTPUT: 1,
-  /** The thread answers `TAKEN` when the socket has accepted all output. */
+  /** Asks the I/O thread to reply `TAKEN` once the socket has accepted all output. */
   CONFIRM: 2,
   /** The thread may answer reads of this connection. */
   SERVE_READS: 3,
@@ -27,7 +27,7 @@ export const ToThreadRecordKind = {
   HOLD_READS: 11,
   /** The end of the session's lease on the threads' clock. Payload: double. */
   LEASE: 12,
-  /** Acknowledges a `HOLDS` that reported growth, after the memory guard has checked it. */
+  /** Acknowledges a `HOLDS` record that reported increased memory use, after the memory guard has checked the increase. */
   ACCOUNTED: 13,
   /** The main thread has read another `INPUT_ACK_INTERVAL_BYTES` of the connection's input. */
   INPUT_READ: 14,
@@ -58,9 +58,9 @@ export const ToMainRecordKind = {
   REQUEST_HANDSHAKE: 10,
   /** The memory that the thread holds for the connection has changed. Payload: bytes, as a double. */
   HOLDS: 11,
-  /** A sample for `top`. The number of reads that it stands for replaces the connection id. Payload: the path. */
+  /** A sampled read for `top`. The connection id field holds the number of reads that the sample represents. Payload: the path. */
   SAMPLE: 12,
-  /** Acknowledges a message `report` or `sampling`. All earlier reads and samples have been reported. */
+  /** Acknowledges a `report` or `sampling` message. All earlier reads and samples have been reported. */
   REPORTED: 13,
 } as const
 

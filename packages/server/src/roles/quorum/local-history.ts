@@ -21,7 +21,7 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import type { DiskRecordWriter } from '../../persistence/disk-record-writer.ts'
 import { type QuorumLink } from './link/quorum-link.ts'
 
-/** The most marks of recent transactions to send: the last one, and earlier ones at growing distances. */
+/** The maximum number of recent transaction fingerprints (marks) to send: the last one, and earlier ones at growing distances. */
 const MARKS_MAX = 16
 /**
  * Marks are also sent for the first transaction of up to this many log files. The marks from memory may not be enough, because
@@ -52,7 +52,7 @@ export class LocalHistory {
   /** The cluster ID; 0 if the ensemble has none. */
   id: number
   private readonly deps: LocalHistoryDeps
-  /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
+  /** Where the last log scan hit `SCANNED_BYTES_MAX`. Cached so that lookups of a learner's nearby zxids do not each repeat the scan. */
   private scanLimit: { readonly path: string; readonly zxid: number } | null = null
   /** The results of `lookUpMarks`, while its callback runs. */
   private lookedUp: ReadonlyMap<number, FingerprintLookupResult> | null = null
@@ -111,8 +111,8 @@ export class LocalHistory {
   }
 
   /**
-   * Whether the last transactions of both servers are of one epoch, and less than the window apart. The server that is ahead then has the
-   * other's last zxid, which decides the comparison.
+   * Whether another server's last `zxid` is in the epoch of ours, and closer to ours than the size of the in-memory transaction window. The
+   * server that is ahead then has the other's last transaction, which suffices to compare their histories.
    */
   private isCloseTo(zxid: number): boolean {
     const { window } = this.deps

@@ -27,7 +27,7 @@ export class KerberosAcceptor {
     this.key = key
   }
 
-  /** `authorize` may refuse a proven principal, by rejecting with a `SaslError`. */
+  /** Starts a login exchange. `authorize` may refuse an authenticated principal by rejecting with a `SaslError`. */
   begin(isOpen: () => boolean, authorize?: (principal: string) => Promise<void>): SaslServerExchange {
     const exchange = this.library.accept(this.key)
     const accepting = {

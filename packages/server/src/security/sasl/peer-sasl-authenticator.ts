@@ -100,7 +100,7 @@ export class PeerSaslAuthenticator implements PeerAuthentication {
     }
     const refuse = (reason: string): void => {
       packets.send(QuorumAuthStatus.error, NO_BYTES)
-      // Log the cause even if SASL is optional, because the refused server gives up without learning it.
+      // Log the cause even if SASL is optional, because the refused server gives up and is never told the cause.
       if (!settings.serverRequires && !this.failure(reason).isRepeat)
         logger.warn(`The SASL login of the server at ${connection.remoteAddress} failed: ${reason}`)
       fail(reason, false)

@@ -139,7 +139,7 @@ function lastKnownDisks({ dataDir, dataLogDir }: ServerConfig, { readings }: Ser
   }))
 }
 
-/** Fills in one field at a time, so that a missed deadline costs only the remaining ones. */
+/** Fills in `files` one field at a time, so that a timeout still leaves the fields read so far. */
 function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: Record<string, JsonValue>): DiskJob {
   files['security'] = yield* securityChecklist(config, view)
   const disks: JsonValue[] = []

@@ -172,7 +172,7 @@ export class LearnerConnections implements QuorumLinkHandler {
       return
     }
     const { type, zxid, dataStart, dataLength } = packet
-    // An unsolicited session report is a PING with round 0.
+    // A PING's zxid field holds the round that it answers. Round 0 marks an unsolicited session report.
     if (type === QuorumPacketType.revalidate || (type === QuorumPacketType.ping && zxid === 0 && this.leader.round !== 0))
       linkState.hasAsked = true
     else linkState.hasAnswered = true
@@ -202,7 +202,7 @@ export class LearnerConnections implements QuorumLinkHandler {
       return
     }
     this.deliverAck(link, linkState)
-    // The answer to a probe is also a session report, so processing continues after this call.
+    // Do not return after this call: the reply to a size limit probe is also a session report, which must still be processed.
     linkState.limitProbe?.take(packet, view)
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {

@@ -40,9 +40,9 @@ import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
 const REPLY_POLL_MS = 20
-/** The interval at which the leader checks whether the writes before the held ones are applied. */
+/** While new writes are paused, how often the leader checks whether the earlier writes have been applied. */
 const HOLD_WAIT_MS = 5
-/** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
+/** How long a restore waits for the ensemble to have a leader, as a multiple of `initLimit`. */
 const TIMEOUT_INIT_LIMITS = 3
 const TIMEOUT_MS_MIN = 30_000
 
@@ -174,7 +174,7 @@ export class EnsembleRestore implements RestoreTarget {
     })
   }
 
-  /** Ends the sessions and writes the snapshot. A restart then finds both or neither. */
+  /** Closes sessions in the restored database and then writes its snapshot, so that a restart finds both changes or neither. */
   private *write(pendingRestore: PendingRestore, closePolicy: SessionClosePolicy): TaskSteps {
     const { runtime, replica, initLimitMs } = this.member
     const { database, role } = pendingRestore
@@ -205,7 +205,7 @@ export class EnsembleRestore implements RestoreTarget {
 
   /** Replaces the data once a quorum has recently answered the leader. Without a quorum, no ensemble would serve the new data. */
   private install(pendingRestore: PendingRestore): void {
-    // The role has ended, and the snapshot is deleted.
+    // The restore was cancelled because the leader role ended, and its snapshot is already deleted.
     if (this.pendingRestore !== pendingRestore) return
     if (!pendingRestore.role.isAnswered) {
       this.member.runtime.timers.after(REPLY_POLL_MS, () => this.install(pendingRestore))
