@@ -5,13 +5,13 @@ import type { OperationOptions } from './options.ts'
 import type { Stat } from './stat.ts'
 import type { WatchFn } from './watch/watch-event.ts'
 
-/** Null if the node is missing. A node that the client may not read is `own` if it is an ephemeral node of this session. */
+/** A node's Stat, or null if it is missing. Without read permission: `own` for this session's ephemeral node, else `unreadable`. */
 export type FoundNode = Stat | null | 'own' | 'unreadable'
 
 /** Checks a node each time that a write is about to be sent: see `WriteGuards`. */
 export interface WriteGuard {
   readonly path: string
-  /** Whether the write needs no check as long as the current connection lasts. */
+  /** Whether the write may skip the node check while the current connection stays open. */
   readonly isTrusted: boolean
   /** Returns the error that fails the write, or null to send it. Must not throw. */
   refusal(found: FoundNode): ZooKeeperError | null
@@ -22,11 +22,11 @@ export interface RecipeHooks {
   readonly name: string
   /** `ClientOptions.recipeTimeoutMs`, or null. */
   readonly recipeTimeoutMs: number | null
-  /** Runs `call` before the session's next request or `close`, or when a suspension ends. Returns a function that withdraws it. */
+  /** Runs `call` before the session's next request or `close`, or when it is no longer suspended. Returns a cancel function. */
   defer(call: () => void): () => void
   /** Returns the options that put a call's writes under a guard. */
   guard(guard: WriteGuard): OperationOptions
-  /** The node's Stat if the client's newest request has read it, or else null. */
+  /** Returns the node's Stat if the client's most recent request was a read of that node, or else null. */
   justRead(path: string): Stat | null
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
   forgetWatch(path: string, watch: WatchFn): void

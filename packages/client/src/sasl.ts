@@ -32,8 +32,8 @@ export interface SaslServer {
 /** An asynchronous login on one connection. The client waits for each token for at most a quarter of the session timeout. */
 export interface SaslExchange {
   /**
-   * The age of a cached credential, such as a ticket, that the mechanism replaces after a failure. If it is older than the client's
-   * first attempt to log in, it may be outdated, so a failure is not final.
+   * The age of a cached credential, such as a ticket, that the mechanism replaces after a failure. A credential from before the client's
+   * first login attempt may be outdated, so the client retries if the login fails.
    */
   readonly credentialAgeMs?: number | null
   /** Resolves with the first token, or null if the server sends the first one. */

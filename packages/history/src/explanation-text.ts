@@ -94,7 +94,7 @@ function existence({ created, changed }: NodeOrigin, name: string): string {
 function restoreText(replaced: ReplacedHistory): string {
   const { replacedMs, hadNode } = replaced
   const before = `What was before: ${placeText(replaced)}`
-  // A follower may have been down during the restore, and may have missed changes before it.
+  // Describe only this server's last tree: a follower may have been down during the restore, and may have missed earlier changes.
   if (isFromLeader(replaced))
     return `It ${hadNode ? 'existed' : 'did not exist'} in this server's last tree before a restored backup replaced all data. The server got those at ${timeText(replacedMs)}. ${before}`
   return `It ${hadNode ? 'existed until' : 'did not exist either before'} a restored backup replaced all data at ${timeText(replacedMs)}. ${before}`
@@ -203,7 +203,7 @@ function silence(explanation: NodeStory): string {
   }
   const heard = `: the last that ${serverName(server)} heard of it was at ${timeText(heardMs)}.`
   if (endedBy === 'client') return `${heard}\nThen its connection ended${afterwards(explanation, server)}`
-  // The server closes the connection when the session ends, so only an earlier close can be a cause.
+  // The server closes the connection when the session ends, so only an earlier close can have caused the expiry.
   const isCut = endedMs !== null && session !== null && session.endedMs !== null && endedMs < session.endedMs - CLOCKS_DIFFER_MS
   if (isCut)
     return `${heard}\nThen ${serverName(server)} ended its connection, at ${timeText(endedMs)}${afterwards(explanation, server)}`
@@ -214,7 +214,7 @@ function silence(explanation: NodeStory): string {
   return `${heard}\nNo more data arrived on its connection: the client hung or was paused, or the network lost what it sent.`
 }
 
-/** Says whether the client reconnected. Only the journal of a standalone server that ran until the session's end can rule it out. */
+/** Says whether the client reconnected. Ruling that out needs the journal of a standalone server that ran until the session ended. */
 function afterwards({ isExpiryNoted, areTroublesHidden, troubles, journals = [] }: NodeStory, server: number | null): string {
   const hasRun = areTroublesHidden !== true && !troubles.some(({ type }) => type === 'stopped' || type === 'killed')
   if (server === 0 && isExpiryNoted === true && hasRun) return ', and it did not come back.'

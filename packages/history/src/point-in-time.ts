@@ -19,8 +19,8 @@ export interface ResolvedMoment {
    */
   readonly missing: 'start' | 'gap' | 'end' | null
   /**
-   * Set only with `end`: the last zxid known to be committed. The answer depends on later ones, which may be uncommitted
-   * proposals.
+   * The last zxid known to be committed. Set only if `missing` is `end` and the answer depends on later transactions, which may be
+   * uncommitted proposals.
    */
   readonly committedZxid?: number
 }

@@ -79,8 +79,8 @@ export function incidentsFromJournal(entries: readonly ServerEntry[]): ServerTro
 const MARGIN_MS = 1000
 
 /**
- * Whether another server ran during the incident, given a transaction at `loggedMs` that no journal accounts for. A standalone
- * server logs nothing while it is down. A member's logs prove nothing, because it catches up later.
+ * Whether another server used the data directory during the incident. `loggedMs` is the time of a transaction that no journal accounts for.
+ * That is evidence only for a standalone server, which logs nothing while it is down; an ensemble member catches up later.
  */
 export function isTakenOver(incident: ServerTrouble, loggedMs: number | null): boolean {
   const { type, server, fromMs, toMs } = incident

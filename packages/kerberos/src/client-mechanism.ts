@@ -43,7 +43,7 @@ const OPTION_TYPES: Readonly<Record<keyof KerberosLoginOptions, 'string' | 'bool
   canonicalizeHostName: 'boolean',
 }
 
-/** How long the result of a reverse lookup is used. A lookup that is too slow for one login then serves the next one. */
+/** How long a reverse DNS lookup is cached. If it finishes too late for one login, the next login can use its result. */
 const NAME_LIFE_MS = 60_000
 
 /** One helper process for each `krb5.conf`, however many mechanisms a program creates. */

@@ -8,7 +8,7 @@ import type { ServerStorage } from './storage.ts'
 import { TestNetwork } from './test-network.ts'
 
 export interface PausableEnvironmentDeps {
-  /** The server's name among the members. */
+  /** The server's host name in the member list. */
   readonly host: string
   readonly clientPort: ClientPort
   readonly members: MemberNetwork

@@ -25,7 +25,7 @@ export class TestNetwork implements Network {
   readonly #clientPort: ClientPort
   readonly #members: MemberNetwork
 
-  /** `host` is the server's name among the members. */
+  /** `host` is the server's host name in the member list. */
   constructor(life: ServerLifecycle, host: string, clientPort: ClientPort, members: MemberNetwork) {
     this.#life = life
     this.#host = host
@@ -85,7 +85,7 @@ export class TestNetwork implements Network {
     }
   }
 
-  /** A real port, for an address that a reconfiguration has given the server. */
+  /** Listens on a real port, for an address that a reconfiguration has assigned to the server. */
   #listenElsewhere(options: ListenOptions, accept: Accept, ready: Ready): Listener {
     const life = this.#life
     const listener = this.#clientPort.network.listen(

@@ -33,7 +33,7 @@ export async function measureQuorumFsyncBaseline(
 const BLOCK = Buffer.alloc(BASELINE_WRITE_BYTES, 7)
 
 class FloorLog {
-  /** Resolves when the log has synced everything so far. A log that lags behind does one write after the other. */
+  /** Resolves when all earlier writes to this log are synced. On a lagging log, writes queue up and run one at a time. */
   idle: Promise<void> = Promise.resolve()
   private readonly path: string
   private readonly file: number

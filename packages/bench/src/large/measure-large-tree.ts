@@ -11,7 +11,7 @@ import { runWorkload } from './seed-data.ts'
 /** Measured values, keyed by the name of their table row. */
 export type NamedMetrics = Record<string, number>
 
-/** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
+/** 5,000 reads and 500 writes a second. `--window` is large enough that a stalled member's requests are not sent to other members. */
 const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
 const CATCH_UP_S = 15
 const SNAPSHOT_TIMEOUT_MS = 120_000

@@ -65,7 +65,7 @@ export interface SessionResumeState {
   readonly lastZxid: number
 }
 
-/** A connect request for a new session, or with a ticket for an existing one. */
+/** A connect request that creates a session, or resumes the one in `ticket`. */
 export function connectFrame(timeoutMs: number, ticket: SessionResumeState | null = null): Buffer {
   const frame = Buffer.alloc(LENGTH_BYTES + 4 + 8 + 4 + 8 + 4 + PASSWORD_BYTES + 1)
   frame.writeInt32BE(frame.length - LENGTH_BYTES, 0)

@@ -58,7 +58,7 @@ export function hasConfluentMemberList(variables: ContainerVariables): boolean {
 /** Whether KAFKA_OPTS is the only Confluent variable and names a missing JAAS file, and so is meant for another container. */
 export function isKafkaOptsForOtherContainer(variables: ContainerVariables): boolean {
   const flags = variables.peek('KAFKA_OPTS') ?? ''
-  // Flags that make ZooKeeper require authentication show that KAFKA_OPTS is meant for this server.
+  // If the flags make ZooKeeper require authentication, KAFKA_OPTS is meant for this server.
   if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false
   const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(flags)?.[1]
   return path !== undefined && variables.names(confluentImageStyle.signs).length === 1 && variables.isMissingFile(path)

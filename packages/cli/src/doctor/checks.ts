@@ -93,12 +93,12 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     covers: reports('disk_repairs'),
     run: extendCheckToArchives(checkCorruptionRepairs),
   },
-  // This check skips archives: they restore from their quarantined folders, so it must not advise removing those.
+  // Skip archive members: they need their quarantined folders for restores, so the check must not advise removing the folders.
   { name: 'history set aside', needsDiagnosis: true, covers: isQuarantineRead, run: checkQuarantine },
   { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: extendCheckToArchives(checkAdminPorts) },
 ]
 
-/** The names of the members about which the check can say nothing. */
+/** The names of the members that did not report the data that the check needs. */
 export function uncheckedMembers({ needsDiagnosis, covers }: DoctorCheck, info: EnsembleInfo): string[] {
   return info.members
     .filter((member) => (needsDiagnosis && member.diagnosis === null) || covers?.(member, info) === false)
@@ -113,7 +113,7 @@ function isQuarantineRead({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.is_set_aside_read ?? diagnosis?.security !== undefined
 }
 
-/** False if the server may have peers that were not found. */
+/** Whether the member list is known. If it is not, the server may have peers that were not queried. */
 function isListKnown({ diagnosis, client }: MemberInfo, { membership }: EnsembleInfo): boolean {
   return membership !== null || diagnosis !== null || (client.kind === 'report' && client.report.mode === 'standalone')
 }

@@ -81,7 +81,7 @@ async function print(
     else if (item.item === 'unknown-acls') output.write(isJson ? unknownAclsJson(item.zxid) : unknownAclsText(item.zxid))
     else if (item.item === 'reach') {
       const isEmpty = changeCount === 0 && !isIncomplete && !mayHide
-      // With a time limit, an empty list does not mean that the node is unchanged in the rest of the logs.
+      // With `since` or `until`, an empty result does not prove that the node is unchanged in the rest of the logs.
       const isLimited = since !== null || until !== null
       if (!isJson && isEmpty && isLimited) output.write('The logs have no change within these limits.\n')
       output.write(isJson ? logCoverageJson(item) : logCoverageText(item, isEmpty && !isLimited))

@@ -67,7 +67,7 @@ export function planMember(options: NewMemberOptions, membership: Membership, so
     throw new CommandError(`${host} and ${hostOf(apart)} could not reach each other. Use loopback for all members or for none`)
   const sharesHost = others.some((each) => normalizeLocalhost(hostOf(each)) === normalizeLocalhost(host))
 
-  // Prefer the member that owns the source zoo.cfg as the template, because the ports in that file are that member's.
+  // Choose an existing member as the template. Prefer the one whose zoo.cfg is being copied, because that file has its ports.
   const model = [membership.members.get(serverIdOf(source)), ...others, old].find(
     (each) => each !== undefined && !isArchive(each),
   )
@@ -142,8 +142,8 @@ export function serverLineOf(member: Member): string {
 }
 
 /**
- * Writes the new member's folder, or keeps one from an earlier run. Throws a `CommandError` if that folder is out of date, unless it
- * only lacks `flagKeys` unrelated to access control, because release 0.6.0 did not read `java.env`. Returns those missing keys.
+ * Writes the new member's folder, or reuses one from an earlier run. Throws a `CommandError` if the existing folder's settings differ. It
+ * may lack `flagKeys` unrelated to access control, because release 0.6.0 did not read `java.env`. Returns those missing keys.
  */
 export function writeMemberFolder(
   { id, config, settings, member, next }: JoiningMember,
@@ -161,7 +161,7 @@ export function writeMemberFolder(
     const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
     throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
   }
-  // The folder is created atomically, because a truncated zoo.cfg could lack the logins.
+  // Create the folder atomically, because a truncated zoo.cfg could lack the authentication settings.
   const staged = `${folder}.incomplete`
   const lines = [...[...settings].map(([key, value]) => formatProperty(key, value)), ...membershipLines(next)]
   if (member.role === 'observer') lines.push('peerType=observer')
@@ -169,7 +169,7 @@ export function writeMemberFolder(
     [join(staged, 'zoo.cfg'), `${lines.join('\n')}\n`],
     [join(staged, 'data', 'myid'), `${id}\n`],
   ])
-  // Add the awaiting-leader marker, so that the server never starts with an empty tree, even if it meets only other new members.
+  // Mark the disk as waiting for a leader, so that the server never serves an empty tree, even if it reaches only other new members.
   const disk = new MemoryDisk()
   disk.makeDirectory('/version-2')
   beginAwaitingLeader(disk, { ...locateDirectories('/data', '/data'), snapshotDirectory: '/version-2' })

@@ -76,13 +76,13 @@ export class PodReconciler {
     for (;;) {
       const isDone = await this.attempt('The membership could not be changed yet', () => this.step(password))
       if (isDone === true) return
-      // Two terminating pods may each see the other's `go` and return to `wait`. The jitter keeps them from retrying at the same
-      // time.
+      // Two terminating pods may each see the other's shutdown intent `go`, and both fall back to `wait`. The jitter keeps them from
+      // retrying at the same time.
       await this.pause({ stay: IDLE_PAUSE_MS, wait: PAUSE_MS * (0.5 + Math.random()), go: GO_PAUSE_MS }[this.intent])
     }
   }
 
-  /** Deletes the pods that block an upgrade. Never settles. */
+  /** Deletes the pods that block an upgrade, in an endless loop. */
   async monitorPods(): Promise<void> {
     const { pod } = this
     let isSignalChecked = false
@@ -129,7 +129,7 @@ export class PodReconciler {
         `the name of this pod, ${podHostName(pod, pod.id)}, is unknown to DNS. If this persists, correct the value clusterDomain`,
       )
     const view = await this.observe(true)
-    // If there is a leader, the volumes do not matter, so a pod can join even while the API server is down.
+    // List the volumes only if no pod is serving. With a leader they do not matter, so a pod can join while the API server is down.
     const volumeIds = view.reports.some(({ isServing }) => isServing) ? [] : await readServerIdsWithVolumes(pod)
     const unasked = volumeIds.filter((id) => !view.reports.some((report) => report.id === id))
     const reports = [...view.reports, ...(await fetchPodReports(pod, unasked))]
@@ -148,7 +148,7 @@ export class PodReconciler {
 
   /** Returns true if the server may stop. */
   private async step(password: string): Promise<boolean> {
-    // A signal that arrives during this round takes effect in the next one.
+    // Read the intent once, so that a termination signal during this step takes effect only in the next step.
     const { intent } = this
     const view = await this.observe(intent !== 'stay')
     if (intent !== 'stay') {

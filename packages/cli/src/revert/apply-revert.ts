@@ -31,7 +31,7 @@ export async function checkRevertSteps(
     const acl = now.get(step.type === 'create' || step.type === 'delete' ? parentPath(step.path) : step.path)?.acl
     const isOpen = acl?.some(({ scheme, perms }) => scheme === 'world' && (perms & needed) !== 0) ?? true
     if (!isOpen) trials.set(`${step.type} ${acl?.map(formatAcl).join()}`, step)
-    // Servers refuse TTL nodes unless they are enabled. Try one at the first step's path, whose parent exists.
+    // Servers may have TTL nodes disabled. Dry-run a TTL create at the first step's path, because its parent exists.
     if (step.type === 'create' && step.past.kind === 'ttl') trials.set('ttl', { ...step, path: steps[0]?.path ?? step.path })
   }
   await forEachConcurrently(trials.values(), async (step) => {
@@ -61,7 +61,7 @@ export function applyRevert(
   context: SubtreeChangeContext,
   raises: ReadonlyMap<string, CounterRaise> = new Map(),
 ): Promise<PlanOutcome> {
-  // The present readers of these nodes must not see their past data, so their ACLs change together with the data.
+  // These nodes have gained readers that must not see the old data, so their ACL and data are reverted atomically.
   const exposed = new Set(
     plan.steps.flatMap((step) => (step.type === 'set' && hasNewReaders(step.past.acl, step.now.acl) ? [step.path] : [])),
   )

@@ -110,7 +110,7 @@ export async function runOneShotCommand(name: Name, args: readonly string[], env
 async function callOf(command: SessionCommand, args: readonly string[], environment: Environment): Promise<CommandInvocation> {
   const parsed = parse(command, args)
   const [words, options] = [[...parsed.words], new Map(parsed.options)]
-  // The command of `watch` is all that follows the path and `--`.
+  // In `watch PATH -- PROGRAM...`, all arguments after `--` form the program to run.
   const program = command.name === 'watch' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
   const count = program.length === words.length - 1 && program[0] !== '' ? 1 : words.length
   if (count < words.length) for (const word of program) refuseInvalidUtf8(word, 'The command')
@@ -160,7 +160,7 @@ function parse(command: SessionCommand, args: readonly string[]): ReturnType<typ
 }
 
 async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
-  // Invalid settings have their own exit codes, so they are reported first.
+  // Resolve the settings outside the `try`, because invalid settings have their own exit codes.
   const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
   try {
     await refuseUnreachable(servers)

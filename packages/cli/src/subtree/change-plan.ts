@@ -9,8 +9,8 @@ import type { CounterRaise } from './sequence-counters.ts'
 export type CreateModeOptions = { readonly mode: 'container' | 'persistent' } | { readonly mode: 'ttl'; readonly ttlMs: number }
 
 /**
- * A step with `seen` applies only to the node as the command has read it. A step without it applies to any node at its path. A null
- * ACL leaves the ACL to the servers, or as it is. The ACL of a `set` belongs to its data: nobody else sees that data at any time.
+ * A step with `seen` applies only if the node still matches that Stat; without `seen` it applies to any node at the path. A null ACL lets
+ * the servers choose (`create`) or keeps the current one (`set`). The ACL of a `set` protects the new data from the start.
  */
 export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
   | {
@@ -21,7 +21,7 @@ export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
     }
   | { readonly type: 'set'; readonly data: Uint8Array | null; readonly acl: readonly Acl[] | null; readonly oldLength: number }
   | { readonly type: 'set-acl'; readonly acl: readonly Acl[]; readonly version?: number }
-  /** With `cversion`, the node must have that cversion once its planned children are gone. */
+  /** With `cversion`, the node is deleted only if it has that cversion after the planned deletions of its children. */
   | { readonly type: 'delete'; readonly cversion?: number }
 )
 
@@ -31,9 +31,9 @@ export interface ChangePlan {
   readonly raises?: ReadonlyMap<string, CounterRaise>
   /** The most steps in one transaction. */
   readonly batchSize?: number
-  /** A node that another client has changed is skipped with the steps that depend on it, instead of ending the command. */
+  /** If another client has changed a node, skip that node and the steps that depend on it, instead of failing the command. */
   readonly skipsChanged?: boolean
-  /** If given, the other transactions still run after a refused one, and the command ends with this error. */
+  /** If set, a rejected transaction does not stop the remaining ones, and the command fails with this error at the end. */
   readonly refusal?: ShellError
   /** If a deletion fails with NO_AUTH, add a temporary ACL entry for this session to the parent nodes in the plan. */
   readonly mayOpenParents?: boolean
@@ -43,7 +43,7 @@ export interface ChangePlan {
   readonly nextStep?: string
 }
 
-/** The smallest part of a transaction: a step, or the creation and deletion of a child that raise a counter. */
+/** The smallest unit of a transaction: a plan step, or creating and deleting a child to raise its parent's sequence counter. */
 export type BatchItem =
   | Exclude<PlanStep, { readonly type: 'set-acl' }>
   | { readonly type: 'raise'; readonly path: string; readonly to: number; readonly seen?: never }
@@ -53,8 +53,9 @@ export const BATCH_SIZE = 1000
 export const BATCH_BYTES_MAX = 400_000
 
 /**
- * Puts the sequence counter raises among the steps, as early as possible, so that an interrupted command leaves no node that issues the
- * name of a child again. But servers delete an empty container once its counter is above 0, so a node that may be one gets a child first.
+ * Yields the plan's steps and sequence counter increases. Counters are raised as early as possible, so that no sequential name is reused
+ * after an interrupted command. A node that may be a container gets a child first, because servers delete an empty container once its
+ * counter is above 0.
  */
 export function* batchItemsOf({ steps, raises = new Map() }: ChangePlan): Generator<BatchItem> {
   const parents = new Set(steps.flatMap(({ type, path }) => (type === 'create' ? [parentPath(path)] : [])))

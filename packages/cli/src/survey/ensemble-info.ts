@@ -25,16 +25,16 @@ export interface MemberInfo {
   readonly address: string
   /** The addresses at which the member was queried. The admin URL is only a guess unless there is a diagnosis. */
   readonly endpoint: Endpoint
-  /** The user named this server. Otherwise its address comes from the membership. */
+  /** Whether the user gave this server's address. Otherwise the address comes from the member list. */
   readonly isNamed: boolean
-  /** The user named the admin port, or it has proved to belong to the server at the client port. */
+  /** Whether the admin port was given by the user, or was verified to belong to the same server as the client port. */
   readonly isAdminVerified: boolean
   readonly client: ClientPortStatus
   /** Null for Apache's servers and older releases, and if the admin port does not answer. */
   readonly diagnosis: ServerDiagnosis | null
   /** Why there is no diagnosis. */
   readonly adminProblem: string | null
-  /** How far the member's clock is ahead of the local one, at least. The round-trip time is subtracted. */
+  /** A lower bound for how far the member's clock is ahead of the local clock: the round-trip time is already subtracted. */
   readonly clockAheadMs: number | null
   /** Election ports that this machine cannot reach. They are probed only for members that are not serving. */
   readonly closedPorts: readonly UnreachableElectionPort[]
@@ -130,7 +130,7 @@ export interface ServerDiagnosis {
 interface HistoryReport {
   /** The oldest restorable moment; null if there is only the latest state. */
   readonly oldest_time?: number | null
-  /** Set if an archive has lost its oldest history: the time at which that history should begin. */
+  /** The time back to which an archive's history should reach. Set only if the archive has lost its oldest history. */
   readonly lost_from_time?: number | null
   readonly gaps: readonly {
     readonly after_zxid: number
@@ -168,7 +168,7 @@ export function hasUnknownAddress({ endpoint, diagnosis, adminProblem }: MemberI
   return endpoint.client === null && diagnosis === null && adminProblem === null
 }
 
-/** A named server that the membership lacks, for example because it was removed. */
+/** Whether a server whose address the user gave is missing from the member list, for example because it was removed. */
 export function isNonMember({ id }: MemberInfo, membership: Membership | null): boolean {
   return membership !== null && (id === null || !membership.members.has(id))
 }

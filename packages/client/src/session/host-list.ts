@@ -33,7 +33,7 @@ export class HostList {
     return Math.floor(this.#tries / this.#hosts.length)
   }
 
-  /** Whether every server has been tried equally often since the last connection. */
+  /** Whether the attempts since the last connection add up to complete passes through the server list. */
   get isRoundOver(): boolean {
     return this.#tries % this.#hosts.length === 0
   }
@@ -43,12 +43,12 @@ export class HostList {
     return hosts.length === this.size && hosts.every((host) => this.#hosts.some((known) => isSameServer(known, host)))
   }
 
-  /** Whether the list has a server besides these. */
+  /** Whether the list has a server that is not in `hosts`. */
   hasOtherThan(hosts: readonly HostPort[]): boolean {
     return this.#hosts.some((known) => !hosts.some((host) => isSameServer(known, host)))
   }
 
-  /** The number of failed rounds before the current attempt. */
+  /** The number of complete, failed passes through the server list before the current attempt. */
   get roundsBefore(): number {
     return Math.floor(Math.max(0, this.#tries - 1) / this.#hosts.length)
   }

@@ -5,7 +5,7 @@
 // session with zxid 0 and sends a sync. The sync updates a server that is merely lagging, so its reply carries the ensemble's
 // newest zxid.
 //
-// That is no proof if the reply is from an earlier epoch than the client has seen, because a local session needs no transaction. A
+// A reply from an earlier epoch than the client has seen does not prove a rollback, because a local session needs no transaction. A
 // leader reports the first zxid of its epoch at once, but its followers reach the epoch only with a transaction. And a deposed leader
 // may still answer a sync. So the probe then commits an empty transaction, after which an idle follower also accepts the client.
 
@@ -43,7 +43,7 @@ export class RollbackDetector {
   #probe: RollbackProbe | null = null
   /** Whether probes authenticate. They do so only once a server has demanded it, because a login is one more step that can fail. */
   #logsIn = false
-  /** The backoff after a failed probe login, which leaks a session. It doubles up to the session timeout. */
+  /** The delay after a probe fails to authenticate, because each failure leaks a session. It doubles up to the session timeout. */
   #pauseMs = 0
   #nextProbeMs = Number.NEGATIVE_INFINITY
 

@@ -101,7 +101,7 @@ export async function removeAllWatches(
   const isWithoutServer = (): boolean =>
     options.local === true && !isConnectedState(session.state) && !isFinalState(session.state)
   if (isWithoutServer()) return removeHere(session, path, serverPath, kind)
-  // The callbacks are removed as the reply is read, because the next reply may already set a new watch.
+  // Remove the callbacks synchronously while decoding the reply, because the very next reply may register a new watch.
   const removal: typeof removeWatches = { ...removeWatches, decode: () => void session.watches.removed(kind, serverPath) }
   try {
     await requester.repeat(true, options, (limits) => session.request(removal, path, serverPath, kind, null, limits))

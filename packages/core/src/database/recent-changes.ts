@@ -25,7 +25,7 @@ export class RecentChanges {
   readonly pageCountMax: number
   /** The pages contain the result of every tracked write after this zxid. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
-  /** If set, `record` adds the ACL of the parent of each created node, unless it is the open one. */
+  /** If not null, `record` collects here the ACL of each created node's parent, except for the open ACL. */
   parentAcls: Map<number, AclList> | null = null
   /** The pages contain every change after this zxid. Infinity while the tree may be ahead of its zxid by an unknown amount. */
   private completeAfter = 0
@@ -92,7 +92,8 @@ export class RecentChanges {
   sessionEnds(sessionId: bigint, zxid: number): void {
     const { ephemerals, belowEphemeralCount } = this.tree
     const ownedCount = ephemerals.get(sessionId)?.size ?? 0
-    // The children of ephemeral nodes, which exist only in replay over a fuzzy snapshot, are removed without a record.
+    // Mark the changes as missing if the session owns too many nodes, or if ephemeral nodes have children. Such children exist only during
+    // replay over a fuzzy snapshot, and their removal is not recorded.
     if (ownedCount > OWNED_COUNT_MAX || (ownedCount > 0 && belowEphemeralCount > 0)) this.forgetChangesUpTo(zxid)
     this.sessionStarts.delete(sessionId)
     if (this.requesters?.delete(sessionId) === true) this.requestersChanged()
@@ -108,7 +109,7 @@ export class RecentChanges {
     if (id !== OPEN_ACL_ID) this.parentAcls.set(id, acls.list(id))
   }
 
-  /** Returns false if the transaction is already marked as missing, so that recording its changes is useless. */
+  /** Whether to record this transaction's changes. False if the changes up to `zxid` are already marked as missing. */
   wants(zxid: number): boolean {
     return zxid > this.completeAfter
   }

@@ -85,8 +85,8 @@ export class WriteOutcomes {
   }
 
   /**
-   * Writes the reply to a session's query for its outcomes after `since`. A session's password follows from its id, so the
-   * caller may be unauthenticated. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
+   * Writes the reply to a session's query for its write results after `since`. A session's password can be derived from its id, so the
+   * caller may be unauthenticated. A created path is therefore included only if `mayKnowChildren` accepts the parent's ACL of that time.
    */
   buildReply(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
     const { database } = this

@@ -106,14 +106,14 @@ export class FastLeaderElection {
   /** When the server last sent its proposal, or opened links for it. `intervalMs` later it sends the proposal again. */
   private notifiedAtMs = 0
   private searchBegunMs = 0
-  /** The latest end of the phase `finalizing`; Infinity in other phases. */
+  /** The deadline of the phase `finalizing`; Infinity in other phases. */
   private finalizedByMs = Number.POSITIVE_INFINITY
   private isElectorOnly = false
   private disk: DiskVotingPolicy
   private readonly outsiders: ForeignDiskVoters
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
-  /** The last notification of a leader about itself since this server began to serve. */
+  /** The last notification in which a server announced itself as leader. Cleared when this server begins to serve. */
   private announced: ElectionNotification | null = null
   /**
    * This server was elected but failed to lead, perhaps because its quorum port is unreachable. Until another voter supports it
@@ -148,7 +148,7 @@ export class FastLeaderElection {
     return this.outcome
   }
 
-  /** Whether another server than the designated one already leads in a later epoch, as after a pause of this server. */
+  /** Whether a server other than the designated leader already leads a later epoch, for example because this server was paused. */
   get isOutcomeOvertaken(): boolean {
     const { announced, outcome } = this
     return announced !== null && announced.peerEpoch > outcome.peerEpoch && announced.leader !== outcome.leader
@@ -178,7 +178,7 @@ export class FastLeaderElection {
     return [...this.peers.selfVotes].filter(([id, vote]) => this.peers.isHeard(id) && isNewDiskVote(vote)).map(([id]) => id)
   }
 
-  /** Voters of this search whose disks were new when they last revealed them. A leader may have synchronised them since. */
+  /** Voters heard in this election that last reported a new disk. A leader may have synchronised them since. */
   get likelyNewDiskIds(): readonly number[] {
     return [...this.peers.newDisks].filter((id) => this.peers.isHeard(id))
   }
@@ -204,7 +204,7 @@ export class FastLeaderElection {
     return this.electorate.voters
   }
 
-  /** Sets other roles and configurations without a new election object. They apply to everything that arrives from now on. */
+  /** Updates the roles and configurations in place. The change applies to all notifications that arrive from now on. */
   configure(configuration: ElectionConfiguration): void {
     this.electorate = new Electorate(configuration, this.options.isMultiAddressEnabled)
   }
@@ -288,7 +288,10 @@ export class FastLeaderElection {
     this.takeInbox(nowMs)
   }
 
-  /** A reconfiguration or a leader transfer assigns a role without an election. A leader that then fails yields like a failed winner. */
+  /**
+   * Takes a role assigned by a reconfiguration or leader transfer, without an election. If this server then fails to lead, it prefers other
+   * candidates in the next election (see `isYielding`).
+   */
   assumeRole(state: PeerState): void {
     assert(this.phase === 'idle', 'a role must not be assigned during an election round')
     this.peerState = state
@@ -352,12 +355,12 @@ export class FastLeaderElection {
   }
 
   /**
-   * Whether the notification announces a new leader. Three kinds of server learn of it this way: observers, which take no part
-   * in early failover, the former leader, and voters that still wait for a different winner, or for their own followers.
+   * Whether the notification announces a new leader. Three kinds of server find out this way: observers, which take no part in early
+   * failover; the former leader; and voters that are still waiting for a different winner or for their own followers.
    */
   private isReplacing(from: number, { state, leader, peerEpoch }: ElectionNotification): boolean {
     if (state !== PeerState.leading || leader !== from || peerEpoch < this.outcome.peerEpoch) return false
-    // A winner that names this leader's own epoch was elected after it, so a quorum has left this leader.
+    // If this server leads the epoch in the winner's vote, the winner was elected later, so a quorum has abandoned this server.
     if (peerEpoch === this.outcome.peerEpoch) return this.servingEpoch !== null && this.outcome.leader === this.serverId
     if (this.servingEpoch !== null) return this.peerState !== PeerState.following
     return from !== this.outcome.leader
@@ -365,7 +368,7 @@ export class FastLeaderElection {
 
   /** Records the zxid and epoch of a voter's disk, which the voter reveals when it proposes itself. */
   private recordSelfVote({ leader, zxid, peerEpoch }: Vote, nowMs: number): void {
-    // A server that only votes, or does not trust its data, does not reveal the state of its disk.
+    // A server that is not a candidate, or does not trust its data, sends `abstains` instead of its zxid.
     if (zxid === VoteZxidSentinel.abstains) return
     const vote = { leader, zxid, peerEpoch }
     this.peers.selfVotes.set(leader, vote)
@@ -417,7 +420,7 @@ export class FastLeaderElection {
     this.takeInbox(nowMs)
   }
 
-  /** Whether the voter takes part in the search, and does not vote for an excluded candidate. */
+  /** Whether the voter takes part in this election, and does not vote for an excluded candidate. */
   private mayElectAnother(id: number): boolean {
     return (
       id === this.serverId || (this.peers.isHeard(id) && !this.excludedCandidates.has(this.ballots.voteOf(id)?.leader ?? NO_VOTE))
@@ -559,11 +562,11 @@ export class FastLeaderElection {
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
     if (this.disk.heard(from, vote, this.electorate.committed)) this.reconsider(nowMs)
-    // A supporter may change its vote to a candidate that this server excludes, also in a later round. The quorum must then be
-    // counted without it. That candidate's own rounds must not take this server away from a winner.
+    // If a supporter switches to an excluded candidate, even in a later round, recount the quorum without that supporter. But a new round
+    // begun by the excluded candidate itself must not make this server abandon the winner.
     const isBallot = vote.state === PeerState.looking && vote.round >= this.roundNumber
     const mayWithdraw = isBallot && this.supporters.has(from) && this.excludedCandidates.has(vote.leader)
-    // Recheck the proposal: even a vote that a new disk may not support yet can show that the proposed leader lacks data.
+    // Recheck the proposal: a vote can show that the proposed leader lacks data, even if this server's new disk forbids adopting that vote.
     const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
       this.takeLateSupport(from, vote)
@@ -662,13 +665,13 @@ export class FastLeaderElection {
   }
 
   /**
-   * Finds a new quorum for a leader whose supporters have failed, so that it need not wait until `initLimit` ends. The quorum
-   * includes this server, and may include other searching servers whose epochs are no later than the leader's. Returns null if there is
-   * no such quorum.
+   * Finds a new quorum for a leader whose supporters have failed, so that the leader need not wait until `initLimit` ends. The quorum
+   * includes this server, and may include other LOOKING servers whose epochs are no later than the leader's. Returns null if there is no
+   * such quorum.
    *
-   * Zxids decide nothing here, because a leader keeps announcing the one with which it was elected. It may have all later writes, or
-   * the right to truncate them. Otherwise it refuses a server that is ahead. If it needs that server, it resigns: ours soon, Apache's
-   * after `initLimit`.
+   * Zxids are not compared, because a leader keeps announcing the zxid with which it was elected. The leader may have all later writes, or
+   * the right to truncate them. Otherwise it refuses a follower that is ahead, and resigns if its quorum needs that follower: tskeeper's
+   * leader soon, Apache's after `initLimit`.
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
@@ -693,8 +696,8 @@ export class FastLeaderElection {
   }
 
   /**
-   * Followers may not have noticed yet that their leader is gone, so the leader itself must confirm that it leads. This server becomes the
-   * leader through the votes of others only if they belong to its present round, and if its own vote for itself counts.
+   * Whether the vote's leader itself confirms that it leads; its followers may not have noticed yet that it is gone. If the vote names this
+   * server, it must be from the current round, and this server must be allowed to vote for itself.
    */
   private leads(box: BallotBox, { leader, round }: CastVote): boolean {
     if (leader === this.serverId) return this.roundNumber === round && this.maySupport(this.initialVote)

@@ -1,16 +1,18 @@
-// `tskeeper member replace` gives a member's id to another machine. If the old one boots again, it has
-// a disk that looks intact but lacks what its successor has acknowledged, so it must not count.
+// `tskeeper member replace` gives a member's id to another machine. If the old machine boots again, its disk looks intact but lacks the
+// writes that the new machine has acknowledged, so it must not count towards a quorum.
 //
-// Neither its address nor its list proves that: a member that was renamed or moved with its disk while it was down looks the same.
-// So the command leaves a node in the tree. It is committed without the old machine, so every later leader has it.
+// An outdated address or member list does not identify the old machine: a member that was renamed or moved with its disk while it was down
+// looks the same. So the command records the replacement in a znode. The znode is committed without the old machine, so every later leader
+// has it. It is written in two steps:
 //
-//   before the list changes     the old election addresses: members refuse votes from there, and do not send the new list
-//   when the successor serves   a zxid that its disk has reached: leaders refuse earlier disks, from any address
+// 1. Before the member list changes: the old election addresses. Members refuse votes from there, and do not send the new list there.
 //
-// The second step stops an old machine that has learnt the new list from a member without the node, and now names the new address.
+// 2. When the new machine serves: a zxid that its disk has reached. Leaders refuse a disk that is behind this zxid, from any address.
 //
-// To create or delete such a node, a client needs the permission for a reconfiguration. Other leaders do not check that, so the node
-// affects only a member that has missed a reconfiguration.
+// The second step stops an old machine that has learnt the new list from a member without the znode, and now announces the new address.
+//
+// Creating or deleting the znode requires the permission to reconfigure. Not every leader implementation checks that, so the znode affects
+// only a member that has missed a reconfiguration.
 
 import { addressText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type ElectionAddress, utf8Read } from '@tskeeper/protocol/server'
@@ -67,8 +69,8 @@ export class MemberReplacements {
   }
 
   /**
-   * Why a server that has `announced` these election addresses must be refused, or null (rule replaced-machine-stays-out). `listed` are its
-   * addresses in the committed and proposed member lists. Static lists are not checked: they may differ, as with NAT.
+   * Returns the reason to refuse a server that has `announced` these election addresses, or null (rule replaced-machine-stays-out).
+   * `listed` are its addresses in the committed and proposed member lists. Static lists are not checked: they may differ, as with NAT.
    */
   whyFormerMachine(
     serverId: number,
@@ -84,11 +86,11 @@ export class MemberReplacements {
     return `it is the machine at ${former}, which was replaced by ${present.join(', ')}. ${remedyOf(serverId)}`
   }
 
-  /** The zxid below which a disk of this voter counts as replaced, or 0. `lastZxid` is the end of this server's own history. */
+  /** A disk of this voter that is behind the returned zxid predates its replacement; 0 for no limit. `lastZxid` is this server's own. */
   diskZxidOf(serverId: number, committed: QuorumVerifier, lastZxid: number): number {
     const { version, voters } = committed
-    // The first configuration version is not a transaction, and a member list can outlive its data. A valid disk may be behind such a
-    // version.
+    // Set no limit if a valid disk may be behind the configuration version: the first version is not a transaction, and a member list can
+    // outlive the data that it was committed with.
     if (isEpochStart(version) || version > lastZxid || !voters.has(serverId)) return 0
     const { zxid } = this.replacementOf(serverId)
     return zxid <= version ? zxid : 0
@@ -96,8 +98,8 @@ export class MemberReplacements {
 }
 
 /**
- * Rule replaced-disk-stays-out. Why a learner must not follow, or null. A disk that is new or from elsewhere claims no history, and has
- * its own rules.
+ * Returns the reason to refuse a learner whose disk predates its replacement, or null (rule replaced-disk-stays-out). A disk that is new or
+ * from elsewhere claims no history, so other rules cover it.
  */
 export function replacedDiskRejection(
   serverId: number,
@@ -109,8 +111,8 @@ export function replacedDiskRejection(
 }
 
 /**
- * Whether a successor must ignore a list that a voter offers, because it may be from before the replacement. The successor's own list
- * has no version yet. With the offered one it would take the old machine's address, and be refused in its place.
+ * Whether a replacement machine, whose own member list has no version yet, must ignore a list that a voter offers. The offered list may
+ * predate the replacement: the new machine would then adopt the old machine's address, and be refused.
  */
 export function mayMembershipPredateReplacement(serverId: number, local: Membership, offered: Membership): boolean {
   const [localLine, offeredLine] = [local.members.get(serverId), offered.members.get(serverId)]

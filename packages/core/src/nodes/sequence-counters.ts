@@ -42,7 +42,7 @@ export class SequenceCounters {
     if (this.tracked.size > 0) this.tracked.delete(node)
   }
 
-  /** The highest tracked counters, highest first. Clients can raise any number of counters, so only these get their paths. */
+  /** The `LISTED_MAX` highest counters, highest first. Only their paths are built, because clients can raise any number of counters. */
   high(): SequenceCounter[] {
     const top: { readonly node: number; readonly counter: number }[] = []
     for (const node of this.tracked) {

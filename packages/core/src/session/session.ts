@@ -37,7 +37,7 @@ export class Session<Attachment extends object = object> {
   confirmedMs: number = Number.NEGATIVE_INFINITY
   /** Until this monotonic time the server answers the client's reads and pings. */
   leaseEndMs: number = Number.NEGATIVE_INFINITY
-  /** The next renewal of leases includes this session. */
+  /** Whether the server includes this session when it next renews session leases. */
   isRenewalDue = false
 
   /** When the session expires, in ticks. The tracker owns this field and all following ones. */
@@ -46,7 +46,7 @@ export class Session<Attachment extends object = object> {
   isExpiryExtended = false
   /** The monotonic time at which the client was last known to wait in a queue of connect requests. */
   waitedMs: number | null = null
-  /** The owners that the session has recently left, and the time until which one that is partitioned may still answer the client. */
+  /** The session's recent previous owners, and the time until which a partitioned previous owner may still answer the client. */
   left: { readonly owners: Set<SessionOwner | null>; untilMs: number } | null = null
   /** The session's bucket, whose tick is at most `expiryTick`. Null for a closing session. */
   bucket: ExpiryBucket<Attachment> | null = null

@@ -22,7 +22,7 @@ import { countMultiOps, isLoggedAsOtherType } from './multi-layout.ts'
 export class MultiPreparer {
   private readonly changes: ChangePreparer
   private readonly keeper: ClickHouseKeeperPreparer
-  /** The ops of the last multi that are logged with another type, or null. */
+  /** The ops of the last multi whose logged type differs from the requested type, or null. */
   requestedOps: RequestedOp[] | null = null
 
   // The following fields describe the multi that is being prepared.
@@ -56,7 +56,7 @@ export class MultiPreparer {
     if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
     do yield
     while (this.advance(step, input, out))
-    // `Database.applyInSteps` takes no hints.
+    // Discard the change hints, because `Database.applyInSteps` does not use them.
     this.changes.hints.clear()
     if (this.code !== ErrorCode.OK) while (this.changes.view.undoMulti(step)) yield
     return this.end(out)
@@ -98,8 +98,8 @@ export class MultiPreparer {
     const { opsStart, goodCount: failedOp, code, opCount } = this
     this.changes.hints.clear()
     if (!this.changes.hasCapacity(out, ERROR_OP_BYTES * (opCount - failedOp))) {
-      // Only readers of the log would see the successful ops. Replace them with error ops, which are shorter and give the
-      // client the same results.
+      // The transaction would be too large. Replace the successful ops with error ops, which are shorter and give the client the same
+      // results. Only readers of the log see a difference.
       out.position = opsStart
       for (let i = 0; i < failedOp; i++) writeErrorOp(out, ErrorCode.OK)
     }

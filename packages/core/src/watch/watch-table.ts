@@ -325,7 +325,7 @@ export class WatchTable {
     this.deferred.add({ type: frame.type, serial, frame: bytes, aclId, entry, list, usedUp, audience, notifiedCount: 0 })
   }
 
-  /** Delivers the watcher's deferred events first. Returns false if one of them used up this watch. */
+  /** Delivers the watcher's deferred events. Returns false if one of them fired this one-time watch, and so removed it. */
   private outlastsCatchingUp(watch: number, list: WatchListKind, holder: WatcherEntry): boolean {
     this.deferred.catchUp(holder)
     return this.watches.isIn(watch, list)

@@ -69,7 +69,7 @@ export const sessionsLesson: Lesson = {
     'A dead holder cannot block a lock forever, because the lock ends with its session. The price is that a slow holder can lose the lock before it notices. Fencing tokens make that safe.',
 }
 
-/** Delays the link to B's server once B's last read has renewed its lease. Without a lease, that server would ask the leader first. */
+/** Delays the link to B's server after B's last read has renewed the session lease. Without a lease, a read would wait for the leader. */
 function slowDown(run: Sandbox): boolean {
   if (run.nowMs < Number(run.progress.at(-1)?.call?.beganMs) + 300) return false
   run.network.delay(run.member(3).machine.address, run.member(2).machine.address, LAG_MS)

@@ -83,7 +83,7 @@ export class Barrier {
         if (!((await isContainer(zk, this.path, signal)) ?? (hasNeverHadData(stat) && stat.cversion !== 0))) return
         return await unlessAborted(signal, changes.track(pinContainer(zk, this.path, this.#acl)))
       } catch (error) {
-        // The barrier node exists, but its type is unknown without read permission, so leave it unpinned.
+        // Without read permission we cannot tell whether the barrier node is a container, so do not add the child that keeps it alive.
         if (isZooKeeperError(error, 'NO_AUTH')) return
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }

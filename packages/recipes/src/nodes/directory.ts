@@ -77,13 +77,13 @@ export async function createInDirectory<T>(
 }
 
 /**
- * Gives the new directory of a cancelled call a child for one transaction, because servers keep a container that never had one.
- * Deleting the directory instead could hit a persistent node that another client has created.
+ * Creates and deletes a child in a container that a cancelled call left empty, because servers never delete a container that has had no
+ * child. Deleting the path directly could remove a persistent node that another client has created.
  */
 export async function makeContainerCollectable(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   const child = childPath(path, CONTAINER_PIN_NAME)
   try {
-    // The version check skips a container that holds a value.
+    // The version check fails the transaction if data was written to the container, which must then stay.
     await zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none })
   } catch (error) {
     loggerOf(zk).debug('could not mark the directory of a cancelled call as used', { path, error })
@@ -94,9 +94,9 @@ export async function makeContainerCollectable(zk: ZooKeeper, path: string, acl:
 const newestDirectories = new WeakMap<ZooKeeper, string>()
 
 /**
- * Like `createInDirectory`, for programs that take a lock for each order or request. After one missing directory the client expects its
- * siblings to be missing, too, and sends their create ahead of the child's, which saves two round trips. A wrong guess costs one
- * request, and ends the guessing.
+ * Like `createInDirectory`, optimized for programs that use a new lock path for each order or request. After one directory was missing, the
+ * client assumes that its siblings are missing too, and pipelines the creates of directory and child. That saves two round trips. A wrong
+ * guess costs one request, and turns the optimization off.
  */
 export async function createInWaitQueueDirectory<T>(
   zk: ZooKeeper,
@@ -120,7 +120,7 @@ export async function createInWaitQueueDirectory<T>(
 /** Makes one attempt to create a container. Returns whether it may have succeeded. */
 async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<boolean> {
   try {
-    // Never retry: that could recreate the container after its last child is gone, and servers keep one that never had a child.
+    // Never retry: that could recreate the container after its last child is gone, and servers never delete an unused container.
     await zk.create(path, '', { mode: 'container', acl, retry: retries.none })
     newestDirectories.set(zk, path)
     return true
@@ -141,8 +141,8 @@ export async function isContainer(zk: ZooKeeper, path: string, signal: AbortSign
 }
 
 /**
- * Pins a newly created directory if another client has already written a value to it. If the server cannot report node types,
- * that client has mistaken the childless container for a persistent node and has not pinned it.
+ * Calls `pinContainer` on a new directory if another client has already written data to it. If the server cannot report node types, that
+ * client has mistaken the childless container for a persistent node and has not pinned it.
  */
 async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
@@ -154,8 +154,8 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
 }
 
 /**
- * Pins a node that may be a container. Not cancellable, because the value may already be written. Rejects with `NO_NODE` if the
- * node is gone.
+ * Adds a persistent child to a node that may be a container, so that servers do not delete it. Not cancellable, because the node's value
+ * may already be written. Rejects with `NO_NODE` if the node is gone.
  */
 export async function pinContainer(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {

@@ -17,15 +17,15 @@ import { isSessionExpiredError, isTransientError, retryAcrossSessions } from '..
 import { watchChildren } from '../session/shared-watch.ts'
 import { QueueBacklog } from './backlog.ts'
 
-/** A queue with this many entries gets a watched view. Listing a shorter one costs less than the events of other consumers' claims. */
+/** From this size on, a queue is cached in a `QueueView`. Listing a shorter queue is cheaper than watching other consumers' claims. */
 const WATCHED_QUEUE_SIZE_MIN = 100
 /** The largest backlog that has been measured. */
 const BACKLOG_TESTED_MAX = 200_000
 /** Warn when all entry names together exceed this: half of a client's default reply limit. Queues with long keys reach it first. */
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
-/** An unused view ends after one or two of these periods. */
+/** An unused `QueueView` is discarded after one to two times this period. */
 const UNUSED_MS = 120_000
-/** A view drops its watch when it has this many more events than entries, because a new listing then costs less. */
+/** A `QueueView` removes its watch once its buffered events outnumber its entries by this much, because listing again is then cheaper. */
 const EVENTS_SPARE = 1_000
 
 interface Listing {
@@ -33,7 +33,7 @@ interface Listing {
   next?: Promise<QueueBacklog>
 }
 
-/** The views of long queues, by client and by path on the server. */
+/** The cached listings of long queues, by client and by path on the server. */
 const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
 /**
  * The directory listings in progress. Callers that arrive meanwhile share one follow-up listing, because one listing per caller could
@@ -43,7 +43,10 @@ const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 
-/** Disables retries, whose wrapper promise would settle after later watch events. Without event zxids, that forces a new listing. */
+/**
+ * Disables retries, because their extra promise would deliver the reply after later watch events. On servers that send events without
+ * zxids, that reordering forces a new listing.
+ */
 const WITHOUT_RETRY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
@@ -80,11 +83,12 @@ export async function watchBacklog(
   const list = await watchChildren(zk, directory, signal)
   if (list === null) return null
   const value = backlogOf(zk, directory, list.value)
-  // If a view was just created, report a change at once: on Apache's servers before 3.9, its persistent watch silences this child watch.
+  // If `backlogOf` has just created a `QueueView`, report a change at once. On Apache's servers before 3.9, the view's persistent watch
+  // keeps this child watch from firing.
   return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
-/** Keeps an idle consumer's view from expiring. Otherwise the next change would make all idle consumers list the queue at once. */
+/** Keeps an idle consumer's `QueueView` from expiring. Otherwise the next change would make all idle consumers list the queue at once. */
 export function retainQueueView(zk: ZooKeeper, directory: string): void {
   const view = viewOf(zk, directory)
   if (view !== undefined) view.isUsed = true
@@ -117,14 +121,14 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
   return backlog
 }
 
-/** A long queue's entries. The first `read` sets the watch, so a single call, such as a `size`, causes no events. */
+/** A cache of a long queue's entries, updated by a watch. Only `read` sets the watch, so a one-off call like `size` causes no events. */
 class QueueView {
   readonly #zk: ZooKeeper
   readonly #directory: string
   readonly #backlog: QueueBacklog
   readonly #end = new AbortController()
   #watch: WatchHandle | null = null
-  /** The directory's Stat as of `#backlog`. Null if the directory is missing; undefined if `#events` may lack later events. */
+  /** The directory's Stat when `#backlog` was last updated. Null if the directory is missing; undefined if later events may be lost. */
   #stat: Stat | null | undefined
   #events: WatchEvent[] = []
   isUsed = true
@@ -212,7 +216,7 @@ class QueueView {
     return true
   }
 
-  /** Removes and returns the events that a reply with this Stat reflects. Servers before 3.9 send no zxid with an event. */
+  /** Removes and returns the buffered events up to `stat.pzxid`. Servers before 3.9 send events without a zxid; all of those are taken. */
   #takeEventsUntil(stat: Stat | null): WatchEvent[] {
     const later = this.#events.findIndex(({ zxid }) => stat !== null && zxid !== null && zxid > stat.pzxid)
     return this.#events.splice(0, later < 0 ? this.#events.length : later)
@@ -221,7 +225,7 @@ class QueueView {
   #onEvent(event: WatchEvent): void {
     const { type, path } = event
     if (type === 'changed' || type === 'children') return
-    // A gap, the end of the watch, and the directory's creation and deletion all have the directory's path.
+    // An event on the directory itself invalidates the cache: events were missed, the watch ended, or the directory was created or deleted.
     if (path === this.#directory) return this.#unwatch()
     if (path.lastIndexOf('/') !== this.#directory.length) return
     if (this.#events.push(event) > this.#backlog.size + EVENTS_SPARE) this.#unwatch()

@@ -19,22 +19,20 @@ export interface PickedEntries {
   readonly names: readonly EntryName[]
   /** If `names` is empty: the time when the next entry is due, or Infinity. */
   readonly nextMs: number
-  /** Whether crash isolation has deferred a due entry. */
+  /** Whether `CrashIsolation` has held back an entry that is due. */
   readonly hasDeferred: boolean
 }
 
 export class EntryPicker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
-  /**
-   * The names of the entries that a quota or memory limit kept from moving, each with the time until which this object does not take it.
-   */
+  /** Entries that could not be moved because of a quota or memory limit. Maps each name to the time until which `pick` skips it. */
   readonly #passedOver = new Map<string, number>()
-  /** By priority: repeatedly failing jobs yield to others until the first claim of that priority after this time. */
+  /** For each priority, when repeatedly failing jobs stop yielding to other jobs: at the first claim of that priority after this time. */
   readonly #turns = new Map<number, number>()
   #hasClaimed = false
 
-  /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
+  /** With `isRankTime`, an entry's `rank` is its due time instead of its priority. */
   constructor(zk: ZooKeeper, isRankTime: boolean) {
     this.#zk = zk
     this.#isRankTime = isRankTime
@@ -97,7 +95,7 @@ export class EntryPicker {
   #precedes(repeater: EntryName | undefined, other: EntryName | undefined): boolean {
     if (repeater === undefined || other === undefined) return other === undefined
     const priority = this.#priorityOf(repeater)
-    // Decide at random before the first claim, because a program may use a new queue object or process for each job.
+    // Before the first claim, a failing job yields at random, because a program may use a new queue object or process for each job.
     const yields = this.#hasClaimed ? this.#turns.has(priority) : this.#zk.runtime.random.next() < 0.5
     return !(yields && priority === this.#priorityOf(other)) && compareEntries(repeater, other) < 0
   }

@@ -39,7 +39,7 @@ export interface SourceQueue extends QueueSettings {
 interface Successor {
   readonly path: string
   readonly mode: 'persistent' | 'persistent-sequential'
-  /** The node with the reason of a failure. */
+  /** The node that stores why the job failed. */
   readonly reason?: { readonly path: string; readonly text: string }
 }
 
@@ -283,7 +283,7 @@ export class TakenEntry implements AsyncDisposable {
     let hasReasons =
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
-    /** A node of the transaction whose directory is missing. */
+    /** A path in the transaction whose parent directory is missing. */
     let pathWithoutParent: string | undefined
     const claim = new GuardedEphemeralWrite(this.#zk, {
       path: this.#claim.path,
@@ -304,7 +304,7 @@ export class TakenEntry implements AsyncDisposable {
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
         else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
-        // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
+        // Retry without the nodes that store failure reasons: an ACL, a quota or the size limit may have rejected only those operations.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withQuotaAdvice(error, this.#queue.path, 'move an entry')
       }
@@ -334,7 +334,7 @@ export class TakenEntry implements AsyncDisposable {
       ])
       transaction.create(successor.path, data, options)
       if (reason !== undefined && leftover !== null) transaction.delete(reason.path)
-      // The reason may quote the data, so it gets the same ACL.
+      // The failure reason may quote the entry's data, so its node gets the entry's ACL.
       if (reason !== undefined) transaction.create(reason.path, reason.text, { acl: options.acl })
       this.#checkClaim()
     }
@@ -373,7 +373,7 @@ export class TakenEntry implements AsyncDisposable {
     // Servers hide the hashes of passwords from clients without the permission `admin`.
     if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return acl
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
-    // The claim was created with the open ACL. If it has had another one from the start, the servers let new nodes inherit (`acl.inherit`).
+    // Detect ACL inheritance (`acl.inherit`): we created the claim node with the open ACL, so any other initial ACL was inherited.
     const inherited = await Promise.all([
       this.#zk.getAcl(this.#claim.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
       ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentPathOf(target)))),
@@ -408,7 +408,7 @@ export class TakenEntry implements AsyncDisposable {
 
   async #isEntryGone(): Promise<boolean> {
     const stat = await retryInSession(this.#zk, null, () => this.#zk.exists(this.path))
-    // A node that is younger than the claim is the same job after a `requeue`.
+    // A node created after our claim is the same job, recreated by `requeue`. The original entry is then gone.
     return stat === null || stat.czxid > this.fencingToken
   }
 }

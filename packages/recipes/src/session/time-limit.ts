@@ -11,8 +11,8 @@ const GRACE_MS = 2_000
 export const TIME_LIMIT_RULE: Rule = rules.numeric(rules.number('a number of milliseconds above 0', 1))
 
 /**
- * Runs a handler, whose signal is aborted with the lease's, or when the time is up. Rejects unless the handler has returned before
- * that. Abandons a handler that still runs `GRACE_MS` after the limit has aborted its signal.
+ * Runs a handler with a signal that is aborted when the lease ends or `timeoutMs` passes. Rejects unless the handler has returned before
+ * that. Stops waiting for a handler that is still running `GRACE_MS` after the timeout.
  *
  * The signal is created on demand, because it costs more than a request and many handlers never read it.
  */
@@ -50,7 +50,10 @@ export async function runWithTimeLimit(
   if (ending !== null || lease.isOver !== false) signalOf().throwIfAborted()
 }
 
-/** Counts `GRACE_MS` from the abort of `limit`. Two deadlines from the start could pass in any order after a blocked event loop. */
+/**
+ * Returns a signal that is aborted `GRACE_MS` after `limit`. Its timer starts only when `limit` is aborted, because two timers started
+ * together could fire in either order after an event loop stall.
+ */
 function gracePeriodAfter(zk: ZooKeeper, limit: AbortSignal): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController()
   const abandon = (): void =>

@@ -29,7 +29,7 @@ interface ListenerAddresses {
 
 export function readListenerAddresses(settings: Settings, logger: Logger): ListenerAddresses {
   const secure = settings.port('secureClientPort')
-  // 0 means any free port, as in Apache's server. Together with a TLS port, it means no plain port.
+  // `clientPort=0` means any free port, as in Apache's server. If `secureClientPort` is set, it disables the plaintext port instead.
   const plain = secure === null ? settings.anyPort('clientPort') : settings.port('clientPort')
   const [port, host] = readAddress(settings, logger, 'clientPort', plain)
   const [securePort, secureHost] = readAddress(settings, logger, 'secureClientPort', secure)
@@ -56,7 +56,7 @@ export function withoutOverriddenAddresses(local: Member | null, listener: Liste
   }
 }
 
-/** Drops the client addresses that cannot be served, because a member must be able to start with a committed `server.N` line. */
+/** Drops client addresses that use a peer port or lack TLS keys, so that a member can still start with its committed `server.N` line. */
 export function withoutUnusableClientPorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
   const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
     if (address === null) return null

@@ -2,7 +2,7 @@ import { type DataTree, type NodeWalkRange, PointInTimeWalk } from '@tskeeper/co
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { IncrementalReplyPart } from './incremental-replies.ts'
 
-/** A slice ends when it has produced this many bytes. */
+/** The number of reply bytes produced in one slice of work. */
 export const REPLY_CHUNK_BYTES: number = 240 * 1024
 /** Writing an entry takes as long as visiting this many nodes. */
 const NODES_PER_ENTRY = 2

@@ -58,8 +58,8 @@ export async function recoverDatabase(
     window.clear()
     const database = newDatabase(deps)
     database.createReservedNodes()
-    // The lost first snapshot may have restricted the root's ACL, so assume it did. That is possible only with a super user, and only
-    // on a tskeeper disk, which has a disk record.
+    // The lost first snapshot may have restricted the root's ACL, so restrict it to be safe. This applies only if a super user is
+    // configured and tskeeper wrote this disk (it has a `diskRecord` file).
     if (lacksFirstSnapshot && record !== null && config.superDigest !== null) restrictSystemNodeAcls(database)
     return database
   }
@@ -92,7 +92,7 @@ export async function recoverDatabase(
   })
   const { database, lacksFirstSnapshot, isSnapshotNeeded } = recovery
   if (config.isDistributed && lacksFirstSnapshot && !isSnapshotNeeded && database.isDigestDifferent) {
-    // Discard the tree, which lacks nodes. With its zxid, this member would seem up to date to a leader that has those nodes.
+    // Discard the incomplete tree. If this member kept its zxid, the leader would consider it up to date and not send the missing nodes.
     const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0 }
     return { ...recovery, ...nothing, database: createFresh(false) }
   }
@@ -146,7 +146,7 @@ export function newDatabase({ config, runtime, metrics, logger, threads }: Datab
       `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. ${MISMATCH_CAUSES} ${advice} before you replace any data: see TskeeperDataDiffer in docs/operating/runbook.md`,
     )
   }
-  // The memory guard measures the process, so it sees the freed memory only after a garbage collection.
+  // Collect garbage after compaction, because the memory guard measures the process and would not see the freed memory otherwise.
   database.tree.compaction.onReleased = () => runtime.memory?.collect?.()
   database.tree.sequences.onHigh = ({ path, counter }) => {
     const state = counter === SEQUENCE_MAX ? 'is used up' : `is at ${counter} of ${SEQUENCE_MAX}`

@@ -21,9 +21,9 @@ export interface PurgeDeps {
   readonly config: ServerConfig
   readonly directories: DataDirectories
   readonly queue: DiskQueue
-  /** True while the files and the database do not have the same history. */
+  /** True while the in-memory database does not match the files on disk. */
   readonly isReplacing: () => boolean
-  /** False while files are corrupt, because the older ones may then be the best that are left. */
+  /** False while any file is corrupt, because recovery may then need the older files. */
   readonly mayPurge: () => boolean
   readonly logger: Logger
   readonly metrics: ServerMetrics

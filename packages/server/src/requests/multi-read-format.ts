@@ -55,7 +55,7 @@ export function countMultiReadOps(input: ByteReader, part: MultiReadOpCursor, op
 /** Checks a reply against `multiRead.maxResponseBytes`, which counts only data, and child names with their length fields. */
 export class MultiReadPayloadLimit {
   private readonly bytesMax: number
-  /** The bytes that do not count, initially those of the header that ends the reply. */
+  /** The reply bytes that do not count towards the limit. Starts with the size of the reply's closing header. */
   private overheadBytes = MULTI_HEADER_BYTES
 
   constructor(bytesMax: number) {

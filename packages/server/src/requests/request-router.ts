@@ -237,7 +237,7 @@ export class RequestRouter {
   }
 }
 
-/** Authentication, pings and closeSession are carried out however long they have waited. */
+/** Whether a request may be refused for waiting too long. Authentication, pings and closeSession never are. */
 function mayBeLate(op: number): boolean {
   return isClientOp(op) && op !== Op.ping && op !== Op.closeSession && op !== Op.auth && op !== Op.sasl
 }

@@ -40,7 +40,7 @@ import type {
 } from '../telemetry/server-view.ts'
 import type { ServingStack } from './serving-stack.ts'
 
-/** How long a command waits for a search of the history, and for its own file calls. */
+/** How long an admin command waits for the scan of the retained history, and for its own file system calls. */
 const HISTORY_WAIT_MS = 300
 const FILES_WAIT_MS = 1200
 const QUEUED_JOBS_MAX = 32

@@ -27,7 +27,7 @@ const SPARE_BYTES_MAX = 256 * 1024
 
 /** Flow control for the packets from the leader. */
 export interface PacketFlowControl {
-  /** False during the synchronisation. Pauses exist to serve clients, and the learner has none yet. */
+  /** False while the learner syncs with the leader: pausing only makes time for clients, and the learner has none yet. */
   readonly mayPause: boolean
   /** Stops the delivery of packets after the current one, except those that keep leases alive. */
   pause(): void
@@ -42,7 +42,7 @@ export interface LearnerPipelineDeps {
   readonly commits: CommitStage
   readonly log: TxnLog
   readonly window: CommittedWindow
-  /** The end of the log that earlier roles have not applied. It counts as received and logged. */
+  /** The transactions that this server logged in earlier roles but has not applied. They count as already received and logged. */
   readonly unapplied: ReceivedBatch
   /** The requests that this server has forwarded for its clients. */
   readonly requests: ForwardedRequests
@@ -76,7 +76,7 @@ export class LearnerPipeline {
   private readonly unacknowledged: number[] = []
   private readonly unacknowledgedCreatedMs: number[] = []
   private unacknowledgedFrom = 0
-  /** The work applied since the last pause: see `writeApplyCostOf`. */
+  /** The cost of the transactions applied since the last pause: see `writeApplyCostOf`. */
   private load = 0
   private readonly transaction = new CommittedTransaction()
   /** The forwarded request that `transaction` answers, if there is one. */
@@ -127,7 +127,8 @@ export class LearnerPipeline {
     this.append()
     this.throttle()
     this.deps.times.chunkDone()
-    // A long transaction still needs its batch, and its request is not answered yet. This method runs again when the flow resumes.
+    // Skip this while a long transaction is being applied: it still needs its batch, and its request is unanswered. This method runs again
+    // when packet delivery resumes.
     if (!this.deps.commits.isBusy) {
       this.dropDone()
       this.deps.requests.notifyWaiters()
@@ -295,8 +296,8 @@ export class LearnerPipeline {
   }
 
   private pauseForSteps(zxid: number): void {
-    // Add the transaction to the window before its steps run. An observer that connects between the steps has missed the
-    // broadcast, and gets the transaction from the window.
+    // Add the transaction to the `CommittedWindow` before applying it in steps. An observer that connects between two steps has missed the
+    // broadcast, and gets the transaction from that window.
     this.seal()
     this.deps.window.commit(zxid)
     this.deps.flow.pause()
@@ -411,7 +412,7 @@ export class LearnerPipeline {
   }
 }
 
-/** Applies the end of the log that earlier roles have left, without a pause, and answers the `requests` in it. */
+/** Synchronously applies the transactions that earlier roles logged but did not apply, and answers the matching `requests`. */
 export function applyLogTail(
   batch: ReceivedBatch,
   commits: CommitStage,

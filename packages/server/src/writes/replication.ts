@@ -9,8 +9,8 @@ import type { WriteBatch } from './write-batch.ts'
 /** Connects a `ProposingPipeline` to its quorum. The owner calls `ProposingPipeline.commit` when the quorum has a proposal. */
 export interface Replication {
   /**
-   * True if the quorum is the server's own disk. A batch then grows until a sync can begin, which saves system calls, and a lone write
-   * may block the thread. A leader proposes at once, and must keep serving its learners.
+   * True if the server's own disk is the whole quorum. A batch then grows until an fsync can begin, which saves system calls, and a single
+   * write may block the thread. A leader does neither: it proposes at once, and must keep serving its learners.
    */
   readonly isAlone: boolean
   /** The last zxid that the pipeline may assign. */
@@ -21,7 +21,7 @@ export interface Replication {
   propose(batch: WriteBatch): void
   /** Counts the server's own acknowledgement: its log is synced up to `zxid`. */
   synced(zxid: number, nowMs: number): void
-  /** Called before the reply to the oldest write of this server's own clients. */
+  /** Called just before this server answers the oldest pending write of its own clients. */
   answering(transaction: CommittedTransaction): void
   /** Called when a write needs a zxid above `zxidMax`. The pipeline drops it and all later ones. */
   exhausted(): void
@@ -29,7 +29,7 @@ export interface Replication {
   postponesReconfig?(request: RequestCursor): boolean
 }
 
-/** The replication of a standalone server: each sync commits. It has no epochs, so its counter carries into the upper half of the zxid. */
+/** Replication for a standalone server: each log sync commits. Without epochs, the zxid counter overflows into the upper 32 bits. */
 export function standaloneReplication(
   observer: StateObserver | null,
   commit: (zxid: number, nowMs: number) => void,

@@ -36,7 +36,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   private readonly disloyalVoters: LookingVoterTracker
   private readonly wires = new Set<SimulatedLink>()
   private readonly proposals: { readonly transaction: Transaction; readonly quorums: readonly QuorumVerifier[] }[] = []
-  /** For each pending sync, what was committed anywhere when it began. */
+  /** For each pending sync request, the last transaction that any server had committed when the sync began. */
   private readonly syncs: Transaction[] = []
   private listener: Listener | null = null
 
@@ -200,7 +200,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     this.leaderTransfer.progressed()
   }
 
-  /** Proposes a write, or a change to the members `next`. */
+  /** Proposes a write, or a reconfiguration to `next` if that is given. */
   propose(next: QuorumVerifier | null = null): Transaction {
     const { leader, host } = this
     const zxid = leader.lastProposed + 1

@@ -10,7 +10,7 @@ import type { ScheduleSettings } from './settings.ts'
 import type { Packet } from './simulated-link.ts'
 import type { ModelDisk, Transaction, TransactionRegistry } from './storage-model.ts'
 
-/** The steps of a failover. Faults are aimed at them, and strike before the server's next effect. */
+/** The steps of a failover. Each can trigger a fault, which is injected before the server's next side effect. */
 export const FAILOVER_STEP_EVENTS = [
   'looks',
   'wins',
@@ -30,7 +30,7 @@ export type ConsensusEventName = (typeof FAILOVER_STEP_EVENTS)[number] | 'commit
 /** Code paths that a series of schedules must reach. */
 export type CoveragePoint = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
 
-/** What a server does if it can store an epoch, but no history. After an exit, a service manager starts it again. */
+/** How a learner fails if it can store the epoch but not the leader's snapshot or log. After `exits`, a service manager restarts it. */
 export type LearnerSyncFailureMode = 'exits' | 'leaves' | 'hangs'
 
 export interface ScheduleContext {
@@ -40,7 +40,7 @@ export interface ScheduleContext {
   readonly transactions: TransactionRegistry
   readonly batches: Packet[][]
   readonly reached: Set<CoveragePoint | ConsensusEventName>
-  /** The node that `tskeeper member replace` has left for a member in this history. */
+  /** The record that `tskeeper member replace` has written for member `id`, as of the transaction `tree`. */
   replacementIn(tree: Transaction, id: number): Replacement
 }
 
@@ -63,11 +63,11 @@ export interface RoleHost {
   refusedTruncation: LeaderJoinAttempt | null
   /** Reports an event that may trigger a fault. Throws if the fault kills the process. */
   recordEvent(event: ConsensusEventName): void
-  /** Calls back after the time that the disk takes, unless the role has ended by then. */
+  /** Runs `action` after the simulated disk latency, unless the role has ended by then. */
   afterDisk(action: () => void): void
-  /** Like `afterDisk`, or at once if storing an epoch blocks the process. */
+  /** Like `afterDisk`, for writing an epoch. Runs `action` at once if that write is blocking. */
   afterEpoch(action: () => void): void
-  /** Like `afterDisk`, for the history of a synchronisation. A `LearnerSyncFailureMode` takes the place of the action. */
+  /** Like `afterDisk`, for storing the leader's snapshot or log. An injected `LearnerSyncFailureMode` happens instead of `action`. */
   afterHistory(action: () => void): void
   syncLog(): void
   /** Ends the role in a later turn. */

@@ -15,7 +15,7 @@ import { latin1Text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const RECORD_BYTES = 512
-/** The sealed sections after a snapshot's tree: the last zxid, and the digest before it. Older formats lack them. */
+/** The sizes of a snapshot's optional trailer: the last-zxid section, without and with the digest section. Older formats lack both. */
 const OPTIONAL_END_BYTES = [21, 21 + 33]
 
 interface CorruptFile {
@@ -71,7 +71,7 @@ export class CorruptionMonitor {
     if (!this.wasCorrupted(server)) throw new Violation('no false alarm', `${server} has an undamaged disk, but ${alarm}`)
   }
 
-  /** A power failure at this instant must not leave a running server's `diskRecord` ahead of its files. */
+  /** Checks that a running server's `diskRecord` names only durable zxids, so that a power failure cannot leave it ahead of the files. */
   checkFloor(server: string): void {
     const disk = this.diskOf(server)
     for (const { floor } of this.recordsOf(server))
@@ -89,7 +89,7 @@ export class CorruptionMonitor {
     this.holds(server, Math.max(lastZxid, 0))
   }
 
-  /** Whether a start would find an intact `diskRecord`, and all that the server has acknowledged. */
+  /** Whether a restart would find an intact `diskRecord` and all transactions that the server has acknowledged. */
   isWhole(server: string): boolean {
     return this.recordsOf(server).length > 0 && this.reachOf(server) >= this.heldBy(server)
   }
@@ -146,7 +146,7 @@ export class CorruptionMonitor {
     return isSame ? file : null
   }
 
-  /** The epoch that the server wrote last, and the one that it would read. */
+  /** The epoch that the server last wrote to this file, and the one that it would read back after any corruption. */
   private epochOf(server: string, name: EpochFile): { readonly written: number; readonly found: number } {
     const content = contentOf(this.diskOf(server), markerPath(name))
     const found = Number(latin1Text(content))
@@ -180,7 +180,7 @@ export class CorruptionMonitor {
     return OPTIONAL_END_BYTES.some((count) => Buffer.compare(after, before.subarray(0, -count)) === 0)
   }
 
-  /** The last transaction that an intact snapshot and the logs reach without a gap; -1 without such a snapshot. */
+  /** The last zxid that can be recovered from an intact snapshot and the logs without a gap; -1 if no snapshot is intact. */
   private reachOf(server: string): number {
     const { history } = this
     const disk = this.diskOf(server).clone()

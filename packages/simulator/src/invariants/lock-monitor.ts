@@ -41,7 +41,8 @@ export class LockMonitor {
     if (mode === 'exclusive') tokenMin.shared = fencingToken
     const holder = { who, mode, fencingToken }
     holders.add(holder)
-    // Use the event: reading `aborted` would make the lease check its clock, and hide a late event. Simulated clients never pause.
+    // Listen for `abort` instead of reading `aborted`, which would make the lease check its clock and so hide an overdue event. Simulated
+    // clients never pause, so the event must be on time.
     signal.addEventListener('abort', () => holders.delete(holder))
   }
 }

@@ -70,7 +70,7 @@ export class ReplicatedHistory {
     this.commitUpTo(base, 'leader completeness', `${server} begins to lead epoch ${epoch} at ${hexText(base)}`)
   }
 
-  /** A standalone server starts, which commits all transactions on its disk. No client has seen any other transaction. */
+  /** Records a standalone server's start, which commits all transactions on its disk. Later ones are dropped: no client has seen them. */
   beganAlone(server: string, lastZxid: number): void {
     this.epochs.set(0, { leader: server, base: 0 })
     this.commitUpTo(lastZxid, 'leader completeness', `${server} begins at ${hexText(lastZxid)}`)

@@ -1,5 +1,5 @@
-// The events of the matrix: ordinary failures, operators' commands, and loads that cross a limit. A failure lasts unless its name
-// says otherwise.
+// The events that the fault matrix combines: ordinary failures, operator commands, and workloads that exceed a limit. A failure is lasting
+// (see `isLasting`) unless its name says otherwise.
 
 import { LASTING_FAULT_TIMING, SESSION_HOLDER_PLANS } from '../scenario/outage-features.ts'
 import type { Fault, FaultTrigger, Operation } from '../scenario/scenario.ts'
@@ -178,18 +178,16 @@ const COMMANDS: Record<string, MatrixEvent> = {
     plan: ({ atMs, peers }, d) => [
       { ...LASTING_FAULT_TIMING, atMs, kind: 'shrink', servers: peers },
       // The operator may switch the removed members off at once.
-      ...d
-        .pick([[], peers, peers])
-        .map(
-          (server): Fault => ({
-            ...LASTING_FAULT_TIMING,
-            atMs,
-            kind: 'kill',
-            server,
-            staysDown: true,
-            aim: COMMAND_REPLY_FAULT_TRIGGER,
-          }),
-        ),
+      ...d.pick([[], peers, peers]).map(
+        (server): Fault => ({
+          ...LASTING_FAULT_TIMING,
+          atMs,
+          kind: 'kill',
+          server,
+          staysDown: true,
+          aim: COMMAND_REPLY_FAULT_TRIGGER,
+        }),
+      ),
     ],
   },
   // Adds the member `other`, which is not in the ensemble before this event.
@@ -266,7 +264,7 @@ function writeLarge(d: ScenarioDraft, waitMs: number, count: number): void {
   d.clients.push(Array.from({ length: count }, (): Operation => ({ kind: 'create-large', waitMs, bytes: LARGE_BYTES })))
 }
 
-/** Delays each client's reconnects by just under the limit up to which its session must survive. */
+/** Delays each client's reconnects by slightly less than the longest delay that its session must survive. */
 function slowReconnects(kind: 'slow-lookups' | 'slow-handshakes', atMs: number): Fault[] {
   return SESSION_HOLDER_PLANS.map(({ timeoutMs }, holder) => ({
     ...LASTING_FAULT_TIMING,

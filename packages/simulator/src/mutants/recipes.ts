@@ -79,7 +79,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
     (original) =>
       function (this: RecipeFactory, ...[zk, path]: Parameters<RecipeFactory['lock']>): unknown {
         const lock = original.call(this, zk, path)
-        // With its own name prefix, a lock ignores the nodes of other kinds of locks.
+        // The bug: with a custom name prefix, the lock ignores the nodes of other kinds of locks.
         return lock instanceof Lock ? new Lock(zk, path, { kind: 'lock-' }) : lock
       },
   ),

@@ -1,5 +1,5 @@
 // Operator actions on disks: losing, corrupting, copying, restoring and mixing up volumes. An action is skipped if even correct servers
-// would lose a write by it. After any other action, the servers must keep all data.
+// would lose a write as a result. After any other action, the servers must keep all data.
 
 import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -60,7 +60,7 @@ export class DiskFaultInjector {
         if (state !== 'running') restart(node)
       }
     }
-    // The invariants cannot track corruption on a copied disk.
+    // Skip faults that would copy a corrupted disk, because the invariant checks cannot track corruption on a copy.
     const sources = fault.kind === 'copied-disk' ? [node, this.deps.ensemble.node(fault.source)] : [node]
     if (fault.kind !== 'empty-disk' && sources.some((source) => this.wasCorrupted(source))) return () => {}
     if (fault.kind === 'older-disk') {
@@ -119,7 +119,7 @@ export class DiskFaultInjector {
     world.after(CHECK_INTERVAL_MS, () => this.watch())
   }
 
-  /** Empties a disk whose corruption is beyond the guarantees, because the server might vote as if the disk were intact. */
+  /** Wipes a disk whose corruption the server cannot detect (a documented limitation), because it might vote as if the disk were intact. */
   beforeStart(node: ServerNode): void {
     const { invariants, recordEvent } = this.deps
     const limit = this.wasCorrupted(node) ? invariants.corruption.limitOf(node.machine.name) : null
@@ -134,7 +134,7 @@ export class DiskFaultInjector {
     const copy = this.copyOf(node)
     if (!this.replace([{ node, ...copy }])) return () => restart(node)
     const { history } = invariants
-    // The ensemble may yet commit the proposals that are on the copy.
+    // Count the copy's uncommitted proposals as shared history, because the ensemble may still commit them.
     const lastShared = Math.max(history.lastCommitted, lastDurableZxidOn(copy.disk))
     const stray = new StandaloneExMember(world, network, node.id, copy.disk.clone())
     return () => {
@@ -177,7 +177,7 @@ export class DiskFaultInjector {
     return { disk, origin: this.deps.invariants.disks.originOf(node.machine.name) }
   }
 
-  /** Returns false if the change would lose data forever. */
+  /** Replaces the disks. Does nothing and returns false if that could destroy the only copy of some data. */
   private replace(replacements: readonly Replacement[]): boolean {
     const { recordEvent } = this.deps
     const changes = replacements.map(changeOf)
@@ -204,7 +204,7 @@ export class DiskFaultInjector {
       this.deps.invariants.diskReplaced(changeOf(replacement))
       this.deps.conditions.diskChanged(node, origin)
       node.replaceDisk(disk)
-      // Restore an omitted `dataLogDir`. A new disk cannot reveal the omission, and the server would rightly refuse the setting later.
+      // Set `dataLogDir` again if it was omitted. On a new disk the server cannot detect the omission, and would reject the setting later.
       node.logDirectory ??= LOG_DIRECTORY
       this.deps.recordEvent(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
     }

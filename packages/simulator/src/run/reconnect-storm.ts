@@ -17,7 +17,10 @@ const CLIENT_COUNT = 200
 const LOAD_MAX = 16
 const TIMEOUT_MS = 8000
 const WAIT_TIMEOUT_MS = 1000
-/** A write may wait for a window of connect requests and one of expiries, and each commit for a sync that has already begun. */
+/**
+ * The most log syncs that a write may wait for. One batch of connect requests and one of session expiries may be ahead of it, and each of
+ * the three commits may first wait for a sync in progress.
+ */
 const SYNCS_PER_WRITE_MAX = 6
 
 /** Returns the failure of the storm with this seed, or null. */

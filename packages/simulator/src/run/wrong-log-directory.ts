@@ -7,7 +7,7 @@ import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 const LOGS = `${LOG_DIRECTORY}/version-2`
 const COPY_DIRECTORY = '/copied-logs'
 const COPIES = `${COPY_DIRECTORY}/version-2`
-/** A server has refused its directories, or has started, within this time. */
+/** The time that a server needs to either start or reject its data directories. */
 const START_MS = 50
 
 type Restart = (node: ServerNode) => void

@@ -25,9 +25,9 @@ export type FaultTriggerEvent = (typeof FAULT_TRIGGER_EVENTS)[number]
 
 /** A fault waits for the event, but at most for `withinMs`, and strikes `delayMs` later. */
 export interface FaultTrigger {
-  /** `reply`: an operator's command is acknowledged. */
+  /** The triggering event. `reply` is the acknowledgement of an operator's command. */
   readonly event: FaultTriggerEvent | 'reply'
-  /** Only this server's event counts. */
+  /** If set, only an event on this server triggers the fault. */
   readonly server?: number
   readonly withinMs: number
   readonly delayMs: number
@@ -42,13 +42,13 @@ interface Timing {
    * follower other than that one.
    */
   readonly target?: 'subject' | 'leader' | 'follower' | 'same' | 'other-follower'
-  /** The fault outlasts its duration, until a healthy quorum has served in spite of it. */
+  /** The fault continues after `durationMs`, until a healthy quorum has served clients in spite of it. */
   readonly isLasting?: boolean
   /** While the fault lasts, neither a supervisor nor the end of another fault restarts the server. */
   readonly staysDown?: boolean
 }
 
-/** The latest time at which the duration of a fault is over. */
+/** The latest time at which a fault's `durationMs` can end, including the wait for its trigger. */
 export function faultEndMs({ atMs, durationMs, aim }: Fault): number {
   return atMs + durationMs + (aim === undefined ? 0 : aim.withinMs + aim.delayMs)
 }
@@ -83,7 +83,7 @@ export interface SessionHolderPlan {
 export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'slow-lookups' | 'slow-handshakes'; readonly extraMs: number }
   | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
-  /** The holder reads its node of 1 kB this many times at once. */
+  /** The session holder sends `count` concurrent reads of its 1 kB node. */
   | { readonly kind: 'read-burst'; readonly count: number }
   | { readonly kind: 'pause-holder' | 'kill-holder' }
 )
@@ -112,9 +112,9 @@ export type Fault = Timing &
     | { readonly kind: 'rolling-restart' }
     /** The power fails at the server's disk change number `change`, counted from the start of the fault. */
     | { readonly kind: 'crash-in-write'; readonly server: number; readonly change: number }
-    /** The server leaves the ensemble or becomes an observer, and returns when the time is over. */
+    /** The server leaves the ensemble or becomes an observer, and returns when the fault ends. */
     | { readonly kind: 'reconfigure'; readonly server: number; readonly becomesObserver: boolean }
-    /** These servers leave in one reconfiguration. The ensemble grows again when the time is over. */
+    /** These servers leave in one reconfiguration. The ensemble grows again when the fault ends. */
     | { readonly kind: 'shrink'; readonly servers: readonly number[] }
     /**
      * Drops the messages from these servers to the others, and also in the other direction unless `isOneWay`. Clients are not
@@ -133,10 +133,10 @@ export type Fault = Timing &
     | { readonly kind: 'cut'; readonly from: number; readonly to: number; readonly isOneWay: boolean }
     | { readonly kind: 'reset'; readonly from: number; readonly to: number }
     | { readonly kind: 'slow-link'; readonly from: number; readonly to: number; readonly extraMs: number }
-    /** The messages of the other servers reach this one later. */
+    /** Delays the messages from other servers to this server by `extraMs`. */
     | { readonly kind: 'lag'; readonly server: number; readonly extraMs: number }
     | { readonly kind: 'cut-client'; readonly client: number; readonly server: number }
-    /** The messages of all servers reach the client later. */
+    /** Delays the messages from all servers to this client by `extraMs`. */
     | { readonly kind: 'late-replies'; readonly client: number; readonly extraMs: number }
     /** The client's messages reach no server. Replies that are under way still arrive. */
     | { readonly kind: 'mute-client'; readonly client: number }
@@ -198,7 +198,7 @@ export type Fault = Timing &
         readonly state: 'running' | 'stop' | 'kill' | 'crash'
         readonly harms: readonly FileCorruption[]
       }
-    /** Only in saved scenarios: deletes all logs, and perhaps all snapshots. */
+    /** Deletes all logs, and all snapshots unless `areSnapshotsKept`. Occurs only in saved scenarios. */
     | { readonly kind: 'deleted-files'; readonly server: number; readonly areSnapshotsKept: boolean }
     /** The volume with the logs is lost, the one with the snapshots is not. */
     | { readonly kind: 'lost-logs'; readonly server: number }
@@ -208,7 +208,7 @@ export type Fault = Timing &
     | { readonly kind: 'older-disk'; readonly server: number }
     /** The server starts with the volume of another installation, which is this number of epochs ahead. */
     | { readonly kind: 'foreign-disk'; readonly server: number; readonly epochsAhead: number }
-    /** The server leaves the others, serves a client alone for a while, and returns with the data that it has then. */
+    /** The server leaves the ensemble, serves a client in standalone mode for a while, and rejoins with the resulting data. */
     | { readonly kind: 'strayed-disk'; readonly server: number }
     /**
      * The server starts with a copy of another member's volume. If they are swapped, the other member gets this server's volume.
@@ -263,7 +263,7 @@ export type Operation = { readonly waitMs: number } & (
   /** Creates a container, or a TTL node if `ttlMs` is set. The related operations use the newest such node or its children. */
   | { readonly kind: 'make-reaped'; readonly ttlMs: number }
   | { readonly kind: 'fill-reaped' | 'empty-reaped' | 'touch-reaped' | 'get-reaped' }
-  /** Replaces the node by a persistent one. */
+  /** Replaces the newest container or TTL node with a persistent node. */
   | { readonly kind: 'replace-reaped' }
   | { readonly kind: 'put' }
   /** Takes an entry from the queue and works on it. */
@@ -272,10 +272,10 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'lead' | 'select'; readonly holdMs: number }
   /** `publish` writes a `Configuration`, and `lock-below` takes a lock whose parent is that node. */
   | { readonly kind: 'publish' | 'lock-below'; readonly key: number }
-  /** `post` creates a protected node on a board; for a while `clear-board` deletes all nodes there. */
+  /** `post` creates a protected node under a shared parent, the board. `clear-board` keeps deleting the board's children for a while. */
   | { readonly kind: 'post' }
   | { readonly kind: 'clear-board'; readonly holdMs: number; readonly parent?: 'kept' | 'deleted' | 'replaced' }
-  /** `guard` gives a shared node an ACL that admits only some clients, and the others try it. `choice` is the seed for the details. */
+  /** `guard` restricts a shared node's ACL to some clients; the `guarded-` operations try to access it. `choice` is the random seed. */
   | { readonly kind: 'guard' | 'guarded-get' | 'guarded-set'; readonly choice: number }
   /** A read that a server without a quorum may answer. */
   | { readonly kind: 'read-only-get'; readonly key: number }
@@ -286,9 +286,9 @@ export type Operation = { readonly waitMs: number } & (
   /** Sets the data or ACL of a node from `tree-cycle`. `choice` selects the node. */
   | { readonly kind: 'tree-set' | 'tree-acl'; readonly choice: number }
   | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeReadKind; readonly isWatched: boolean }
-  /** Requests with Keeper's extensions, or an ordinary write to the same nodes. `choice` is the seed for their details. */
+  /** Requests with ClickHouse Keeper's extensions, or an ordinary write to the same nodes. `choice` is the random seed. */
   | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
-  /** `count` changes of a few shared paths, or many calls at once on a node of the client's own. `choice` is the seed for them. */
+  /** `churn` makes `count` changes to a few shared paths; `pipeline` sends concurrent calls for a private node. `choice` is the seed. */
   | { readonly kind: 'churn'; readonly choice: number; readonly count: number }
   | { readonly kind: 'pipeline'; readonly choice: number }
   | RoamingSessionOperation
@@ -312,7 +312,7 @@ export type RoamingSessionOperation = {
   | { readonly kind: 'roam-connect'; readonly server: number; readonly timeoutMs?: number }
   /** Ends the connection, or makes the server end it for a frame that is too long. */
   | { readonly kind: 'roam-die' | 'roam-garble' }
-  /** `roam-late-set` arrives on the connection that the session has abandoned last. `roam-own` creates an ephemeral node. */
+  /** `roam-late-set` is a write on the session's most recently abandoned connection. `roam-own` creates an ephemeral node. */
   | { readonly kind: 'roam-set' | 'roam-late-set' | 'roam-get' | 'roam-sync-get' | 'roam-own'; readonly key: number }
 )
 
@@ -341,7 +341,7 @@ export interface OptionalScenarioSettings {
   readonly windowLength?: number
   /** `snapshotSizeFactor=0`: a leader sends its log instead of a snapshot, however long it is. */
   readonly isLogPreferred?: boolean
-  /** What each write takes from the budget of its server, whatever its length. */
+  /** The fixed cost that each write charges to its server's `WriteBudget`, regardless of its size. */
   readonly writeCost?: number
   /** `globalOutstandingLimit` and `requestThrottleLimit`. */
   readonly outstandingLimit?: number
@@ -359,9 +359,9 @@ export interface OptionalScenarioSettings {
   readonly closingServer?: number
   /** All servers have `leaderServes=no`. */
   readonly isLeaderIdle?: boolean
-  /** A snapshot that nobody waits for sleeps this long after each node. */
+  /** A background snapshot sleeps this long after each node. */
   readonly snapshotPauseMs?: number
-  /** Slices that `shrinkSchedulerLimits` has already slowed down keep their size. Otherwise `snapshotPauseMs` makes each slice one node. */
+  /** Keep the snapshot slice size if `shrinkSchedulerLimits` has reduced it. Otherwise `snapshotPauseMs` makes each slice one node. */
   readonly keepsSlowSlices?: boolean
 }
 
@@ -395,7 +395,7 @@ export interface Scenario {
   readonly burst?: WriteBurstPlan
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */
   readonly mustKeepConnections?: boolean
-  /** No session that has been silent for this long may be alive when the faults are over. */
+  /** At `calmMs`, every session that has been silent for longer than this must have expired. */
   readonly silenceMsMax?: number
   /** The duration of the idle time at the end, in which no session may end. */
   readonly idleMs: number
@@ -405,9 +405,9 @@ export interface Scenario {
   readonly closedRoots?: readonly number[]
   /** The time at which all faults are over. */
   readonly calmMs: number
-  /** The oracle for service judges the run until this long after `calmMs`, while the lasting faults stay. */
+  /** How long after `calmMs` the run keeps checking availability. Faults with `isLasting` stay active meanwhile. */
   readonly judgedMs?: number
-  /** The programs whose sessions the session oracle checks, also until `judgedMs` after `calmMs`. */
+  /** The clients whose sessions `SessionOracle` checks, until `calmMs + judgedMs`. */
   readonly holders?: readonly SessionHolderPlan[]
 }
 

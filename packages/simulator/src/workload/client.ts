@@ -29,7 +29,7 @@ const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
 const SPLIT_REQUEST_BYTES = 300
 const SPLIT_PATH_LENGTH = 60
-/** The leader replaces the scheme `auth` with the users that come with the request, and refuses it if there is none. */
+/** The leader expands the scheme `auth` to the request's authenticated users, and rejects the request if it has none. */
 const OWNER_ACL = [
   { perms: 1, scheme: 'world', id: 'anyone' },
   { perms: 31, scheme: 'auth', id: '' },

@@ -138,7 +138,7 @@ export class RawConnection {
     for (const { done } of this.waiting.splice(0)) done()
   }
 
-  /** Pings, and gives up a server that has been silent for a session timeout. */
+  /** Sends pings, and drops the connection if the server has been silent for a session timeout. */
   private beat(): void {
     this.deps.machine.after(this.deps.sessionTimeoutMs / 4, () => {
       if (this.isLost || ++this.silentBeats > 4) return this.lose()

@@ -40,8 +40,8 @@ export function readEpochFileIfIntact(disk: Disk, directory: string, name: strin
 }
 
 /**
- * Rewrites the files that contradict the disk's record or the data, which end at `lastZxid`, and returns their names. If the true
- * epochs are unknown, it first calls `onLost`, which must note that durably.
+ * Rewrites the epoch files that contradict `diskRecord` or the data's `lastZxid`, and returns their names. If the true epochs are unknown,
+ * it first calls `onLost`, which must record the loss durably.
  */
 export function repairEpochs(
   disk: Disk,
@@ -55,11 +55,11 @@ export function repairEpochs(
   const verdict = recoverEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []
   if (verdict.areLost) onLost()
-  // `acceptedEpoch` comes last, so that a start after a crash finds the corruption again.
+  // Repair `acceptedEpoch` last, so that after a crash during the repair, the next start detects the corruption again.
   return ([CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] as const).flatMap((name) => {
     const found = foundIn(name)
     const epoch = found === 'missing' ? 0 : found
-    // The disk record may lag behind the last epoch that the server adopted.
+    // Keep a file whose epoch is higher than recorded, up to the accepted epoch: `diskRecord` may lag behind the last adopted epoch.
     const highest = verdict.areLost ? verdict[name] : verdict.acceptedEpoch
     if (epoch !== 'damaged' && epoch >= verdict[name] && epoch <= highest) return []
     writeEpochFile(disk, directory, name, verdict[name])

@@ -45,7 +45,7 @@ const SYSTEMS_WITH_O_EXLOCK: ReadonlySet<string> = new Set(['darwin', 'freebsd',
 interface LockedFile {
   readonly path: string
   readonly descriptor: number
-  /** A previous holder that may still be running. */
+  /** Describes the lock's previous holder if we cannot tell whether it is still running; otherwise null. */
   readonly doubt: string | null
 }
 

@@ -45,14 +45,14 @@ export interface ActiveLogFileDeps {
   readonly run: (job: DiskJob, done: Done<void>) => void
   readonly mayBlock: () => boolean
   readonly wasLastSyncQuick: () => boolean
-  /** Called whenever a disk call completes. Returns the log's failure, after which no call may begin. */
+  /** Called whenever a disk call completes. Returns an error if the log has failed; no further disk call may then begin. */
   readonly answered: () => Error | null
   /** Reusable write buffers, shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
   readonly spares: PendingWrite[]
   readonly isSyncForced: boolean
   /** The preallocation step. 0 or less disables preallocation. */
   readonly growthBytes: number
-  /** A random number from 0 to 1 that shortens the first chunk of zeros. */
+  /** A random number from 0 to 1 that shortens the first chunk of zero padding: see `pad`. */
   readonly draw: number
 }
 
@@ -63,7 +63,7 @@ interface Padding {
 
 export class ActiveLogFile {
   readonly firstZxid: number
-  /** The file gets its final name once its entries and all earlier ones are durable. */
+  /** Whether the file has its final name, which it gets once its entries and all earlier ones are durable. */
   isNamed = false
   /** Null until the first write. */
   file: DiskFile | null = null
@@ -80,13 +80,16 @@ export class ActiveLogFile {
   private grownTo = 0
   /** The range [writtenTo, zeroedTo) is filled with zeros. The rest of the file is a hole. */
   private zeroedTo = 0
-  /** Whether padding followed the last write. Only the next sync of the whole file is sure to cover it. */
+  /** Whether padding was written after the last batch. The padding is known to be durable only after the next sync of the whole file. */
   private isJustPadded = false
   /** The entries that no sync covers yet. */
   private gathering: PendingWrite | null = null
-  /** The queued writes. The first is in progress, and stays if it fails, so that no later one begins. */
+  /** The queued writes. The first is in progress. A failed write stays in the queue, which blocks all later writes. */
   private readonly writes = new Ring<{ readonly write: PendingWrite; readonly done: Done<void> }>()
-  /** Samples for `isOverwritten`: the final bytes of the last write before its previous call, and of the first writes since. */
+  /**
+   * The trailing bytes of some writes, which `isOverwritten` compares with the file: the last write before the previous check, and the
+   * first writes after that check.
+   */
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
 
@@ -231,7 +234,7 @@ export class ActiveLogFile {
     const { bytes, length } = write
     if (length === 0) return 0
     this.writtenTo += length
-    // The last slot always has the latest write.
+    // Once all sample slots are full, overwrite the last one, so that the latest write is always sampled.
     const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
     this.sampleEnds[slot] = this.writtenTo
     for (let at = 0; at < SAMPLE_BYTES; at++) this.samples[slot * SAMPLE_BYTES + at] = bytes[length - SAMPLE_BYTES + at] ?? 0

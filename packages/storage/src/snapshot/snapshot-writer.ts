@@ -60,7 +60,7 @@ export interface SnapshotWriterOptions {
   readonly logger: Logger
   /** Durably gives the complete, synced file its final name. The default is a rename followed by a directory sync. */
   readonly publish?: PublishSnapshot
-  /** Replaces `publish` with a job. */
+  /** Like `publish`, but as a `DiskJob`. Used instead of `publish`. */
   readonly publishing?: (unfinishedPath: string, name: string) => DiskJob
   /** Runs before the file is created, and may fail the snapshot. */
   readonly check?: DiskJob | undefined
@@ -184,8 +184,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * Stops without calling `done`. It removes the unfinished file at once, blocking, so that a rename in progress cannot add a snapshot
-   * to files that the caller goes on to change.
+   * Stops without calling `done`. Removes the unfinished file synchronously, so that a rename in progress cannot publish the snapshot while
+   * the caller is changing the directory.
    */
   cancel(): void {
     if (this.state === 'ended') return
@@ -293,7 +293,7 @@ export class SnapshotWriter {
     ;[this.unwritten, this.spare] = [this.spare, this.unwritten]
     this.unwritten.reset()
     const end = this.position + length
-    // The log grows meanwhile, so only half of the spare space counts.
+    // Check the free space again after using at most half of it, because the transaction log grows at the same time.
     if (keepsReserve === true && end > this.spaceTo)
       this.spaceTo = end + Math.min((yield* requireFreeSpace(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
     if (this.file !== null) yield* io(this.file, 'write', bytes, 0, length, this.position)
@@ -330,7 +330,7 @@ export class SnapshotWriter {
     if (!this.isActive) return
     this.state = 'failing'
     this.options.source.cancel()
-    // A blocking `publish` may have left the files in doubt, so the caller must learn of its failure in the same turn.
+    // A failed blocking `publish` may leave the files in an unknown state, so report the failure synchronously.
     if (this.file === null && this.options.publish !== undefined) {
       runBlocking(this.discard())
       this.end(asError(error))

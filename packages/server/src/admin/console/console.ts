@@ -107,8 +107,8 @@ export class Console {
   }
 
   /**
-   * Runs a read call and aborts it when the session ends. If `isPersonal`, it is also aborted when the session's identities are
-   * removed.
+   * Runs a read call and aborts it when the console session ends. If the result depends on the session's identities (`isPersonal`),
+   * removing them also aborts the call.
    */
   private async whileEntitled(handle: ApiHandler, call: ApiCall, isPersonal: boolean): Promise<HttpResponse> {
     const { consoleSession, ended } = call

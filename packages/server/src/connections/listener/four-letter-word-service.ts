@@ -5,8 +5,8 @@ import type { ClientConnection } from './client-connection.ts'
 /** Answers four-letter words, which operators send instead of a connect request. */
 export interface FourLetterWordService {
   /**
-   * `word` is the connection's first four bytes as an int. Returns the length of the word's argument, or -1 if they may be the
-   * length of a connect request. Any other beginning counts as an unknown word.
+   * `word` is the connection's first four bytes as an int. Returns the length of the word's argument, or -1 if the four bytes may be the
+   * length prefix of a connect request. Any other four bytes count as an unknown word.
    */
   bytesOf(word: number): number
   /** The answer, or null for an unknown word, whose connection is closed. */

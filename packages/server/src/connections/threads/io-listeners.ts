@@ -28,7 +28,7 @@ export class IoListeners {
   private secure: Promise<SecureNetwork | null> = Promise.resolve(null)
   private readonly pendingQueries: Map<number, (isAllowed: boolean) => void> = new Map()
   private lastQueryId = 0
-  /** The handshake limits apply to the whole server, so the main thread decides. */
+  /** Asks the main thread for permission before each TLS handshake, because the handshake limits apply to the whole server. */
   private readonly gate: HandshakeGate = {
     begin: (address) =>
       new Promise((resolve) => {

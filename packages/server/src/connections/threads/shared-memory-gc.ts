@@ -8,7 +8,7 @@ const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
 /** Counts the shared memory that this thread no longer uses, and requests a collection when there is enough of it. */
 export class SharedMemoryGcTrigger {
   private readonly collect: () => void
-  /** The lengths of the tree's chunks and large blocks, by their numbers. */
+  /** The lengths of the tree's shared memory chunks and large blocks, indexed by chunk or block number. */
   private lengths = { chunks: [] as number[], large: [] as number[] }
   private bytes = 0
 

@@ -23,7 +23,7 @@ import type { TlsAcceptor } from './tls-acceptor.ts'
 
 /** Tells browsers that connected over TLS to keep using it for a day, as Apache's server does. */
 const STRICT_TRANSPORT = 'max-age=86400; includeSubDomains'
-/** Probes are cheap. Any other request may take milliseconds, so those start one at a time. */
+/** Health probes are cheap, so this many start per event loop turn. Other requests may take milliseconds, and start one at a time. */
 const PROBES_PER_TURN = 8
 const FILLER_PAUSE_MS_MAX = 500
 
@@ -201,7 +201,7 @@ class Exchange implements HttpRequest, ActiveHttpRequest, MemoryHolder {
     return this.heldBytes
   }
 
-  /** Throws an `HttpError` 503 if the server has no memory for this many bytes. */
+  /** Reserves `bytes` of buffer memory for this request. Throws an `HttpError` 503 if the server is short of memory. */
   private hold(bytes: number): void {
     const { memory } = this
     const addedBytes = bytes - this.heldBytes

@@ -112,7 +112,7 @@ export class NonBlockingStdio {
       this.retryLater()
       return false
     }
-    // After any other error the reader is gone or the disk is full. Later lines are tried again.
+    // Any other error means that the reader is gone or the disk is full. Drop this batch, but still try to write later lines.
     this.batch = error === null ? this.batch.subarray(count) : EMPTY_BATCH
     if (error !== null) this.lostLineCount += this.batchLineCount
     else if (this.lostLineCount > 0 && this.batch.length === 0 && this.waitingLength < WAITING_LENGTH_MAX) {

@@ -25,9 +25,12 @@ import { supportsNativeHandles } from './stream-binding.ts'
 const HELD_BYTES_MAX = 16 * 1024
 const ENDS_PER_TURN_MAX = 4
 const RESUMED_PER_TURN = 2
-/** While connections keep arriving, one handshake starts for this many of them. */
+/** While connections keep arriving, only one handshake starts per this many accepted connections. */
 const ACCEPTS_PER_START = 8
-/** A longer queue starts its newest handshakes first, and the oldest only once in `OLDEST_EVERY`, so that none starves. */
+/**
+ * Up to this length the queue is FIFO. Beyond it, the newest goes first, but one start in `OLDEST_EVERY` goes to the oldest, so that no
+ * handshake starves.
+ */
 const IN_ORDER_MAX = 32
 const OLDEST_EVERY = 4
 
@@ -108,8 +111,8 @@ export class TlsHandshakeQueue {
   }
 
   /**
-   * TLS reads from the native handle, so `socket.pause()` does not stop it. Null if the socket is closed, or the runtime has no
-   * tested handles.
+   * Returns the socket's native handle, because TLS reads from it directly and ignores `socket.pause()`. Null if the socket is closed, or
+   * if using handles is untested on this runtime.
    */
   private handleOf(socket: Socket): ReadSwitch | null {
     if (!this.mayUseHandles || socket.destroyed) return null

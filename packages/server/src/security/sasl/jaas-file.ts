@@ -96,14 +96,14 @@ interface Token {
 
 /** Skips whitespace and comments, then matches a mark, a quoted string or a word. A comment may follow a plain word directly. */
 const TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\\n]|\\.)*)"|([\w$*.-]+(?=\/[/*])|[^\s{};="]+))?/y
-/** An unquoted password may contain slashes, so a comment directly after it must begin with a space. */
+/** Like `TOKEN`, but an unquoted password may contain slashes, so a comment marker directly after it must be followed by a space. */
 const CREDENTIAL_TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\\n]|\\.)*)"|([\w$*.-]+(?=\/[/*] )|[^\s{};="]+))?/y
 /** A reference to a property. As in Java, `${{...}}` and an unclosed reference are plain text. */
 const REFERENCE = /\$\{\{[^]*?(?:\}\}|$)|\$\{([^}]*)\}/g
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', f: '\f', b: '\b' }
-/** Single quotes, and the typographic ones of word processors. Existing passwords contain them, so they are not removed. */
+/** Matches a leading single or typographic quote. Such quotes stay part of the value, because existing passwords contain them. */
 const FALSE_QUOTE = /^['`‘’“”„«]/
-/** The escapes that Java has beyond `ESCAPES`. */
+/** Matches the escape sequences that Java supports and `ESCAPES` does not. */
 const JAVA_ESCAPE = /(?<!\\)(?:\\\\)*\\[0-7av]/
 
 class Tokens {

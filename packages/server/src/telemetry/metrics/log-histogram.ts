@@ -68,7 +68,7 @@ export class LogHistogram {
   clear(): void {
     this.current = null
     this.previous = null
-    // Skip a generation, which invalidates all marks.
+    // Skip a generation number, which invalidates every `HistogramCheckpoint`.
     this.turn += 2
   }
 
@@ -91,8 +91,8 @@ export class LogHistogram {
   }
 
   /**
-   * Computes percentiles of the values recorded since the last call with this mark, even across a rotation. Writes one result for
-   * each share to `target`, starting at index `at`.
+   * Computes percentiles of the values recorded since the last call with the checkpoint `mark`, even across a rotation. Writes one result
+   * for each quantile in `shares` to `target`, starting at index `at`.
    */
   percentilesSince(mark: HistogramCheckpoint, shares: readonly number[], target: Float64Array, at: number): void {
     const turns = this.turn - mark.turn

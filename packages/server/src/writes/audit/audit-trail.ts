@@ -156,7 +156,7 @@ export class AuditTrail {
     else for (const change of changes) if (change !== null) this.log.write(client, change, change.znode, 'failure')
   }
 
-  /** Yields the path of each op of the current multi, with which its record begins. Null for a check, which has changed nothing. */
+  /** Yields the path of each op in the current multi (the first field of its record), or null for a check op, which changes nothing. */
   private *pathsOfOps(): Generator<string | null, undefined> {
     const { transaction } = this
     transaction.position = this.start + TXN_HEADER_SIZE

@@ -11,6 +11,6 @@ export interface RecipeReply {
   readonly nowMs: number
   /** Whether a directory was left out because of its ACL. */
   readonly isPartlyHidden: boolean
-  /** The limit on the children of a directory, if one was left out for its size. */
+  /** The maximum number of children, if a directory was omitted for exceeding it; otherwise null. */
   readonly exceededChildren: number | null
 }

@@ -26,7 +26,10 @@ import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { ActiveLearner } from './active-learner.ts'
 import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
-/** Batches the reports, because connect requests arrive one per turn, and a socket write for each would slow down accepting them. */
+/**
+ * The delay for batching reports of sessions that wait to reconnect. Connect requests arrive one per event loop turn, and a socket write
+ * for each would slow down accepting them.
+ */
 const WAITING_REPORT_DELAY_MS = 20
 
 /** A live view of the learner's state. */
@@ -91,8 +94,8 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
 
   probeLimit(masterId: string, link: QuorumLink): void {
     const { limits } = this.deps
-    // Large requests need not wait for the probe's answer. If the leader cannot read the probe, it closes the link and never sees
-    // those requests.
+    // Raise the size limit as soon as the probe is sent. If the probe is too large for the leader, the leader closes the link and never
+    // sees the large requests that follow.
     const onSent = (): void => {
       this.requestBytesMax = limits.probeBytes
     }
@@ -119,7 +122,8 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   // --- RequestSender ---------------------------------------------------------------------------
 
   submit({ session }: ClientConnection, { sessionId, xid, op, record, identities, arrivedMs }: RequestCursor): void {
-    // The reply restarts the client's own timeout, but the leaders of Apache and of earlier releases renew a session only by a report.
+    // Report the session as active now. The reply restarts the client's own timeout, but a leader running Apache ZooKeeper or an earlier
+    // release does not renew a session for a forwarded write, only for a session report.
     if (session !== null && !session.isLocal && arrivedMs >= session.leaseEndMs) {
       this.touched(sessionId, session.timeoutMs)
       this.reportSessions()
@@ -161,11 +165,11 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
     const link = this.openLink()
     if (link === null) return
     this.learner.observers?.takenUpHere(sessionId)
-    // A later report of the old connection would give the session its old timeout again.
+    // Drop the old connection's unreported activity: reporting it later would restore the session's old timeout.
     this.learner.serving?.touched.movedAway(sessionId)
     this.expectReply(sessionId, null)
     writeRevalidation(link.out, sessionId, timeoutMs)
-    // An Apache leader answers before it has committed all requests that the session sent through its old server.
+    // Wait for the requests that the session sent through its old server: an Apache leader revalidates it before committing them all.
     this.learner.serving?.stack.writes.unanswered.awaitOlderRequests(sessionId)
     link.flushLater()
   }
@@ -201,7 +205,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
     const { sessions } = this.deps.replica.database
     const report = new TouchedSessions()
     report.add(WAITING_SESSIONS_MARKER, 0)
-    // A leader that reads an ordinary report adopts the timeout, which must not undercut the lease of an older connection.
+    // Leaders that ignore the marker adopt the reported timeout, so it must not be shorter than the lease of an older connection.
     for (const { sessionId, timeoutMs } of attempts) report.add(sessionId, Math.max(timeoutMs, sessions.get(sessionId) ?? 0))
     writeSessionReport(link.out, 0, report)
     if (this.isReportDelayed) return
@@ -240,7 +244,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   private reportSessions(): void {
     const link = this.openLink()
     const touched = this.learner.serving?.touched
-    // Round 0 marks an unsolicited report.
+    // Round number 0 means that this report does not answer a ping from the leader.
     if (link !== null && touched?.isEmpty === false) writeSessionReport(link.out, 0, touched)
   }
 
@@ -275,7 +279,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
     const connection = session?.attachment ?? null
     if (session === null || connection === null) return
     session.attachment = null
-    // Detach the session first, so that closing the connection does not report its timeout to the leader.
+    // Detach the session first, so that closing the connection does not report the session's old timeout to the leader.
     connection.session = null
     connection.destroy()
     if (!session.isClosing) stack.tracker.remove(sessionId)

@@ -18,8 +18,8 @@ import type { LinkPacketCounters, LinkQueueMetrics } from './link-metrics.ts'
 /** The owner of a link, which receives its events. */
 export interface QuorumLinkHandler {
   /**
-   * A complete packet, described by `packet`; its bytes are valid only during the call. The host may call `hold`, `readRaw` or `close` on
-   * the link.
+   * Delivers a complete packet, described by `packet`; its bytes are valid only during the call. The handler may call `hold`, `readRaw` or
+   * `close` on the link.
    */
   linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void
   /** Called after all complete packets of a chunk have been delivered. */
@@ -46,7 +46,7 @@ const OUTPUT_BYTES_MIN = 16 * 1024
  * size unless jute.maxbuffer is very high.
  */
 const WAITING_BYTES_MAX = 128 * 1024 * 1024
-/** Committed transactions that wait for a learner may take this multiple of the window's limit. */
+/** The limit on committed transactions buffered for a learner, as a multiple of `CommittedWindow.limitBytes`. */
 const WAITING_WINDOWS_MAX = 2
 const INPUT_BYTES_MIN = 4096
 /** The delay before a stream that returned no data is polled again. */
@@ -60,7 +60,7 @@ export const MEMBER_PACKET_LENGTH_MAX: number = 1024 * 1024 * 1024
 
 export class QuorumLink implements ConnectionHandler {
   readonly connection: NetworkConnection
-  /** The host writes packets here. The next `flush` sends them. */
+  /** The link's owner writes packets here. The next `flush` sends them. */
   out: ByteWriter = new ByteWriter(OUTPUT_BYTES_MIN)
   isOpen = true
   isThrottled = false
@@ -70,7 +70,7 @@ export class QuorumLink implements ConnectionHandler {
   traffic: LinkPacketCounters | null = null
   /** Null unless the waiting time of outgoing packets is measured. */
   queue: LinkQueueMetrics | null = null
-  /** Set on a link to a learner, whose backlog must fit into this server's memory. */
+  /** Set on a link to a learner. The window's size limit bounds the output backlog, so that the backlog fits into memory. */
   window: CommittedWindow | null = null
   private readonly host: QuorumLinkHandler
   private readonly timers: Timers
@@ -90,7 +90,7 @@ export class QuorumLink implements ConnectionHandler {
   private chunksPerTurn = 1
   private chunkTimer: TimerHandle | null = null
   private readonly waitingBytesMax: number
-  /** True once the host has closed the link or has been told that it is closed. */
+  /** True once the link's owner has closed it or has been told that it is closed. */
   private isOver = false
   private isFlushScheduled = false
   private isRaw = false
@@ -149,7 +149,7 @@ export class QuorumLink implements ConnectionHandler {
   }
 
   /**
-   * Completes a packet that began in an earlier chunk. Only its bytes are copied; the host reads the following packets directly in the
+   * Completes a packet that began in an earlier chunk. Only its bytes are copied; the handler reads the following packets directly in the
    * chunk. Returns how many bytes of the chunk it has used.
    */
   private completeBuffered(bytes: Uint8Array, length: number): number {
@@ -183,7 +183,7 @@ export class QuorumLink implements ConnectionHandler {
     else this.connection.resume()
   }
 
-  /** Delivers packets as long as they pass the filter, and holds the link before the first one that does not. `release` ends both. */
+  /** Delivers packets until one fails `mayPass`, and pauses before that packet. `release` resumes delivery and removes the filter. */
   holdAtFirstExcept(mayPass: PacketFilter): void {
     this.mayPass = mayPass
   }
@@ -197,7 +197,7 @@ export class QuorumLink implements ConnectionHandler {
     this.updatePause()
   }
 
-  /** Delivers the following bytes to `linkRaw` instead of parsing them as packets, until the host reports their end. */
+  /** Delivers the following bytes to `linkRaw` instead of parsing them as packets, until `linkRaw` reports their end. */
   readRaw(): void {
     this.isRaw = true
   }
@@ -214,7 +214,7 @@ export class QuorumLink implements ConnectionHandler {
     if (this.isOpen) this.flush()
   }
 
-  /** Passes complete packets to the host, and returns where the rest begins. */
+  /** Passes complete packets to the handler, and returns the offset of the first unconsumed byte. */
   private deliver(bytes: Uint8Array, view: DataView, start: number, end: number): number {
     let at = start
     this.isInDelivery = true
@@ -298,7 +298,7 @@ export class QuorumLink implements ConnectionHandler {
   }
 
   /**
-   * Streams the chunks of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes
+   * Streams the chunks from `pump` after the packets written so far, and before all later ones. Calls `onAbort` if the link closes
    * before the end.
    */
   stream(pump: ChunkProducer, onAbort: () => void, chunksPerTurn = 1): void {
@@ -340,7 +340,7 @@ export class QuorumLink implements ConnectionHandler {
     if (window === null) return false
     const excessBytes = out.position - Math.max(this.waitingBytesMin, WAITING_WINDOWS_MAX * window.limitBytes)
     if (excessBytes <= this.burstBytes) return false
-    // The quorum may need this learner for uncommitted proposals. Even a healthy learner can trail the quorum by a whole burst of them.
+    // Allow extra backlog for uncommitted proposals: the quorum may need this learner, and even a healthy one can lag by a whole burst.
     this.burstBytes = Math.max(this.burstBytes, window.countProposedBytes())
     return excessBytes > 2 * this.burstBytes
   }
@@ -382,7 +382,7 @@ export class QuorumLink implements ConnectionHandler {
     this.flush()
   }
 
-  /** Closes the link now, but tells the host in a later turn, because the host is in the middle of writing packets. */
+  /** Closes the link now, but notifies the handler in a later event loop turn, because the handler is still writing packets. */
   private overflow(): void {
     const reason = `it reads too slowly: more than ${this.out.position} bytes are waiting to be sent to it`
     this.shut()
@@ -411,7 +411,7 @@ export class QuorumLink implements ConnectionHandler {
     this.host.linkClosed(this, reason)
   }
 
-  /** Closes at once, without a call to the host. */
+  /** Closes at once, without notifying the handler. */
   close(): void {
     this.isOver = true
     this.shut()

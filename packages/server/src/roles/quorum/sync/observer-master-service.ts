@@ -152,7 +152,7 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
 
   /** Records that the session has moved to the follower itself. */
   takenUpHere(sessionId: bigint): void {
-    // An observer may have kept a connection of any existing session from an earlier epoch.
+    // Track the move for any existing session, because an observer may still have a connection for it from an earlier epoch.
     this.sessions.takenUpHere(sessionId, this.deps.replica.database.sessions.has(sessionId))
   }
 
@@ -214,7 +214,7 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
     const sessionId = reader.readLong()
     reader.readInt()
     const op = reader.readInt()
-    // The rule `holder-only`: the leader takes a master and its observers for one owner, and would execute the request.
+    // Rule `holder-only`: the leader treats this follower and its observers as one session owner, so it would execute the stale request.
     if (this.sessions.hasMoved(sessionId, link)) {
       this.master.linkClosed(link)
       this.closeLink(link, `it sent a request for the session ${hexText(sessionId)}, which has moved to another server`)
@@ -339,7 +339,7 @@ class SessionHolders {
     this.holders.delete(sessionId)
   }
 
-  /** Releases the sessions of a disconnected observer. Other observers still may not write for those that exist. */
+  /** Releases the sessions of a disconnected observer. Open ones pass to the follower, so that other observers cannot write for them. */
   linkClosed(link: QuorumLink, existing: ReadonlyMap<bigint, number>): void {
     for (const [sessionId, holder] of this.holders) {
       if (holder !== link) continue
