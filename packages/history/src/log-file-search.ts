@@ -71,7 +71,7 @@ export function searchLogFile(
   }
   // A crash can leave an empty file.
   if (disk.size(path) === 0) return { ...found, corruption: null }
-  // Skipping must not pass `zxidMax`.
+  // Skip non-matching entries only if the whole file ends by `zxidMax`, so that the cursor cannot run past that zxid.
   const maySkip = !Number.isFinite(zxidMax) || (nextZxid >= 0 && nextZxid <= zxidMax)
   const ending = maySkip ? (wanted?.ending ?? NO_PATH_SUFFIX) : null
   const corruption = readLogBlocking({ disk, path, buffer }, (cursor) => {
@@ -126,8 +126,8 @@ function sessionEventAt({ type, zxid, timeMs, buffer: { view }, start, end }: Lo
     timeMs,
     timeoutMs: isEnd ? 0 : view.getInt32(record),
     cxid: txnCxid(view, start),
-    // Without a path list, the record is empty or holds only a digest. A list that begins like a digest has two paths and is
-    // longer.
+    // Without a path list, the record is empty or holds only a digest. A path count of 2 looks like the digest version, but a list of two
+    // paths is longer than a digest.
     hasPaths: end !== record && (end - record !== TXN_DIGEST_SIZE || view.getInt32(record) !== DIGEST_VERSION),
   }
 }

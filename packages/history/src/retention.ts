@@ -15,8 +15,8 @@ import type { HistoryPoint } from './point-in-time.ts'
 import { firstTransactionInLogFile } from './time-to-zxid.ts'
 
 /**
- * One snapshot is kept per this multiple of its size in logs. Building a past tree then takes at most a few times as long as a
- * start.
+ * A snapshot is kept once the logs since the last kept one reach this multiple of its size. Rebuilding a past tree then takes at most a few
+ * times as long as a server startup.
  */
 const LOGS_PER_SNAPSHOT = 2
 const HOUR_MS = 3_600_000
@@ -29,7 +29,7 @@ export interface Retention {
   readonly shareMax: number
 }
 
-/** Returns the paths of the surplus files to keep: those that rebuild every moment of the period, or the newest that fit. */
+/** The purgeable files to keep: all that are needed to rebuild any moment of the retention period, or the newest that fit the budget. */
 export function retainedHistory(retention: Retention, surplus: SurplusFiles): Set<string> {
   return runBlocking(findRetainedFiles(retention, surplus))
 }
@@ -57,8 +57,8 @@ export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surpl
     .filter(({ path }) => sizes.has(path))
     .sort((left, right) => left.zxid - right.zxid)
 
-  // Count from the oldest file, so that each purge chooses the snapshots that the earlier ones have left. The first snapshot of the
-  // period stays as the next base. Without it, a large tree with few writes would keep its logs for many periods.
+  // Space out the snapshots starting from the oldest file, so that successive purges keep the same ones. Also keep the retention period's
+  // first snapshot as the next base. Without it, a large tree with few writes would keep its logs for many periods.
   const nextBaseZxid = snapshots.find(({ zxid }) => zxid > startZxid)?.zxid ?? ZXID_MAX
   const spaced = new Set<StoredFile>()
   let logBytes = 0
@@ -71,8 +71,8 @@ export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surpl
     }
   }
 
-  // A snapshot between two epochs can be the only evidence of a gap in the logs (see `EpochGapDetector`). An older log is kept only
-  // together with it.
+  // A snapshot between two epochs can be the only evidence of a gap in the logs (see `EpochGapDetector`). An older log is kept only if that
+  // snapshot is kept too.
   const lastLogs = new Map(logs.map(({ zxid }) => [epochOf(zxid), zxid]))
   const isEvidence = ({ zxid }: StoredFile): boolean =>
     zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0))
@@ -99,7 +99,7 @@ function* readOr<T>(otherwise: NoInfer<T>, read: DiskJob<T>): DiskJob<T> {
   }
 }
 
-/** Returns a function that charges a file to the share of its disk, or returns false if the file does not fit. */
+/** Returns a function that deducts a file's size from its disk's retention budget, or returns false if the file does not fit. */
 function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: number): DiskJob<(path: string) => boolean> {
   const budgets = new Map<string, { readonly totalBytes: number | undefined; bytes: number }>()
   for (const [path, bytes] of sizes) {
@@ -134,8 +134,8 @@ function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJo
 }
 
 /**
- * The age up to which earlier segments must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
- * a segment, because a time is resolved to that write.
+ * How many hours to keep quarantined history segments. Exceeds `retainHours` while such a segment holds the last write before the retention
+ * period, because a query by time resolves to that write.
  */
 export function historySegmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
   return runBlocking(historySegmentRetentionHoursJob(store, retainHours))

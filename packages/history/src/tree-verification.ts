@@ -29,8 +29,8 @@ export function collectTreeStatistics(database: Database): TreeStatistics {
 }
 
 /**
- * Calls `take` for each path whose data or Stat differ, with the last transaction that has changed it in either tree, or that has
- * created it if only `other` has it.
+ * Calls `take` for each path whose data or Stat differs between the trees. `changedZxid` is the node's latest change in either tree, or its
+ * czxid if the node exists only in `other`.
  */
 export function compareTrees(one: Database, other: Database, take: (path: string, changedZxid: number) => void): void {
   const stats = new ByteWriter()

@@ -29,7 +29,8 @@ export const ListFilter = { all: 0, persistent: 1, ephemeral: 2 } as const
 export const KEEPER_FLAGS_PATH = '/keeper/feature_flags'
 
 /**
- * The size limit of a multiRead. It may exceed `jute.maxbuffer`, which ClickHouse ignores: it never splits one, and reads are not logged.
+ * The size limit of a multiRead request. It may exceed `jute.maxbuffer`, because ClickHouse ignores that limit and never splits a
+ * multiRead. That is safe, since reads are not logged.
  */
 export const KEEPER_MULTI_READ_BYTES_MAX: number = 16 * 1024 * 1024
 

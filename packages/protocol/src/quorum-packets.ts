@@ -193,8 +193,8 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 //     | flags, int | from a leader: unloggedEpoch, int | with the flag INHERITS_ACLS: aclInherit, string |
 //     | with the flag SENDS_HISTORY: historyId, long |
 //
-// Apache's servers ignore it. The length tells which of the fields up to `unloggedEpoch` are present, so it counts no later field.
-// A flag announces each of those, and older servers do not read them.
+// Apache's servers ignore the extension. The length covers only the fields up to `unloggedEpoch`, and shows which of them are present.
+// `aclInherit` and `historyId` are present only if their flags are set; older servers do not read these two fields.
 
 /** The marker that begins the extension: "tskp" in ASCII. */
 const EXTENSION_MARK = 0x74736b70
@@ -218,13 +218,13 @@ export interface Extension {
   /** The leader's last transaction. Null if it has none, and from learners, which send theirs in ACKEPOCH. */
   readonly lastTransaction: TransactionMark | null
   /**
-   * The server answers its clients only while their sessions cannot have expired elsewhere. A leader with this flag also confirms syncs
-   * and leases with a quorum; an observer master passes on its leader's flag. False for releases that send no flags.
+   * The sender uses session leases: it answers its clients only while their sessions cannot have expired elsewhere. A leader with this flag
+   * also confirms syncs and leases with a quorum; an observer master passes on its leader's flag. False for releases that send no flags.
    */
   readonly hasLeases: boolean
   /** The server understands the packets with which a leader hands over to a successor. */
   readonly knowsHandover?: boolean
-  /** The learner has kept client connections, which a snapshot would close. Its tree holds only committed transactions. */
+  /** The learner still has client connections, which a SNAP sync would close. Its tree holds only committed transactions. */
   readonly hasClients?: boolean
   /** The learner has not only accepted the epoch in its packet, but has adopted that epoch's history. */
   readonly hasAdoptedEpoch?: boolean
@@ -235,13 +235,13 @@ export interface Extension {
   /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
   readonly hasKeeper?: boolean
   /**
-   * The latest epoch whose leader may not have logged the resumptions of sessions. Absent if the sender is a learner, or a leader that
-   * does not log them.
+   * The latest epoch whose leader may not have logged session resumptions (client reconnects). Absent if the sender is a learner, or a
+   * leader that does not log resumptions.
    */
   readonly unloggedEpoch?: number | undefined
   /** The leader's `acl.inherit`; absent or empty if it has none. An observer master passes on its leader's. */
   readonly aclInherit?: string
-  /** The leader's cluster ID, or 0 without one. Observers get 0 until it serves. Absent from other senders, and before release 0.6.0. */
+  /** The leader's cluster ID, or 0 if it has none. Observers get 0 until the leader serves. Sent only by leaders, since 0.6.0. */
   readonly historyId?: number
 }
 

@@ -1,5 +1,5 @@
-// A process with the clients of one member, each with a watch on the same node. There is one for each member, because many systems
-// allow a process fewer open files than all clients need. The parent sends it steps, and it answers when all clients are done.
+// A child process that runs one member's clients, which all watch the same node. Each member gets its own process, because all clients
+// together would exceed many systems' open file limit. The parent sends steps, and the child replies when all its clients are done.
 
 import type { ReplyFrame } from '../load/reply-frame.ts'
 import { RequestType, readRequestFrame, setWatchFrame } from '../load/request-frames.ts'

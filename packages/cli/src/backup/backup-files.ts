@@ -34,7 +34,7 @@ const ABANDONED_MS = 3_600_000
  */
 const RETAINED_EARLIER_MS = 2000
 
-/** The path of the new backup. `typed` is a directory if one exists there, if it ends with a slash, or with `isRotated`. */
+/** The path of the new backup. The user's `typed` path means a directory if it is one, ends with a slash, or `isRotated` is set. */
 export function backupPath(typed: string, isRotated: boolean, workingDirectory: string): string {
   const path = resolve(workingDirectory, typed)
   const stat = statSync(path, { throwIfNoEntry: false })
@@ -123,8 +123,8 @@ export class TemporaryBackupFile implements Disposable {
 export class LocalDiskError extends CommandError {}
 
 /**
- * The backups before `newBackup` in its directory, the newest first. Later names come from a command that runs at the same time, or from
- * before the clock was set back.
+ * The backups before `newBackup` in its directory, the newest first. Backups with later timestamps are ignored: they come from a concurrent
+ * command, or from before the clock was set back.
  */
 export function backupsBefore(newBackup: string): string[] {
   if (!ROTATED_NAME.test(basename(newBackup))) return []

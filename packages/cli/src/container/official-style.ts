@@ -14,7 +14,7 @@ const ROWS: readonly EnvToConfigMapping[] = [
   ['ZOO_ADMINSERVER_ENABLED', 'admin.enableServer', 'true'],
 ]
 
-/** Variables that work in every style, with that style's defaults. */
+/** Environment variables that work with every `ImageStyle`. Each style supplies its own defaults. */
 export const SHARED_VARIABLE_MAPPINGS: readonly EnvToConfigMapping[] = [
   ...ROWS.map(([name, key]): EnvToConfigMapping => [name, key]),
   ['ZOO_4LW_COMMANDS_WHITELIST', '4lw.commands.whitelist'],
@@ -23,7 +23,7 @@ export const SHARED_VARIABLE_MAPPINGS: readonly EnvToConfigMapping[] = [
 export const officialImageStyle: ImageStyle = {
   name: 'official',
   signs: /^(ZOO_MY_ID|ZOO_CFG_EXTRA|ZOO_STANDALONE_ENABLED|SERVER_ID|ADDITIONAL_ZOOKEEPER_\d+)$/,
-  // Matches no variable: the official image sets security options through extra zoo.cfg lines, which every style supports.
+  // Matches no variable: the official image sets security options through extra zoo.cfg lines, which every `ImageStyle` supports.
   protections: /^$/,
   configure(variables, setup) {
     variables.apply(ROWS, setup.settings)

@@ -112,7 +112,7 @@ export async function runMember(args: readonly string[], environment: Environmen
   return 0
 }
 
-/** The path of the marker file of an unfinished run that passed its checks. While it exists, a running server is the new member. */
+/** The marker file of an unfinished run that passed its checks. While it exists, a running server is assumed to be the new member. */
 function unfinishedMarker(folder: string, isReplacement: boolean): string {
   return resolve(folder, isReplacement ? '.replacing' : '.adding')
 }
@@ -199,9 +199,10 @@ class Job {
       const isOutdated = (list: Membership): boolean =>
         serverLineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
       const pending = this.isManual ? await this.membersWhere(isOutdated) : []
-      // The old server is down and a new disk counts for no quorum, so a replacement's address can change before it starts.
-      // With Kerberos the members accept only hosts that they list, so a new member is an observer until it is in sync.
-      // An archive is listed first, because only then does the leader measure its lag.
+      // Reconfigure before the new server starts in three cases:
+      // - A replacement's address can already change, because the old server is down and a new disk counts toward no quorum.
+      // - With Kerberos, members accept only listed hosts, so a new member is listed as an observer until it is in sync.
+      // - The leader measures an archive's lag only once the archive is listed.
       if (!this.isManual && (isReplacement ? !isListed : (isHostChecked || isArchive(member)) && listed === undefined)) {
         if (!isReplacement && !isArchive(member))
           this.requireQuorum(next, idsCountingTowardQuorum(this.view), `Until server ${id} has a vote`)
@@ -267,7 +268,7 @@ class Job {
     }
   }
 
-  /** Checks the whole change, and only then writes the folder. */
+  /** Validates the whole membership change, and only then writes the new member's folder. */
   private async prepare(isReplacement: boolean, address: string | undefined): Promise<JoiningMember> {
     const { id, options, environment, connector, view } = this
     const { membership } = view
@@ -318,7 +319,7 @@ class Job {
           `${this.isManual ? 'without reconfigEnabled' : 'at the same address'}, the members cannot tell the old machine of server ${id} from the new one. If it may boot again, use member remove, and member add with a new id`,
         )
     }
-    // Missing credentials are only a warning: a certificate or IP address may grant permission, which only the reconfiguration shows.
+    // Only warn about missing credentials: a certificate or IP address may grant permission, which is unknown until the reconfig.
     if (isMoved && !this.isManual && !options.auth && !environment.variables['TSKEEPER_AUTH'])
       connector.warn("the change of the list usually needs a login. Set TSKEEPER_AUTH='digest super:PASSWORD'")
     this.isRepeated = !isReplacement && !isMoved && !isResumed
@@ -431,7 +432,7 @@ Restart them one at a time, in the order ${order.join(', ')}. Wait until each se
 While no further voter may fail, each restart interrupts the service.`
   }
 
-  /** Awaits the write of a replacement record. Returns false, after a pause, if the write must be retried. */
+  /** Waits for the leader to record that a member is being replaced. Returns false, after a pause, if that write must be retried. */
   private async record(writing: Promise<string | null>): Promise<boolean> {
     const code = await writing
     if (code !== null) await this.pause(`the leader to record the replacement (${code})`)

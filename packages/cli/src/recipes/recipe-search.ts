@@ -75,8 +75,8 @@ export async function searchQueues(source: ClientRecipeSource, top: string): Pro
 }
 
 /**
- * `inspect` gets the children of a node, and returns those to search. The source's limit bounds the nodes that are visited, and
- * separately the names that are listed in large directories.
+ * Walks the subtree at `top`. `inspect` receives a node's children, and returns those to descend into. `source.limit` caps the number of
+ * visited nodes and, separately, the number of names listed in large directories.
  */
 async function walk(
   source: ClientRecipeSource,

@@ -38,7 +38,7 @@ const NUMBER_WIDTH = 9
 /** Clients whose writes are throttled for fewer milliseconds per second than this are not reported. */
 const HELD_MS_MIN = 10
 
-/** With a screen, rows and lines are cut to fit it. */
+/** Formats the output as lines. If `screen` is given, truncates them to its height and width. */
 export function formatTopOutput(top: TopOutput, screen: Screen | null = null): string[] {
   const { members, absent, clients, busiest, growing, largest } = top
   const memberCount = members.length + absent.length

@@ -37,7 +37,7 @@ export interface NodeRecord {
   readonly acl: readonly Acl[] | null
   /** The number of the next sequential child. Null if the names of the children imply it, or if it is unknown. */
   readonly counter: number | null
-  /** The name of an unknown field in an imported line without `data`. It may be misnamed data, so `import -f` refuses to erase. */
+  /** An unknown field in an imported line without `data`. It may be misnamed data, so `import -f` refuses to erase the node's data. */
   readonly doubtfulField?: string
 }
 
@@ -59,7 +59,7 @@ export interface ReadSubtreeOptions {
   readonly operation: OperationOptions
   readonly hasAcl: boolean
   readonly hasCounters?: boolean
-  /** Called if the counters are only estimates. */
+  /** Called if the nodes' sequence counters are only estimates. */
   readonly warn?: (line: string) => void
   /**
    * Called for ACLs with masked password hashes. Without this callback they are an error, since a copy would lock out the owner.
@@ -142,7 +142,7 @@ function readNodes(
   })
 }
 
-/** The lowest sequence counter that a node can have if its children with numbers are sequential. */
+/** The lowest sequence counter that a node can have, assuming that its children with numeric suffixes are sequential nodes. */
 function impliedCounter(children: readonly string[]): number {
   return children.reduce((counter, path) => Math.max(counter, counterAfterName(baseName(path))), children.length)
 }
@@ -150,7 +150,7 @@ function impliedCounter(children: readonly string[]): number {
 /** A larger number in a node name is more likely an account or phone number than a sequence number. */
 const LIKELY_COUNTER_MAX = 100_000_000
 
-/** The counter of a node whose record has none. A very high number in a name counts only if a sibling has the number before it. */
+/** Estimates a missing sequence counter from child names. A very high suffix counts only if a sibling has the preceding number. */
 export function guessSequenceCounter(children: readonly string[]): number {
   const counters = new Set(children.map((path) => counterAfterName(baseName(path))))
   const likely = [...counters].filter((counter) => counter <= LIKELY_COUNTER_MAX || counters.has(counter - 1))
@@ -255,7 +255,7 @@ function checkUnknownFields(fields: ReadonlyMap<string, unknown>, onIgnored: (fi
   }
 }
 
-/** The field that an unknown one stands for; null if there is none, or if its value changes nothing. */
+/** The known field that an unknown field name probably means. Null if there is none, or if ignoring the value is harmless. */
 function meantField(name: string, value: unknown): string | null {
   if (value === null || value === '' || value === false) return null
   const isLike = (other: string): boolean => rules.isMisspelling(name, other)

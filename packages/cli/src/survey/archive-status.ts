@@ -36,7 +36,7 @@ export function archiveStatusesOf(
   { membership, archives = [] }: DiscoveredEnsemble,
   leader: MemberInfo | undefined,
 ): ArchiveStatus[] {
-  // Include the queried archives, because the member list of a new ensemble lacks the archive of its predecessor.
+  // Include the queried archives, because the member list of a new ensemble lacks the previous ensemble's archive.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])
     if (isArchive(member)) hosts.set(member.id, member.addresses[0]?.host ?? '')

@@ -20,8 +20,8 @@ import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
 /**
- * How often the same request is sent again while it is the oldest unanswered one. The request itself may be what ends the
- * connections, for example by being larger than the server's limit.
+ * The maximum number of retries of the oldest unanswered request. The request itself may be causing the disconnects, for example by
+ * exceeding the server's size limit.
  */
 const REPEATS_MAX = 5
 
@@ -29,17 +29,17 @@ export class RequestRecovery {
   readonly #lastZxid: LastZxid
   readonly #mayFindOther: (tried: readonly HostPort[]) => boolean
   readonly #onRecovered: (repeated: AnyRequest[]) => void
-  /** In the order of the calls. */
+  /** The requests that the connection loss interrupted, in call order. */
   #lost: InterruptedRequest[] = []
-  /** The writes in doubt that have no outcome yet, by xid and in the order of the calls. */
+  /** The in-doubt writes (sent, but with an unknown outcome), by xid and in call order. */
   readonly #doubts = new Map<number, AnyRequest>()
-  /** Each write in doubt that was applied has a higher zxid than this. */
+  /** The zxid after which to query outcomes. Any in-doubt write that was applied has a higher zxid. */
   #sinceZxid = 0n
   /** Why the connection was lost. */
   #cause: Error | null = null
   #oldest: AnyRequest | null = null
   #oldestLossCount = 0
-  /** The servers that had no records of the writes in doubt, once for each answer. */
+  /** The servers that had no record of the in-doubt writes. A server appears once for each such reply. */
   #serversWithGap: HostPort[] = []
   /** Whether calls must wait for the reply to a query for write outcomes. */
   #isQuerying = false
@@ -51,8 +51,8 @@ export class RequestRecovery {
   #canFenceLost = false
 
   /**
-   * `mayFindOther` says whether another server is listed, and there is still time to reach it. `onRecovered` is called when calls can
-   * be sent again. It gets the lost requests that must go first.
+   * `mayFindOther` says whether another server is listed, and there is still time to reach it. `onRecovered` is called when calls can be
+   * sent again. It receives the interrupted requests, which must be resent before any new call.
    */
   constructor(
     lastZxid: LastZxid,
@@ -79,8 +79,8 @@ export class RequestRecovery {
   admit(connection: Connection, request: AnyRequest): boolean {
     if (this.#isQueryDue && !this.#isQuerying && request.isRepeatable) this.#probe(connection, request)
     if (this.#isQuerying) return false
-    // A request that was lost repeatedly goes first, and the others wait for a query behind it. Otherwise an unreliable link
-    // could break under a long pipeline each time before the first reply arrives.
+    // After sending a repeatedly lost request, hold back the others until a new outcome query is answered. Otherwise an unreliable link
+    // could keep breaking under a long pipeline of requests before the first reply arrives.
     if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQueryDue = true
     return true
   }
@@ -128,7 +128,7 @@ export class RequestRecovery {
     this.#send(connection, queryWriteOutcomes, this.#lastZxid.value, onReply, first)
   }
 
-  /** `hadGap` says that the server lacks records from after the last write that had an outcome. */
+  /** Fetches write outcomes page by page. `hadGap` is true if earlier pages showed missing records after the last settled write. */
   #queryOutcomes(connection: Connection, since: bigint, hadGap: boolean): void {
     this.#send(connection, queryWriteOutcomes, since, (outcomes) => {
       this.#isQueryDue = false
@@ -156,7 +156,7 @@ export class RequestRecovery {
     return this.#serversWithGap.length === 1 || this.#mayFindOther(this.#serversWithGap)
   }
 
-  /** Settles the writes that have outcomes. Returns whether a gap remains after the last of them. */
+  /** Settles the writes that have outcomes. Returns whether the server may lack records after the last settled write. */
   #settle(connection: Connection, { list }: WriteOutcomesReply, hasGapBefore: boolean): boolean {
     let hasGap = hasGapBefore
     const doubts = this.#doubts.values()
@@ -176,7 +176,7 @@ export class RequestRecovery {
     return hasGap
   }
 
-  /** `areUnapplied` says that none of the remaining writes was applied. If that is unknown, no write is sent again. */
+  /** Resends or rejects the remaining requests. Writes are resent only if `areUnapplied`: none of them can have been applied. */
   #finish(areUnapplied: boolean): void {
     const repeated: AnyRequest[] = []
     const isGivenUp = this.#oldestLossCount > REPEATS_MAX && this.#oldest?.status !== RequestStatus.settled
@@ -203,10 +203,10 @@ export class RequestRecovery {
     this.#isQuerying = true
     const failed = (error: ZooKeeperError): void => {
       if (!connection.isOpen || !this.#isQuerying) return
-      // Pass an authentication error to the waiting call, which would have got it, too, so that the caller sees why the session ends.
+      // The waiting call would have failed with the same authentication error. Pass it on, so the caller sees why the session ends.
       if (error.wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && first !== null)
         return connection.deliver(first, error.wireCode, new ByteReader(new Uint8Array(0)))
-      // An earlier attempt to connect has arrived late at another server, and has taken the session there.
+      // A delayed earlier connect request has reached another server, and moved the session to that server.
       if (error.code === 'SESSION_MOVED') connection.fail('the session has moved to another server', error)
       else this.#finish(false)
     }

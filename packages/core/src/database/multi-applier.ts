@@ -5,8 +5,8 @@ import type { NodeTable } from '../nodes/node-table.ts'
 import type { ChangeApplier } from './change-applier.ts'
 
 /**
- * An op of a multi that the log records with another type than the client's `op`, which decides the form of its result. A create2
- * is logged as create, and a `KeeperOp` as create, delete or check.
+ * A multi op whose logged type differs from the opcode that the client sent. The client's `op` determines the result format. A create2 is
+ * logged as create, and a `KeeperOp` as create, delete or check.
  */
 export interface RequestedOp {
   readonly index: number

@@ -9,8 +9,8 @@ import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import type { Database } from './database.ts'
 
 /**
- * Flags stored with the restore's epoch in the config node's cversion. An older release's restore sets only the pzxid, so the epochs then
- * differ and the flags are ignored.
+ * Flags stored with the restore's epoch in the config node's cversion. An older release's restore sets only the pzxid, so the epoch in the
+ * cversion then differs from that of the pzxid, and the flags are ignored.
  */
 const ENDS_SESSIONS = 1
 const SKIPS_EPOCHS = 2
@@ -23,7 +23,7 @@ export interface RestoreMark {
   readonly backupZxid: number
   /** Whether a session expires if its client reconnects with a zxid from the lost range. */
   readonly endsSessions: boolean
-  /** Whether the ensemble must not serve until it is beyond the epoch of `zxid`. */
+  /** Whether the ensemble must reach a higher epoch than that of `zxid` before it serves clients. */
   readonly skipsEpochs: boolean
 }
 

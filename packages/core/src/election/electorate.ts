@@ -12,8 +12,8 @@ export interface ElectionConfiguration {
   /** The newest proposed configuration; null or `committed` if none is newer. */
   readonly lastSeen: QuorumVerifier | null
   /**
-   * An archive can outlive its ensemble. It sends no configuration version, or a new ensemble at the same addresses would adopt the old
-   * list.
+   * True for an archive observer, which can outlive its ensemble. It sends configuration version 0, so that a new ensemble at the same
+   * addresses does not adopt the old member list.
    */
   readonly isArchive?: boolean
 }
@@ -48,7 +48,7 @@ export class Electorate {
     return isBetterVote(challenger, vote, (id) => (committed.voters.has(id) ? committed.weightOf(id) : 0))
   }
 
-  /** Does each voter of the configuration in force belong to one of the two sets? */
+  /** Whether every voter of the committed configuration is in `supporters` or `absent`. */
   isCoveredBy(supporters: ReadonlySet<number>, absent: ReadonlySet<number>): boolean {
     for (const voter of this.committed.voters) if (!supporters.has(voter) && !absent.has(voter)) return false
     return true
@@ -61,7 +61,7 @@ export class Electorate {
     return membership !== null && membership.version > this.committed.version ? membership : null
   }
 
-  /** Whether a peer's configuration is static, and gives the server no vote. */
+  /** Whether a peer's configuration is static (version 0) and does not list `serverId` as a voter. */
   omitsVoter(text: string | null, serverId: number): boolean {
     const membership = text === null ? null : this.parse(text)
     return membership?.version === 0 && membership.members.size > 0 && membership.members.get(serverId)?.role !== 'participant'

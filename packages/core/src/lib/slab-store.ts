@@ -75,7 +75,7 @@ export class SlabStore {
   /** The chunk that new blocks are cut from. */
   private current: Chunk | null = null
   private chunkCount = 0
-  /** Growth of the holes since the last `beginEvacuation`. */
+  /** The net increase in unused bytes (holes) since the last `beginEvacuation`. */
   private newHoleBytes = 0
   /** Bytes in blocks that are in use, rounding included. */
   usedBytes = 0
@@ -181,8 +181,8 @@ export class SlabStore {
   }
 
   /**
-   * Whether a free block can hold `length` bytes. A long block needs `waitingCount` additional free blocks, one for each pending
-   * write.
+   * Whether a free block can hold `length` bytes. Above `LONG_BYTES`, there must be `waitingCount` more free blocks of that size class, one
+   * for each pending write.
    */
   hasFree(length: number, waitingCount = 0): boolean {
     if (length === 0 || length > SMALL_BYTES_MAX) return length === 0

@@ -21,7 +21,7 @@ import type { BroadcastCheckpoint } from './replaced-disk-fence.ts'
 
 /** A disk sync of this duration counts as slow. On a new leader it delays a failover by two seconds or more. */
 export const SLOW_FSYNC_MS = 1000
-/** A successor that needs longer to answer and to sync the current proposals counts as behind. */
+/** The time that a successor has to answer a ping and fsync the current proposals. A slower one counts as lagging. */
 const CHECK_MS = 1000
 /**
  * The time for the last replies to reach clients whose connections will be closed, because a reset could discard them. Apache's learners
@@ -33,11 +33,11 @@ const STRAGGLERS_MS = 100
 /** The time that learners have to close their links. If the leader closed first, a reset could discard its last packets. */
 const LINGER_MS = 500
 
-/** What a leader transfer asks of its shell. `Requester` is the shell's token for an operator's request. */
+/** The I/O operations and queries that the server provides to a leader transfer. `Requester` identifies an operator's request. */
 export interface LeaderTransferEffects<Link, Requester> {
   /** False for Apache's servers and for releases before 0.4.0. */
   knowsLeaderTransfer(link: Link): boolean
-  /** Whether a leader change closes connections of this learner's clients, or with null, of this server's. */
+  /** Whether this learner closes its client connections when the leader changes. A null `link` means this server. */
   closesConnections(link: Link | null): boolean
   /** How long this follower took to acknowledge a recent proposal; 0 if that is unknown. */
   lastAckMs(link: Link): number
@@ -59,7 +59,7 @@ export interface LeaderTransferEffects<Link, Requester> {
 
 /** The stage of a leader transfer. `reason` says why the epoch ends. */
 type Stage<Link, Requester> =
-  /** `deciding` lies between two stages, so that an effect that closes a link cannot end the same stage again. */
+  /** `deciding` is set during a stage transition, so that a re-entrant call caused by closing a link cannot end the same stage twice. */
   | { readonly name: 'leading' | 'deciding' | 'over' }
   | { readonly name: 'checking'; readonly requester: Requester; readonly checkpoint: BroadcastCheckpoint }
   | { readonly name: 'draining' | 'replying'; readonly reason: string }
@@ -103,7 +103,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     if (this.stage.name === 'leading' || this.stage.name === 'checking') this.drain(reason)
   }
 
-  /** Resigns when these learners have left. They must know the next leader. */
+  /** Resigns once these learners have disconnected. They must already know the next leader. */
   retire(reason: string, links: readonly Link[]): void {
     this.effects.closeWrites()
     this.enter({ name: 'lingering', reason, links: links.filter((link) => !this.isArchive(link)) }, LINGER_MS)
@@ -217,7 +217,7 @@ export class LeaderTransfer<Link extends object, Requester> {
 
   private mayCommit(): boolean {
     const { leader } = this
-    // With an oracle, a leader gets its quorum although no follower is connected.
+    // With a quorum oracle (`oraclePath`), a leader can have a quorum even if no follower is connected.
     return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isQuorumResponsive
   }
 
@@ -235,7 +235,7 @@ export class LeaderTransfer<Link extends object, Requester> {
 
   // --- the successor ---------------------------------------------------------------------------
 
-  /** The learners that get live packets and answer them. Nothing waits for an archive, which finds the next leader by itself. */
+  /** The learners in the broadcast phase. Archive observers are excluded, because they find the next leader by themselves. */
   private get links(): Link[] {
     const { leader } = this
     return [...leader.forwarding, ...leader.observing].filter((link) => leader.isInBroadcast(link) && !this.isArchive(link))
@@ -272,8 +272,8 @@ export class LeaderTransfer<Link extends object, Requester> {
   }
 
   /**
-   * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, then one that is not slow, and
-   * then the highest id, with which rolling restarts usually begin.
+   * Chooses the successor; null unless a quorum that includes it is ready. Prefers a server that keeps client connections open, then one
+   * that is not slow, then the highest id, with which rolling restarts usually begin.
    */
   private successorAt(checkpoint: BroadcastCheckpoint): number | null {
     const { targetId } = this

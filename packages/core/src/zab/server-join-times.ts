@@ -1,6 +1,7 @@
-// A leader's record of when each server began to report its sessions. A server without a leader answers while its leases last, and
-// those answers may never be reported. They all precede its join, so one timeout after the last join no client trusts any of them.
-// That is often sooner than the extra third (the rule `all-joined` of models/sessions.pml):
+// A leader's record of when each server began to report its sessions. A leaderless server answers clients while its session leases last,
+// and may never report that activity. All such replies precede the server's join, so one session timeout after the last join no client
+// relies on them. That is often sooner than the end of the grace period, an extra third of the timeout (the rule `all-joined` of
+// models/sessions.pml):
 //
 //     election    last join                    timeout     join + timeout    timeout + a third
 //     |-----------|----------------------------|-----------|-----------------|
@@ -27,7 +28,7 @@ export class ServerJoinTimes<Link extends object> {
   /** The latest link of each server and its join time, by server id. */
   private readonly joins = new Map<number, { readonly link: Link; readonly atMs: number }>()
 
-  /** A server can follow and serve without being a member. `tracedIds` names all servers of which the caller has any trace. */
+  /** `tracedIds` returns every server id that the caller knows of, because a non-member can also follow and serve clients. */
   constructor(localId: number, leader: JoinedLeader<Link>, tracedIds: () => Iterable<number>) {
     this.localId = localId
     this.leader = leader
@@ -40,8 +41,8 @@ export class ServerJoinTimes<Link extends object> {
   }
 
   /**
-   * The time of the last join among the servers that may have answered a session of `ownerId`, or Infinity if one is missing. Null
-   * stands for an unknown owner.
+   * The latest join time among the servers that may have served a session owned by server `ownerId`, or Infinity if one of them has not
+   * joined. `ownerId` is null if the owner is unknown.
    */
   lastJoinMs(ownerId: number | null): number {
     if (this.isReconfigured) return NEVER
@@ -52,7 +53,7 @@ export class ServerJoinTimes<Link extends object> {
     let lastMs = Number.NEGATIVE_INFINITY
     for (const ids of [voters, observers, this.joins.keys(), [ownerId ?? this.localId], this.tracedIds()]) {
       for (const id of ids) {
-        // The rule `await-observers`: any server without a vote may have had the owner as its observer master.
+        // Also wait for every non-voter, because the owner may have been its observer master (rule `await-observers`).
         const isAwaited = ownerId === null || id === ownerId || !voters.has(id)
         if (isAwaited && id !== this.localId) lastMs = Math.max(lastMs, this.joinMs(id))
         if (lastMs === NEVER) return NEVER
@@ -62,8 +63,8 @@ export class ServerJoinTimes<Link extends object> {
   }
 
   /**
-   * The timeout to log for a session that moves to this server. The rule `third-in-log`: the next leader may have no trace of a server
-   * that is not a member, so the record includes the extra third.
+   * The timeout to log for a session that moves to `serverId`. For a non-member it is a third longer, because the next leader may not know
+   * of that server (rule `third-in-log`).
    */
   timeoutToLog(serverId: number, timeoutMs: number): number {
     if (this.isReconfigured || this.leader.lastSeen.member(serverId) !== null) return timeoutMs
@@ -71,16 +72,16 @@ export class ServerJoinTimes<Link extends object> {
   }
 
   /**
-   * Whether a reconfig created the configuration (its zxid is the version). Rule `await-removed`: nothing records which server it removed,
-   * and that server may still run.
+   * Whether a reconfig created the configuration; the version is then the reconfig's zxid. A removed server may still be running, and
+   * nothing records its id (rule `await-removed`).
    */
   private get isReconfigured(): boolean {
     return counterOf(this.leader.lastSeen.version) !== 0
   }
 
   /**
-   * The join time, or Infinity if the server no longer reports. Rule `still-reporting`: a server keeps its leases when it joins, and may
-   * have been partitioned right afterwards.
+   * The join time, or Infinity if the server no longer reports session activity. A server keeps its session leases when it joins, and may
+   * have been partitioned right afterwards (rule `still-reporting`).
    */
   private joinMs(serverId: number): number {
     const join = this.joins.get(serverId)

@@ -22,7 +22,7 @@ export interface FollowOptions {
 
 const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, NO_DEADLINE_OPTION_HINTS)
 
-/** All iterators also accept a bare signal, because an ignored signal would make a loop endless. */
+/** Iterators also accept an `AbortSignal` in place of the options object. Ignoring it would make the caller's loop run forever. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
 
 export const CACHE_ITERATOR_SIGNATURE: { readonly throws: checks.rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
@@ -177,7 +177,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
       await sleepUntilRecheck(this.zk, signal)
       const stat = await this.#stat(signal)
       if ((stat?.aversion ?? 0) !== aversion) return
-      // A busy view always lags a little, so compare only an idle one.
+      // Compare with the server only if the cache did not change meanwhile, because a cache that is being updated always lags a little.
       if (before === null || before !== this.#latest.value) continue
       if (stat?.mzxid !== this.#source.statOf(before.observation, this.#path)?.mzxid) return
       const children = this.#source.children(before.observation, this.#path)

@@ -76,7 +76,7 @@ export async function untilDoneOrAborted(signal: AbortSignal, work: Promise<unkn
 
 /** Wraps a lease for `await using`. Disposal releases it, but stops waiting for that when the signal is aborted. */
 export function releaseLeaseOnDispose(lease: Lease, signal: AbortSignal): AsyncDisposable {
-  // Ignore a refused release, which is logged and retried. Rejecting would lose the claim or permit that the block returns.
+  // Ignore a failed release, which is logged and retried. Throwing would lose the claim or permit that the `using` block returns.
   return { [Symbol.asyncDispose]: () => untilDoneOrAborted(signal, lease.release()).catch(() => undefined) }
 }
 
@@ -106,8 +106,8 @@ export class NodeLease implements Lease {
   }
 
   /**
-   * Creates the lease for a contender that is no longer blocked. Its signal starts out aborted if the session may have expired.
-   * `changed` comes from a `watchNode` that has found the contender's node, and saves that read.
+   * Creates the lease for a contender that is no longer blocked. Its signal starts out aborted if the session may have expired. If the
+   * caller already watches the contender's node with `watchNode`, passing that watch as `changed` saves a read.
    */
   static hold(contender: ContenderNode, fencingToken: bigint = contender.czxid, changed: Promise<void> | null = null): NodeLease {
     const lease = new NodeLease(contender, fencingToken)
@@ -163,7 +163,7 @@ export class NodeLease implements Lease {
     return leaving === undefined ? deleteContender(contender) : untilDoneOrExpired(contender.zk, contender.sessionId, leaving)
   }
 
-  /** Records that the node is gone, so that `release` does not delete a successor at its path. */
+  /** Records that the node is gone, so that `release` does not delete a newer node at the same path. */
   noteDeleted(): void {
     this.#released ??= Promise.resolve()
     forgetContender(this.#contender)
@@ -205,7 +205,7 @@ export class NodeLease implements Lease {
       return zk.exists(path)
     })
     this.#exchanging = exchanging
-    // The server may admit other clients long before its reply arrives, so this lease ends before the request leaves.
+    // End this lease before the request is sent, because other clients may acquire the lock long before the reply arrives.
     this.#lose(new ZooKeeperError('ABORTED', `${this.path} was exchanged for ${path}`, { path: this.path }))
     const stat = await exchanging
     if (zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
@@ -222,7 +222,7 @@ export class NodeLease implements Lease {
     const read = (): Promise<NodeValue | null> =>
       this.isOver ? Promise.resolve(null) : zk.get(path, { watch }).catch(nullIfMissing)
     while (!this.isOver) {
-      // Wait for the reply to the holder's own deletion, which follows its watch event. A read would take at least as long.
+      // If the holder is deleting the node, await that reply, which follows the watch event. Rereading the node would be no faster.
       if (this.#deleting !== null && (await this.#deleting)) return
       const fired = new Promise<void>((resolve) => (wake = resolve))
       const node = await retryInSession(zk, null, read)

@@ -27,14 +27,14 @@ const GIVE_BACK_MS_MAX = 1_000
 const LAST_RESORT_FROM = 3
 const REFUSALS_MAX = 6
 /**
- * After this many successful claims in a row, a claim's reads do not wait for its reply. A failed claim wastes them, and gets one event too
- * many.
+ * After this many successful claims in a row, the follow-up reads are sent without waiting for the claim's reply. If the claim then fails,
+ * the reads are wasted and cause one extra watch event.
  */
 const PIPELINED_FROM = 2
 
 /**
- * The claims without a mark that are being made, by session and path. Such a claim needs no bytes of a quota. It is recognised
- * by its owner, so a session makes only one at a time for each entry.
+ * The in-flight claims with empty data (no `mark`), by session and path. Such a claim uses no byte quota. Only its ephemeral owner
+ * identifies it, so a session makes only one at a time for each entry.
  */
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
 
@@ -55,8 +55,8 @@ export class EntryClaimer {
   }
 
   /**
-   * Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none.
-   * `wonCount` also includes the entries that had no attempt left.
+   * Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none. `wonCount` also includes
+   * claimed entries that are not returned because they exceeded `attemptsMax`.
    */
   async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<{ entries: TakenEntry[]; wonCount: number }> {
     let wonCount = 0
@@ -87,7 +87,7 @@ export class EntryClaimer {
     return { entries, wonCount }
   }
 
-  /** Leaves out the entries whose claims are lost. Those claims are not counted, because no caller has received the entries. */
+  /** Filters out the entries whose claims are lost. Those claims do not count as attempts, because no caller received the entries. */
   async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<TakenEntry[]> {
     const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return [...entries]
@@ -97,7 +97,7 @@ export class EntryClaimer {
     return await this.stillHeld(others, signal)
   }
 
-  /** How many attempts at the entry had no result, as when the job crashes its process. */
+  /** The number of attempts to process the entry that ended without a result, for example because the job crashed its process. */
   async interruptionsOf({ name }: EntryName, signal: AbortSignal): Promise<number> {
     // Ignore NO_AUTH here, because the claim that follows will report it.
     const statOf = (directory: string) =>
@@ -147,7 +147,7 @@ export class EntryClaimer {
     } catch (error) {
       if (entry.signal.aborted) await entry.release()
       else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
-      // After other errors the claim stays until the session ends, so that the entry does not block the others.
+      // Retry later after a quota or memory error. Otherwise keep the claim until the session ends, so the entry blocks no others.
       if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
     }
     return null
@@ -155,7 +155,7 @@ export class EntryClaimer {
 
   /**
    * Creates the claim node, provided that the entry still exists. Returns null if another client was faster. At a quota or memory limit,
-   * only the first entry of a batch tries further.
+   * only the first entry of a batch is retried.
    */
   async #claim(name: EntryName, isFirst: boolean): Promise<TakenEntry | null> {
     const claim: Claim = {
@@ -173,7 +173,7 @@ export class EntryClaimer {
     }
   }
 
-  /** Claims an entry at a hard quota or with a full memory. */
+  /** Retries a claim that a hard quota or the server's memory limit has rejected. */
   async #claimAtLimit(claim: Claim): Promise<TakenEntry | null> {
     const running = unmarkedClaims.get(rootClientOf(this.#zk)) ?? new Set<string>()
     unmarkedClaims.set(rootClientOf(this.#zk), running)
@@ -225,7 +225,7 @@ export class EntryClaimer {
         return await this.#hold(claim, await reading)
       } catch (error) {
         this.#winCount = 0
-        // If an ACL or a quota refuses the counting child, claim the entry without counting on the server.
+        // If an ACL or a quota rejects the temporary child that counts attempts, claim the entry without counting this attempt.
         if (claim.isCounted && error instanceof TransactionError && error.failedIndex > 0 && error.code !== 'NO_NODE') {
           claim.isCounted = false
           this.#warnUncounted(path, error)
@@ -292,11 +292,11 @@ type Reads = readonly [claim: ReturnType<typeof watchNode>, entry: ReturnType<ty
 
 interface Claim {
   readonly name: EntryName
-  /** Whether the transaction of the claim counts the attempt. */
+  /** Whether the claim's transaction also increments the entry's attempt count. */
   isCounted: boolean
   /** The entry's path. */
   readonly path: string
   readonly claimPath: string
-  /** A unique id stored in the claim node. It distinguishes this attempt from others, including this client's. Empty at a limit. */
+  /** A unique id stored in the claim node, to tell this attempt from all others, even this client's. Empty at a quota or memory limit. */
   readonly mark: string
 }

@@ -1,7 +1,7 @@
 // Lets consumers drain a queue at a hard count quota. A claim is a node, so consumers need free quota before they can free any.
 //
-// Producers read the quota and leave its last nodes free, for the consumers of all queues below it. Producers that race can use up
-// this reserve. But each of them also has a receipt, which consumers delete as a last resort.
+// Producers read the quota and leave a few nodes unused, as a reserve for the consumers of all queues under that quota. Producers that race
+// can use up this reserve. But each producer also has a receipt node, which consumers delete as a last resort.
 //
 // Servers compare each part of a transaction with the usage before that transaction. So a transaction needs one free node, whatever
 // it creates and deletes, and a batch of entries can exceed the quota.
@@ -12,9 +12,9 @@ import { childPath, createInDirectory, isContainer, listDirectory, parentPathOf,
 import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
-/** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
+/** The number of nodes that producers leave free: one each for the claims directory, a claim, and the copy of a moved entry. */
 const RESERVE = 3
-/** With this many free nodes, a new entry or a reason leaves the reserve free, even if it needs new directories. */
+/** With this many free nodes, storing an entry or a failure reason leaves the reserve intact, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
 /** The number of nodes that `isEnforced` creates: enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
@@ -37,12 +37,12 @@ export async function isQuotaNearlyFull(zk: ZooKeeper, path: string): Promise<bo
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
 }
 
-/** Whether a count quota may explain a refusal. Otherwise bytes or memory are short, and free nodes would not help. */
+/** Whether a count quota may explain a rejected write. If not, a byte or memory limit does, and a lower node count would not help. */
 export async function mayExceedCountQuota(zk: ZooKeeper, path: string): Promise<boolean> {
   return nodeQuotaAboveReserve(await remainingNodeQuota(zk, path)) < 0
 }
 
-/** Whether a failure reason fits without using the consumers' reserve. Also true above the quota, which servers may not enforce. */
+/** Whether a job's failure reason can be stored without using the reserve. Also true for an exceeded quota, which may be unenforced. */
 export async function hasQuotaForFailureReason(zk: ZooKeeper, path: string): Promise<boolean> {
   const capacity = await remainingNodeQuota(zk, path)
   return capacity === null || capacity < 0 || capacity >= AMPLE_CAPACITY
@@ -61,7 +61,9 @@ export function withQuotaAdvice(cause: unknown, path: string, action: string): u
   return cause
 }
 
-/** The error for a `put` that would use the reserve, or null. An empty queue only leaves one node for a claim, so that tiny quotas work. */
+/**
+ * The error for a `put` that would use the reserve, or null. An empty queue reserves just one node, for a claim, so that tiny quotas work.
+ */
 export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
   // Ignore errors, because a `put` must work without permission to read these nodes.
   const stats = await Promise.all(
@@ -104,7 +106,7 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
     await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
     enforcesQuotas.set(rootClientOf(zk), false)
   } catch (error) {
-    // NO_NODE means that a consumer was refused and has deleted the nodes.
+    // NO_NODE also proves enforcement: a consumer hit the quota and deleted the probe nodes.
     if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE'))
       enforcesQuotas.set(rootClientOf(zk), true)
     if (isZooKeeperError(error, 'NO_AUTH')) return false
@@ -161,7 +163,7 @@ async function deleteEmpty(zk: ZooKeeper, paths: readonly string[]): Promise<num
   const remove = async (path: string): Promise<number> => {
     const stat = await zk.exists(path)
     if (stat?.numChildren !== 0 || stat.dataLength !== 0) return 0
-    // Apache's servers do not report a node's type. There, delete it only if it and its parent are open, so anybody can recreate it.
+    // Apache's servers do not report node types. There, require open ACLs on the node and its parent, so anybody can recreate it.
     if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentPathOf(path) || '/'))))) return 0
     await zk.delete(path)
     return 1

@@ -18,9 +18,9 @@ const { SEQUENCE_DIGITS, SEQUENCE_MAX } = layouts
 /** The directory of a wait queue, and the node to create in it. */
 export interface WaitQueueOptions {
   readonly directory: string
-  /** The name marker of this client's node. */
+  /** The marker in the name of this client's node that identifies the kind of contender. */
   readonly kind: string
-  /** The markers of all nodes that belong to the wait queue. */
+  /** A node belongs to the wait queue if its name has one of these markers. */
   readonly kinds: readonly string[]
   readonly data: DataInput
   readonly acl: readonly Acl[]
@@ -46,7 +46,7 @@ export interface ContenderNode {
   readonly sessionId: bigint
   /** The zxid of the node's creation. It is greater than those of all earlier nodes. */
   readonly czxid: bigint
-  /** The listing that `joinWaitQueue` has pipelined behind the create, until `findBlockingNode` takes it. Empty if the request failed. */
+  /** The child list that `joinWaitQueue` requested right after the create, until `findBlockingNode` uses it. Empty after a failure. */
   listing?: Promise<readonly string[]> | null
   /** Called with each listing of the wait queue that has this node. */
   onListed?: (names: readonly string[]) => void
@@ -107,7 +107,7 @@ export async function joinWaitQueue(
   return contender
 }
 
-/** Drops the client's record of a node that is gone or going. */
+/** Removes a node that is deleted, or about to be, from the client's set of its own contender nodes. */
 export function forgetContender(contender: ContenderNode): void {
   if (contender.options.recipe !== undefined) ownNames(contender.zk, contender.options.recipe).delete(contender.name)
 }
@@ -142,7 +142,7 @@ export async function waitUntilUnblocked(
     // session.
     if (contender.zk.sessionId !== contender.sessionId)
       throw new PlaceLostError(`${contender.path} was deleted when its session ended`)
-    // Unlike a plain `await`, `raceWithSignal` counts as a waiter, which keeps the shared watch from being swept.
+    // Unlike a plain `await`, `raceWithSignal` registers a waiter, so the shared watch is not removed as unused.
     if (watched !== null) await raceWithSignal(signal, [watched.changed])
   }
 }
@@ -182,9 +182,9 @@ interface Survey {
   readonly names: readonly string[]
   /** The nearest blocking node with a lower number. */
   readonly nearest: SequentialName | null
-  /** False if the numbers alone do not give the order: see `sortWaitQueue`. */
+  /** False if the sequence numbers alone do not determine the order: see `sortWaitQueue`. */
   readonly isDecided: boolean
-  /** The names that do not belong to the wait queue, without later sequential ones. Complete only if no node blocks the contender. */
+  /** The children that are not contenders, except those with a higher sequence number. Complete only if no node blocks the contender. */
   readonly foreignNames: readonly string[]
 }
 
@@ -215,7 +215,7 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
     if (distance === 0 && name === contender.name) isThere = true
     else if (distance === 0) isDecided = false
     else if (distance > 0 && distance < nearestDistance && blocker(entry.kind)) [nearest, nearestDistance] = [entry, distance]
-    // No node can be nearer. tskeeper's servers list the newest first, so a client that has just joined stops here at once.
+    // Stop at the direct predecessor. tskeeper lists the newest children first, so the scan for a new contender ends almost at once.
     if (isThere && isDecided && nearestDistance === 1) break
   }
   return isThere ? { names, nearest, isDecided, foreignNames } : null
@@ -250,7 +250,7 @@ function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
   return names
 }
 
-/** Warns if the client waits behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
+/** Warns if the client is blocked by its own node from another recipe. Before 0.3.0 most such recipes did not exclude each other. */
 function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
   const isAhead = (name: string): boolean => {

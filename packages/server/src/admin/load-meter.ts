@@ -75,8 +75,8 @@ export class LoadMeter {
     await this.scheduler.pause()
     if (report === null || this.deps.view.servingState === 'not serving') return null
     if (access.mayReadAll()) return report
-    // History queries show a session's users only to callers who may read its changes. Here a session may have changed any node, so the
-    // caller must be allowed to read them all.
+    // Hide user names unless the caller may read every node. History queries show a session's users only to callers who may read its
+    // changes, and here a session may have changed any node.
     return {
       ...report,
       clients: report.clients.map((client) => (client.user === '' ? client : { ...client, user: null })),
@@ -196,7 +196,7 @@ export class LoadMeter {
     return users.map(({ authScheme, user }) => `${authScheme}:${user?.slice(0, USER_LENGTH_MAX)}`).join(' ')
   }
 
-  /** Replaces each path by its nearest existing ancestor, because only an existing node has an ACL that says who may see it. */
+  /** Replaces each missing path by its nearest existing ancestor, because only an existing node has an ACL that says who may see it. */
   private async existing(figures: readonly SubtreeFigures[], database: Database): Promise<SubtreeFigures[]> {
     const tally = SubtreeTally.ofPaths(weighByRequests)
     for (const [index, [path, first, second]] of figures.entries()) {

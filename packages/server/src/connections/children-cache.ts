@@ -7,12 +7,12 @@ import { IncrementalNodeList } from './incremental-node-list.ts'
 
 /** Shorter lists are not cached, because building them is as fast as looking them up. */
 const CHILD_COUNT_MIN = 16
-/** A finished long list of up to this size is copied into the reply. */
+/** A completed incremental child list of up to this size is copied into the reply. A larger one is sent over several turns. */
 const COPIED_BYTES_MAX = 512 * 1024
 
 /**
- * A list that exceeds this size is built in slices, so that the memory guard can stop it. Even a few names can exceed it if they
- * are long. The size is below the limit of Apache's Java client, because only sliced lists are checked against that.
+ * A child list that exceeds this size is built in slices, so that the memory guard can stop it. Even a few names can exceed this size if
+ * they are long. The size is below the limit of Apache's Java client, because only sliced lists are checked against that limit.
  */
 export const UNSLICED_CHILD_LIST_BYTES_MAX = 1_000_000
 

@@ -1,5 +1,5 @@
-// Verifies a data directory or a backup: replays its history, names the settings that it needs, and tries a start. All changes of
-// that start stay in memory.
+// Verifies a data directory or a backup: replays its history, lists the settings that it needs, and dry-runs a server startup. The dry run
+// keeps all file changes in memory.
 
 import { basename, dirname } from 'node:path'
 import { isMembershipKey } from '@tskeeper/core'
@@ -51,7 +51,7 @@ export interface VerifyOptions {
   readonly workingDirectory: string
   /** The `-D` flags. */
   readonly properties: ReadonlyMap<string, string>
-  /** The server may get further flags, from a script that could not be read. */
+  /** True if a script could not be read, so the server may get flags that are missing from `properties`. */
   readonly mayLackFlags?: boolean
   readonly progress: (text: string) => void
 }
@@ -112,7 +112,7 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
   progress('Trying a start')
   const notes: string[] = []
   if (configPath !== null) notes.push(...(await credentialErrors(config, { ...silentLogger, warn: (text) => notes.push(text) })))
-  // A running server changes the files, so only a problem that recurs counts.
+  // A running server may change the files during the check, so report a problem only if it occurs twice in a row.
   for (let attempt = 1, last: string | null = null; ; attempt++) {
     collect()
     const start = await tryStart(stage(source, options, assumed), configPath !== null && !options.mayLackFlags)
@@ -172,7 +172,7 @@ interface Stage {
   readonly config: ServerConfig
 }
 
-/** Arranges a copy as a server's directories, and points the configuration to them. */
+/** Lays out the source files as server data directories on an in-memory overlay, and points the configuration to them. */
 function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap<string, string>): Stage {
   const { configPath, workingDirectory } = options
   const disk = new OverlayDisk(source.disk)
@@ -186,7 +186,7 @@ function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap
   const dynamicFile = lines.get('dynamicConfigFile')?.trim()
   const hasId = disk.exists(`${dataDir}/myid`)
   if (configPath === null || !hasId || (dynamicFile && !disk.exists(resolvePath(workingDirectory, dynamicFile)))) {
-    // A copy often lacks `myid` or the list of members. The verdict depends only on whether the server is a member.
+    // Copied data often lacks `myid` or the member list. Use placeholders: the result depends only on standalone or ensemble mode.
     const keys = [...lines.keys()].filter((key) => isMembershipKey(key) || key === 'dynamicConfigFile')
     for (const key of [...keys, 'standaloneEnabled', 'peerType']) lines.delete(key)
     if (!lines.has('secureClientPort')) lines.set('clientPort', '2181')

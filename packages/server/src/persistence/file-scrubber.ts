@@ -38,7 +38,7 @@ export interface FileScrubberDeps {
   readonly queueOf: (path: string) => DiskQueue
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number
-  /** Called once for each lost file. A corrupt one stays in `ownFiles`. */
+  /** Called once for each missing or corrupt file. A corrupt file stays pinned in `ownFiles`. */
   readonly onCorruption: (path: string, problem: string) => void
 }
 
@@ -61,7 +61,7 @@ export class FileScrubber {
     this.deps.ownFiles.forgetAll()
   }
 
-  /** Monitors a new snapshot instead of the files that it covers. The newest log is kept: it may be open, and startup reads it. */
+  /** Monitors a new snapshot instead of the files that it supersedes. The newest log stays: it may be open, and startup reads it. */
   snapshotStored(path: string, zxid: number, mayBlock = true): void {
     const before = this.files
     this.logs = this.logs.filter((log) => log.lastZxid > zxid || log === this.logs.at(-1))
@@ -118,7 +118,7 @@ export class FileScrubber {
     }
   }
 
-  /** Whether the directory or one of its files seems changed. Only `checkSizes` decides, since the server may move files meanwhile. */
+  /** Whether the directory or one of its files seems changed. `checkSizes` must confirm it, since the server may be moving files. */
   *seemsChanged(directory: string): DiskJob<boolean> {
     const { ownFiles } = this.deps
     for (const file of this.files.filter(({ path }) => directoryOf(path) === directory)) {

@@ -13,13 +13,13 @@ import type { WritePath } from '../writes/write-path.ts'
 import type { SessionLeases } from './session-leases.ts'
 import { WriteBudget } from './write-budget.ts'
 
-/** A connection may have writes of this cost in flight whatever the budget says, so a quiet client never waits for a turn. */
+/** A connection may have writes of this total cost in flight even if the budget is exhausted, so light clients are never throttled. */
 const QUIET_COST_MAX = 2048
-/** The minimum budget of a connection's turn. Shorter turns would need a socket write for every few replies. */
+/** The minimum write budget that a resumed connection gets. With less, every few replies would need their own socket write. */
 const TURN_COST_MIN = 16 * 1024
 /**
- * A client's pings wait behind its held write. So after this share of its session's timeout, that write skips the wait queue. That
- * leaves as much time again for the reply to arrive within a third of the timeout.
+ * A throttled write skips the wait queue after this fraction of the session timeout, because it also blocks the client's pings. The reply
+ * then has another sixth, so that it arrives within a third of the timeout.
  */
 const HELD_TIMEOUT_SHARE = 1 / 6
 const OVERDUE_CHECK_MS = 50
@@ -57,10 +57,10 @@ export class RequestLimits {
   private readonly budget: WriteBudget
   /** The connections whose next write waits for the budget, in the order of their turns. */
   private readonly held = new Set<ClientConnection>()
-  /** The connection that is taking its turn, and the cost that it may still add. */
+  /** The held connection that is being resumed. `turnCapacity` is the write cost that it may still submit. */
   private turnHolder: ClientConnection | null = null
   private turnCapacity = 0
-  /** Connections that waited for something else at their turn, such as blocked output. They may exceed the budget by one write. */
+  /** Connections that could not write when resumed, for example because of blocked output. They may exceed the budget by one write. */
   private readonly missedTurn = new Set<ClientConnection>()
   /** The held connections that have waited for too long. */
   private readonly overdue = new Set<ClientConnection>()
@@ -152,7 +152,7 @@ export class RequestLimits {
     return !hasCapacity && this.hold(connection, frameLength, nowMs)
   }
 
-  /** Returns false if the write may pass above the budget. */
+  /** Pauses the connection until write budget is available. Returns false instead if this write may exceed the budget. */
   private hold(connection: ClientConnection, frameLength: number, nowMs: number): boolean {
     if (this.held.has(connection)) return true
     if (this.missedTurn.delete(connection)) return false
@@ -174,7 +174,7 @@ export class RequestLimits {
     return cost
   }
 
-  /** `preparedBytes` is the length of the write's transaction, or 0 unless this server has prepared it already. */
+  /** `preparedBytes` is the length of the write's transaction, or 0 if this server has not prepared it. */
   writeSubmitted(cost: number, preparedBytes: number, nowMs: number): void {
     // If the leader refuses a write, its data is not sent to the learners.
     const linkCost = preparedBytes > 0 ? Math.min(cost, this.budget.costOf(preparedBytes)) : cost
@@ -194,18 +194,18 @@ export class RequestLimits {
     return () => {
       const nowMs = clock.monotonicMs()
       returned(nowMs)
-      // A failover drops abandoned writes without a commit, and without telling the budget.
+      // Release the budget of abandoned writes here, because a failover drops them without a commit that would release it.
       this.budget.settle(this.deps.writes)
       this.giveTurns(nowMs, this.budget.update(nowMs))
     }
   }
 
-  /** Resumes held connections while the write budget lasts, and at least one per round: many quiet clients could starve them. */
+  /** Resumes held connections while the write budget lasts. Resumes at least one per round, or many light clients could starve them. */
   private giveTurns(nowMs: number, isNewRound: boolean): void {
     const { budget, held } = this
     let isOwed = isNewRound
     let promised = 0
-    // If the links are saturated, an overdue write would arrive no sooner, and would delay every client's lease renewal.
+    // Overdue writes go first, unless the links are saturated: they would then arrive no sooner, and delay all lease renewals.
     for (const connection of this.overdue) {
       if (budget.areLinksFull && !isOwed) return
       isOwed = false
@@ -253,7 +253,7 @@ export class RequestLimits {
     this.deferredReads -= queue.readsAtEnd
   }
 
-  /** The client reads again. */
+  /** Call when a blocked client resumes reading replies. Its queued reads count as in progress again. */
   drained({ queue }: ClientConnection): void {
     this.deferredReads += queue.readsAtEnd
   }

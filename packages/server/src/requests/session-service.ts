@@ -20,7 +20,7 @@ export interface LeaderSessionApi {
   revalidate(sessionId: bigint, timeoutMs: number): void
   /** The session's client has disconnected. Its recent activity must still be reported to the leader. */
   leftBehind(sessionId: bigint, timeoutMs: number): void
-  /** Keeps the sessions of queued attempts alive, without moving them here. */
+  /** Keeps the sessions of queued connect requests alive, without moving them to this server. */
   reportWaiting(attempts: readonly PendingConnectRequest[]): void
 }
 
@@ -41,7 +41,7 @@ export class SessionService {
   readonly connects: ConnectQueue
   private readonly expiries: SessionOpLimiter
   private readonly deps: SessionServiceDeps
-  /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
+  /** On a learner, the leader's session API. Null if this server tracks all sessions itself, or has no leader. */
   authority: LeaderSessionApi | null = null
   isLeaderless: boolean
   readonly expiry: SessionExpiry
@@ -51,7 +51,7 @@ export class SessionService {
     this.isLeaderless = deps.needsLeader
     const { writes, sessionsPerCommit } = deps
     this.connects = new ConnectQueue(Scheduler.of(deps), deps)
-    // Expiries must keep up with the new sessions of all members, whose clients may all have left.
+    // Sessions must expire as fast as all members together create them, because all their clients may disappear.
     this.expiries = new SessionOpLimiter(
       writes,
       () => sessionsPerCommit,
@@ -76,7 +76,7 @@ export class SessionService {
     this.expiry.expiresFromMs = expiresFromMs
   }
 
-  /** Makes each expiry wait for the I/O threads. After a pause of the process, they may not have reported their last answers yet. */
+  /** Makes each expiry wait for the I/O threads' activity reports, which may be late after a process pause. */
   set afterReports(afterReports: (done: () => void) => void) {
     this.expiry.afterReports = afterReports
     if (this.deps.local !== null) this.deps.local.afterReports = afterReports
@@ -142,7 +142,7 @@ export class SessionService {
 
   // --- creating and closing --------------------------------------------------------------------
 
-  /** Counts queued attempts as activity of their sessions. */
+  /** Counts queued connect requests as activity of their sessions. */
   keepAlive(attempts: readonly PendingConnectRequest[]): void {
     const { tracker, clock } = this.deps
     const resuming = attempts.filter(({ sessionId }) => sessionId !== 0n)
@@ -157,7 +157,7 @@ export class SessionService {
     session.owner = LOCAL_SESSION_OWNER
     session.attachment = connection
     connection.session = session
-    // The commit of the createSession confirms this lease before the client gets its response.
+    // The lease can start now, because the client gets no response until the commit of its createSession has confirmed the lease.
     this.deps.leases.begin(session, nowMs)
     this.deps.silent?.created(sessionId, nowMs)
     writes.submitCreateSession(isAnswered ? connection : null, session, clock.nowMs(), nowMs)
@@ -184,7 +184,7 @@ export class SessionService {
     const { authority } = this
     this.deps.silent?.disconnected(session, this.deps.clock.monotonicMs())
     if (authority === null || session.isLocal) return
-    // Without new activity, a report would only delay the expiry of a silent client's session.
+    // Report the session to the leader only if it has new activity. Otherwise the report would just delay its expiry.
     if (session.isRenewalDue) authority.leftBehind(session.id, session.timeoutMs)
     if (!session.isClosing) this.deps.tracker.remove(session.id)
   }

@@ -4,8 +4,9 @@
 // A turn goes through the priorities from high to low, and through the tasks of one priority in round-robin order. Each priority gets at
 // least one step per turn, even if the budget is used up. So no task starves.
 //
-// The event loop accepts only one connection per port and turn. So while new clients keep arriving, the work below the high priority
-// pauses for as long as it last ran. The turns in that pause are very short, and each side gets half of the thread.
+// The event loop accepts only one connection per port in each turn. So while new clients keep arriving, the work below the high priority
+// pauses for as long as it last ran. The turns in that pause are very short, and accepting clients and running tasks each get half of the
+// thread's time.
 
 import { NODE_VISITS_PER_TIME_SLICE, type YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
@@ -65,8 +66,8 @@ export const DEFAULT_SCHEDULER_LIMITS: SchedulerLimits = {
 }
 
 /**
- * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. A few hundred busy clients fit, so they
- * do not pay for being queued.
+ * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. It is large enough to serve a few hundred
+ * busy clients without the overhead of queueing.
  */
 export const REQUEST_BUDGET_FACTOR = 4
 /** The share of the budget that high-priority tasks get in a turn that is reserved for accepting new clients. */
@@ -110,17 +111,17 @@ export class Scheduler {
   admissionTurns = 0
   readonly timers: Timers
   private hasNewClient = false
-  /** The monotonic time until which turns with a new client run only tasks of high priority. */
+  /** Until this monotonic time, an event loop turn that accepts a new client runs only high-priority tasks. */
   private admitsUntilMs = 0
   /**
-   * The length of the next pause for accepting clients. It begins with the next turn, because the poll before that reads the clients just
-   * served.
+   * How long lower-priority tasks will next pause so that new clients can be accepted. The pause starts with the next turn, because the I/O
+   * poll before that turn is spent reading from the clients that were just served.
    */
   private pauseMs = 0
   /** The tasks that can take a step, by priority. */
   private readonly ready = Object.values(TaskPriority).map(() => new Ring<ScheduledTask>())
   private isTurnRequested = false
-  /** The budget of the current turn. */
+  /** The monotonic time at which the current turn's budget runs out. */
   private deadlineMs = 0
   private stepsLeft = 0
 

@@ -381,7 +381,7 @@ export class ServerEndpoints implements FourLetterWordService {
     }
   }
 
-  /** Explains the first four bytes of a connection that are neither a word nor the length of a connect request. */
+  /** Describes the problem if a connection's first four bytes are neither a four-letter word nor a valid connect request length. */
   private whyUnknown(code: number): string {
     const { secureClientPort, ports } = this
     const protocol = detectForeignProtocol(code)

@@ -182,13 +182,16 @@ export class ProposingPipeline implements WritePath {
     if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }
 
-  /** The epoch is ending, so further writes are dropped. Their members submit them to the next leader. */
+  /** Drops all further writes, because the epoch is ending. The members that received them resubmit them to the next leader. */
   close(): void {
     this.isClosed = true
     this.throttle()
   }
 
-  /** Throttles writes on a pause or log backlog. A leader transfer ignores the backlog: it must not wait, and its writes are bounded. */
+  /**
+   * Throttles writes while the pipeline is paused or the log is backlogged. The backlog is ignored during a leader transfer, which must not
+   * wait and has a bounded number of writes left.
+   */
   private throttle(): void {
     this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.deps.log.isBacklogged(this.committedZxid)))
   }
@@ -340,12 +343,12 @@ export class ProposingPipeline implements WritePath {
     this.reportIdle()
   }
 
-  /** Applies the committed transactions of the batch. Returns false if one is applied in steps; `resumeAfter` then continues. */
+  /** Applies the batch's committed transactions. Returns false if one is being applied incrementally; `resumeAfter` applies the rest. */
   private applyOf(batch: WriteBatch): boolean {
     const { commits, preparer } = this.deps
     const { transaction } = this
     const lastZxid = Math.min(batch.lastZxid, this.committedZxid)
-    // Steps are safe only while no other write is being prepared against the tree.
+    // Applying a transaction incrementally is safe only while no other write is being prepared against the tree.
     const inSteps = batch.isExclusive ? this.inSteps : null
     while (this.appliedZxid < lastZxid) {
       batch.describe(this.appliedZxid + 1, transaction)

@@ -9,7 +9,7 @@ import { assert, Ring, type Steps, type TransactionPreparer } from '@tskeeper/co
 import { type Scheduler, type Task, TaskPriority } from '../runtime/scheduler.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 
-/** The total load of the short writes to prepare in one step: see `writeApplyCostOf`. */
+/** The total apply cost (`writeApplyCostOf`) of the short writes that one scheduler step prepares. */
 const LOAD_PER_STEP = 128
 
 export interface WaitingWrite {
@@ -60,7 +60,7 @@ export class WriteQueue {
     return this.waiting.size
   }
 
-  /** True if a short write may be prepared at once. */
+  /** True if a short write (one that needs no incremental preparation) may be prepared at once, without queueing. */
   get isOpen(): boolean {
     return this.waiting.size === 0 && this.load < this.loadMax && !this.isHeld && !this.isThrottled
   }

@@ -1,4 +1,4 @@
-// The faults of a schedule. Each strikes one server, and returns the function that ends it, or null if it does not last.
+// Fault injectors for consensus runs. Each targets one server and returns an undo function, or null for an instantaneous fault.
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { epochStart } from '@tskeeper/protocol/basics'
@@ -135,7 +135,7 @@ export const FAULT_INJECTORS: Readonly<Record<FaultName, (strike: FaultTargets) 
     const count = random.pick([countMax, random.between(1, countMax)])
     const isExact = random.isLikely(0.6)
     disk.loseLog(count, isExact ? 0 : random.below(count), isExact)
-    // Any number of disks may be incomplete, if each knows exactly what it has lost.
+    // Data loss is tolerated on any number of disks, provided that each server knows exactly which transactions it has lost.
     const isKnown = ({ id, disk: { loss, ownerId } }: ConsensusServer): boolean =>
       !ledger.doubtful.has(id) || (loss?.claim?.isExact === true && ownerId === id)
     return replaceDisk(strike, disk, isExact && ensemble.replacement === null && servers.every(isKnown))
@@ -152,8 +152,8 @@ export const FAULT_INJECTORS: Readonly<Record<FaultName, (strike: FaultTargets) 
     disk.acceptedEpoch = disk.currentEpoch + random.pick([0, 0, 3])
     disk.clusterId = 1 + random.next32()
     disk.ownerId = settings.features.has('disaster') ? strike.server.id : strike.other.id
-    // Outside the guarantees: with its own id on the disk, a server does not know that it has lost accepted epochs, and may join a deposed
-    // leader.
+    // Safety is not guaranteed if the foreign disk has the server's own id: the server then does not know that it has lost accepted epochs,
+    // and may join a deposed leader.
     ledger.isVoid ||= disk.ownerId === strike.server.id
     for (let epoch = 1; epoch <= disk.currentEpoch; epoch++) disk.log.push(transactions.make(disk.last, epochStart(epoch) + 1))
     return replaceDisk(strike, disk)

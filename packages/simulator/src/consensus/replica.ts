@@ -3,7 +3,7 @@ import type { TransactionMark } from '@tskeeper/protocol/server'
 import { check, type SafetyChecker } from './safety-checker.ts'
 import { EMPTY_HISTORY, type ModelDisk, type Transaction } from './storage-model.ts'
 
-/** Slightly more than a transaction's size, so that a small window also sends small chunks. */
+/** Slightly more than a transaction's size, so that a `CommittedWindow` with few entries also sends small chunks. */
 const WINDOW_BYTES_PER_ENTRY = 64
 
 /** The data of a running server, which survives role changes. */

@@ -28,7 +28,7 @@ const PROOF_MS = 3000
 
 export interface DisasterOutcome {
   readonly failure: Error | null
-  /** The numbers of restores that have failed, and of programs that have kept their sessions. */
+  /** The number of failed restores. `keptCount` is the number of client programs that kept their sessions. */
   readonly failedCount: number
   readonly keptCount: number
 }
@@ -49,11 +49,11 @@ class Disaster {
   private readonly nodes: readonly ServerNode[]
   private readonly programs: DisasterClient[] = []
   private readonly ending: SessionClosePolicy
-  /** If false, the programs reach the new servers while those are empty, and locks have no guarantee. */
+  /** Whether clients are partitioned from the new servers while those are empty. If not, locks have no guarantee. */
   private readonly areProgramsKeptAway: boolean
-  /** A member whose disk outlives the others, with two more epochs than the backup. */
+  /** The member whose disk survives the disaster, if any. That disk is two epochs ahead of the backup. */
   private readonly survivor: ServerNode | null
-  /** The condition for which the next fault waits. */
+  /** The condition that triggers the next fault. */
   private aim: (() => boolean) | null = null
 
   constructor(seed: number) {
@@ -93,7 +93,7 @@ class Disaster {
     const lostZxid = await this.lose()
     const expiries = this.programs.map(({ expiryCount }) => expiryCount)
     if (survivor !== null && random.next() < 0.5) {
-      // Start the new members first. Unless they have served for a while without the surviving disk, it wins their next election.
+      // Start the new members first. Unless they have served for a while without the survivor, the survivor wins their next election.
       await this.start(this.members)
       this.world.after(0, () => survivor.start())
       await this.pass(PROOF_MS)
@@ -173,7 +173,7 @@ class Disaster {
     const { random, members } = this
     await this.start(members)
     const faultCount = isDisturbed ? random.below(3) : 0
-    // The narrowest window is between a member accepting the epoch of the leader that has the backup, and receiving that leader's data.
+    // Target the narrowest race: a member has accepted the restored leader's epoch, but has not yet received that leader's data.
     const promises = (): number =>
       members.reduce((sum, node) => sum + (isRestored(node) ? 0 : durableEpochIn(node.disk.disk, 'acceptedEpoch')), 0)
     const before = promises()
@@ -221,7 +221,10 @@ class Disaster {
     return outcomes[0] ?? null
   }
 
-  /** Checks that all members pass the lost zxid. Other client libraries never forget a zxid, and are refused until a server reaches it. */
+  /**
+   * Checks that every member's zxid exceeds `lostZxid`. Other client libraries keep their last seen zxid, so a server that is behind it
+   * refuses them.
+   */
   private async checkZxids(lostZxid: number): Promise<void> {
     const behind = (): ServerNode | undefined => this.members.find(({ view }) => (view?.lastZxid ?? 0) <= lostZxid)
     if (await this.world.runUntil(this.world.nowMs + RESTORE_MS, () => behind() === undefined)) return

@@ -14,10 +14,10 @@ import type { ReplicatedHistory } from './replicated-history.ts'
 const CLOCK_RATE_MAX = 1.02
 /** The default of `jute.maxbuffer`. */
 const REQUEST_BYTES_MAX = 0xfffff
-/** The shortest search for a leader before read-only mode. */
+/** The minimum time that a server looks for a leader before it enters read-only mode. */
 const READ_ONLY_AFTER_MS = 2000
 const UNSYNCED_MS = 1000
-/** The reasons that follow from a member's settings, so that they are allowed even if a scenario must keep connections. */
+/** The close reasons that a member's settings cause. They are allowed even in a scenario that must keep connections open. */
 const CONFIGURED: readonly string[] = ['off', 'unlogged', 'notServing']
 
 /** What the checks know about one client connection. */
@@ -28,7 +28,7 @@ export class ObservedConnection {
   sessionId: bigint | null = null
   timeoutMs = 0
   longestRequestBytes = 0
-  /** When the client sent the latest request that has succeeded, and the latest such read or ping. */
+  /** When the client sent its latest successful request. `leasedMs` is the same for reads and pings only. */
   heardMs: number
   leasedMs: number
   /** When the client last sent anything. */
@@ -169,10 +169,10 @@ export class CloseReasonChecker {
     return longestRequestBytes > (this.scenario.traits.requestBytesMax?.[node.id - 1] ?? REQUEST_BYTES_MAX)
   }
 
-  /** Whether the session's lease can have expired a third of the timeout ago. That requires a recent fault or failover. */
+  /** Whether the session's lease may have been expired for a third of the session timeout. That requires a recent fault or failover. */
   private hasLostLease({ timeoutMs, leasedMs, sentMs }: ObservedConnection): boolean {
     const { nowMs } = this.world
-    // After such a long idle time, the leader may learn of the request only after it has expired the session.
+    // If the client was idle for almost the whole timeout, the leader may expire the session before it learns of the new request.
     if (sentMs > leasedMs && this.hasPassed((timeoutMs * 15) / 16, leasedMs)) return true
     // A bandwidth limit is a fault that lasts for the whole run.
     if (this.scenario.settings?.linkBytesPerMs !== undefined) return this.hasPassed(timeoutMs / 3, leasedMs)
@@ -203,7 +203,7 @@ export class CloseReasonChecker {
   }
 
   private mayLackResumptions({ servedEpoch, adoptedEpoch }: ObservedMemberState): boolean {
-    // A leader that has just started does not know whether the leaders of the missed epochs have logged resumptions.
+    // A newly started leader does not know whether the leaders of the epochs that this member missed logged session resumptions.
     if (adoptedEpoch > servedEpoch + 1) return true
     const closing = this.scenario.settings?.closingServer
     // A learner may adopt an epoch before its leader has a quorum.

@@ -102,7 +102,7 @@ export class Invariants implements ServerEventProbe {
     )
   }
 
-  /** Records that a server gets another disk or a corrupted one, which makes it a new participant. */
+  /** Records that a server's disk was replaced or corrupted. The checks then treat the server as a new one. */
   diskReplaced(change: DiskChange): void {
     const { server } = change
     this.epochs.forget(server)
@@ -257,7 +257,7 @@ export class Invariants implements ServerEventProbe {
     })
   }
 
-  /** An observer without a log must store its history if a new leader counts it for a configuration in which it votes. */
+  /** Whether the server must persist its history. An observer without a log must do so only if a new leader counts it as a voter. */
   private mustStore(server: string, leaderEpoch: number, lastZxid: number): boolean {
     const { history } = this
     if (!this.isUnlogged(server)) return true
@@ -310,10 +310,10 @@ export class Invariants implements ServerEventProbe {
     this.retention.reasons.roleEnded(server)
     const [, id, promise, epoch] =
       /^server ([0-9]+) has promised epoch ([0-9]+) and cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
-    // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
+    // Resigning is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
     const isSettled = this.deps.nowMs() - this.establishedMs >= SETTLED_MS
     if (!isSettled || !this.disks.isForeign(`server ${id}`) || this.history.leaderOf(Number(epoch)) !== server) return
-    // The server accepted that epoch from an election winner in this ensemble, which may be the other members' next leader.
+    // Resigning is also allowed if server `id` accepted its epoch from an election winner of this ensemble, which may lead next.
     if (this.epochs.lastPromises.get(`server ${id}`) === Number(promise)) return
     this.fail(
       new Violation('foreign histories stay outside', `${server} resigns in favour of server ${id}, which has a foreign history`),

@@ -30,7 +30,7 @@ export function highestReachedByQuorum(values: readonly number[], hierarchy: Quo
 }
 
 /**
- * Whether data that only the `holders` have survive, whichever voters fail: no quorum without a holder can elect a leader.
+ * Whether data stored only on the `holders` survives any failure of voters: no quorum without a holder can elect a leader.
  *
  * The `newcomers` know that their disks are new. They vote only after they have heard from a member with data in every possible
  * quorum. Any other voter that lacks the data, such as one with an old copy of its disk, votes at once.
@@ -45,7 +45,7 @@ export function isInEveryQuorum(
   return subsetsOf(voters.filter((id) => !holders.has(id))).every((quorum) => {
     if (!isEnough(quorum)) return true
     const old = [...quorum].filter((id) => !newcomers.has(id))
-    // Newcomers alone start a new ensemble. Otherwise they wait, if a quorum exists without the `old` members.
+    // A quorum of only newcomers would start a new ensemble. In a mixed one, they wait if a quorum exists without its `old` members.
     return old.length > 0 && isEnough(new Set(voters.filter((id) => !old.includes(id))))
   })
 }

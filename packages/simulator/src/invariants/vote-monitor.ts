@@ -19,7 +19,7 @@ export interface SentVote {
   readonly epoch: number
 }
 
-/** The vote in one write to an election link; null for a greeting, or if the sender is not looking for a leader. */
+/** Parses the vote in bytes sent on an election link. Null for the initial handshake, or if the sender is not LOOKING. */
 export function readVote(bytes: Uint8Array): SentVote | null {
   const input = new ByteReader(bytes)
   if (bytes.length < VOTE_BYTES_MIN || input.readInt() <= 0 || input.readInt() !== PeerState.looking) return null
@@ -30,7 +30,7 @@ export function readVote(bytes: Uint8Array): SentVote | null {
 
 export class VoteMonitor {
   private readonly history: ReplicatedHistory
-  /** The servers that have had the disk of another installation. Their votes can circulate after that disk is gone. */
+  /** The servers that have run with a disk from another cluster. Their votes can still circulate after that disk is gone. */
   readonly strangers: Set<string> = new Set()
   /** The cluster ID, once all voters have had the same one. */
   private historyId = ''
@@ -39,12 +39,15 @@ export class VoteMonitor {
     this.history = history
   }
 
-  /** Checks that a candidate has its epoch's initial history, because a later epoch beats any zxid. `disk` is null if it is corrupt. */
+  /**
+   * Checks that a candidate has all transactions from before the epoch in its vote, because a later epoch beats any zxid. `disk` is null if
+   * the disk is corrupt.
+   */
   voted(server: string, { candidate, zxid, epoch }: SentVote, disk: MemoryDisk | null): void {
     // Epoch 1 is not checked, because a disk that has lost everything also votes with it.
     if (server !== `server ${candidate}` || this.strangers.has(server) || epoch <= 1 || zxid < 0) return
     const base = this.history.transactionAt(epoch * 2 ** 32)
-    // A server may repeat the vote that a reconfiguration has assigned to it, which understates its history.
+    // Check the disk too: a server may repeat a vote that a reconfiguration assigned to it, whose zxid is older than its log.
     if (zxid >= base || disk === null || isDurable(disk, base)) return
     throw new Violation(
       'votes are true',

@@ -35,7 +35,7 @@ export function mustSessionSurvive(conditions: SessionSurvivalConditions): boole
   return delayMs < (timeoutMs * (wasServerSilent ? 1 : 2)) / 3 && handshakeMs < timeoutMs / serverCount
 }
 
-/** The numbers of session holders whose sessions had to survive, and whose sessions were lost. */
+/** How many of the test clients' sessions were required to survive, and how many were lost. */
 export interface SessionSurvivalReport {
   readonly hadToSurvive: number
   readonly lost: number

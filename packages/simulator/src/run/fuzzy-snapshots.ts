@@ -1,6 +1,6 @@
-// Generates extra fuzzy snapshots of a run's history. The servers write few, and those mostly reach a changing node at once, because a
-// snapshot begins with the newest nodes. Here a database replays the history, and applies a random number of transactions between two nodes
-// of a snapshot.
+// Generates extra fuzzy snapshots of a run's history. The servers write few snapshots, and those are rarely fuzzy, because they begin with
+// the newest nodes, where most changes happen. Here a database replays the history, and applies a random number of transactions between
+// writing two nodes of a snapshot.
 
 import { beginSnapshot, Database, type SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'

@@ -14,7 +14,7 @@ export const SESSION_HOLDER_PLANS: readonly SessionHolderPlan[] = [6000, 15_000,
   [false, true].map((isBusy) => ({ timeoutMs, isBusy })),
 )
 
-/** The oracles are not in every run, because their steady requests would hide the bugs of an idle ensemble. */
+/** Enables the availability and session checks in only some runs: their constant requests would hide bugs that need an idle ensemble. */
 export const ORACLE_FEATURES: ScenarioFeatures = {
   service: [0.15, (d) => (d.scenario.judgedMs ??= 10_000)],
   sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: SESSION_HOLDER_PLANS })],
@@ -97,7 +97,7 @@ function slowReaders(d: ScenarioDraft): void {
   )
 }
 
-/** A member fails, and each holder has a fault of its own. Most delays are near the limit up to which its session must survive. */
+/** A member fails, and each session-holding client gets its own fault. Most delays are near the longest that a session must survive. */
 function slowReconnects(d: ScenarioDraft): void {
   enableOutageOracles(d)
   const atMs = WARM_UP_MS + d.below(10_000)

@@ -23,7 +23,7 @@ export interface ChurnClient {
   renew(): Promise<unknown>
 }
 
-/** Takes `count` steps in sequence. A few steps change one path and then leave it alone, so that a wrong replay stays visible. */
+/** Runs `count` steps in sequence. Switches paths every few steps, so that later writes do not hide an incorrect replay. */
 export async function runNodeChurn(client: ChurnClient, model: TreeModel, choice: number, count: number): Promise<string> {
   const random = new SeededRandom(choice)
   const steps = new Steps(client, model, random)
@@ -113,8 +113,8 @@ class Steps {
   }
 
   /**
-   * Picks an ACL that leaves everybody all permissions. A snapshot omits new nodes with new ACLs, so most ACLs are reused: the top node
-   * keeps its own.
+   * Picks an ACL that grants everyone all permissions. A snapshot omits new nodes with new ACLs, so most ACLs are reused: the top node's
+   * ACL always stays in use.
    */
   private acl(): Acl[] {
     return this.random.pick([[EVERYBODY], [EVERYBODY], aclOf(0), aclOf(0), aclOf(this.random.below(256))])

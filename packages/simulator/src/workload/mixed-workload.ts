@@ -181,7 +181,7 @@ export class MixedWorkload {
     return parent
   }
 
-  /** Deletes notices as soon as they appear, possibly before their creators have received the reply to the create. */
+  /** Deletes children of `BOARD_PATH` as soon as they appear, possibly before their creators have received the reply to the create. */
   private async clearBoard({ zk }: MixedWorkloadSession, holdMs: number, parent = 'kept'): Promise<string> {
     const end = new AbortController()
     this.deps.machine.after(holdMs, () => end.abort())

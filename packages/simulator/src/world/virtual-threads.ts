@@ -8,7 +8,7 @@ import type { VirtualNetwork } from './virtual-network.ts'
 
 /** The maximum delay of a message. Most take a small fraction of it. */
 const LATENCY_MAX_MS = 20
-/** After some messages the receiver serves only its sockets for a while, long enough for a client to answer. */
+/** The probability that a receiver stalls after a message: it serves only its sockets, long enough for a client to answer. */
 const STALL_RATE = 0.15
 const STALL_MS = 2
 

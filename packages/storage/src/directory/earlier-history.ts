@@ -26,7 +26,7 @@ export interface HistoryContinuation {
   /** The last zxid known to be committed. Later transactions in the files may be uncommitted proposals. */
   readonly lastZxid: number
   /**
-   * The segment is valid only while the current history has this id. 0 if a matching transaction proved that the segment belongs to the
+   * The segment is valid only while the server has this cluster ID. 0 if a matching transaction proved that the segment belongs to the
    * history. Do not rename this field: its name is stored on disk.
    */
   readonly historyId: number
@@ -119,7 +119,7 @@ export function findArchiveHistoryContinuation(
   if (localZxid <= 0 || tree.restoredAt > localZxid) return null
   const { shared } = evidenceIn(tree, localZxid)
   if (shared !== null && isLogged(disk, directories.logDirectory, shared) === false) return null
-  // An election raises the zxid without a write, which leaves no gap.
+  // An election raises the zxid without a write. So if the trees are equal, the segment extends to the start of the new epoch.
   return {
     lastZxid: isSameTree && isEpochStart(tree.lastZxid) ? tree.lastZxid : Math.min(localZxid, tree.lastZxid),
     historyId: 0,
@@ -142,7 +142,7 @@ function evidenceIn(database: Database, localZxid: number): { readonly shared: S
   const config = database.find('/zookeeper/config')
   const nextEpoch = epochStart(epochOf(localZxid) + 1)
   let newestInEpoch = epochStart(epochOf(localZxid))
-  // Zxids up to `restoredAt` come from a backup, which is another history.
+  // Ignore zxids up to `restoredAt`: they come from a restored backup, not from this cluster's log.
   let sharedZxid = restoredAt
   let timeMs = 0
   const see = (node: number, zxidField: number, timeField: number | null): void => {

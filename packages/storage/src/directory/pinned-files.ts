@@ -1,8 +1,9 @@
-// Tells a running server's own directories and files from others at the same paths. An operator may mount a volume or restore a copy
-// before restarting the server, and a repair must not mistake those files for its own corrupt ones.
+// Detects when a running server's directories or files are replaced. A pin is an open descriptor that identifies the original. An operator
+// may mount a volume or restore a copy before restarting the server, and a repair must not mistake those files for the server's own corrupt
+// ones.
 //
-// Only a directory counts as foreign. A file that is replaced within the server's own directory is merely lost, because `rsync` and
-// files that are put back must stop nothing.
+// Only a directory counts as foreign. A file that is replaced within the server's own directory counts only as lost, so that running
+// `rsync` or copying files back does not stop the server.
 
 import { type Disk, DiskError, type Pin } from '../disk/disk.ts'
 import { type DiskJob, io, runNonBlocking } from '../disk/disk-job.ts'
@@ -18,7 +19,7 @@ const UNPINNED: Pin = { isReplaced: () => false, release: () => {} }
 export class PinnedFiles {
   /** Called before a write to a directory that has replaced the server's own. The write fails unless the callback moves the data out. */
   onForeign: () => void = () => {}
-  /** Called when another directory has become the server's own. */
+  /** Called when the server adopts a replacement directory as its own. */
   onAdopted: () => void = () => {}
   private readonly disk: Disk
   private readonly directories = new Map<string, Pin>()
@@ -82,7 +83,7 @@ export class PinnedFiles {
     this.files.clear()
   }
 
-  /** Whether the path was added, and no other file has taken it since. */
+  /** Whether the path is tracked, and its file has not been replaced since `add`. */
   has(path: string): boolean {
     return this.files.get(path)?.isReplaced() === false
   }
@@ -124,7 +125,7 @@ export class PinnedFiles {
     return !this.isForeign(directory)
   }
 
-  /** Lets `change` move the files of foreign directories. */
+  /** Runs `change` with the foreign-directory check disabled, so that it can move the files in such directories. */
   unguarded(change: () => void): void {
     this.isUnguarded = true
     try {

@@ -20,8 +20,8 @@ import { STAT_BYTES, VERSION } from '../../nodes/node-fields.ts'
 import { type ChangePreparer, isValidPath } from '../change-preparer.ts'
 
 /**
- * The right to use the extensions inside a multi. The client's server adds it to the request's identities, so it reaches the leader
- * as they do. No client can obtain it by authenticating, and no ACL can name it.
+ * A pseudo-identity that permits ClickHouse Keeper's extensions inside a multi. The client's server adds it to the request's identities,
+ * which are forwarded to the leader. No client can obtain it by authenticating, and no ACL can name it.
  */
 export const KEEPER_EXTENSIONS_IDENTITY: Identity = { scheme: 'keeper.extensions', id: '' }
 

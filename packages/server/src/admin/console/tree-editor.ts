@@ -130,7 +130,7 @@ export class TreeEditor {
   ): Promise<void> {
     if ('version' in target) {
       const request = { path, data, version: target.version }
-      // Check the ACL version too, because a changed ACL may have readers whom the operator has not accepted.
+      // Check the ACL version too, because a changed ACL may expose the data to readers that the operator has not approved.
       const guard = { ...request, czxid: BigInt(target.czxid), aversion: target.aversion }
       const hasCapacity = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
       if (!hasCapacity) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
@@ -140,7 +140,7 @@ export class TreeEditor {
     this.logEdit(editor, `restored ${path} as it was at ${hexText(zxid)}`)
   }
 
-  /** Keeps the servers from deleting a container or TTL node with its value. Returns false if they refuse that. */
+  /** Adds a child to a container or TTL node, so that the servers do not delete it and its data. Returns false if the create is refused. */
   async pin(editor: EditAuthor, path: string): Promise<boolean> {
     const { tree } = this.deps.database()
     const node = tree.findPath(path)
@@ -261,7 +261,7 @@ export class TreeEditor {
             'conflict',
             `There are more than ${DELETED_MAX} nodes below it. Delete them with the shell: deleteall ${path}`,
           )
-        // Advance before the pause. The walk handles the deletion of its next node during the pause.
+        // Advance before yielding to the event loop, because the walk can handle its next node being deleted meanwhile.
         walk.advance()
         if (paths.length % SLICE_NODES === 0) await this.deps.pause()
       }

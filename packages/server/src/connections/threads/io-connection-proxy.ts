@@ -39,7 +39,7 @@ export class IoConnectionProxy implements NetworkConnection {
   private unconfirmedBytes = 0
   /** The input that has been delivered, and not yet reported with `INPUT_READ`. */
   private readBytes = 0
-  /** The thread may answer reads, except while `areReadsHeld`. */
+  /** Whether the I/O thread may answer this connection's reads itself. `areReadsHeld` suspends that. */
   private isReadable = false
   private areReadsHeld = false
   private isPaused = false
@@ -117,7 +117,7 @@ export class IoConnectionProxy implements NetworkConnection {
     if (wasFull) this.handler.onDrain()
   }
 
-  /** Lets the thread answer for nodes with this ACL, if the client may read them. */
+  /** Lets the I/O thread answer reads of nodes with this ACL, if the client may read them. */
   grant(aclId: number): void {
     if (!this.isReadable || this.handler.mayRead?.(aclId) !== true) return
     const out = new ByteWriter(4)
@@ -126,7 +126,7 @@ export class IoConnectionProxy implements NetworkConnection {
     this.changed()
   }
 
-  /** Stops granting ACLs and re-enabling reads. The I/O thread revokes its permit itself. */
+  /** Stops sending `GRANT` and `SERVE_READS` to the I/O thread. That thread revokes its existing read permission by itself. */
   stopReads(): void {
     this.isReadable = false
   }

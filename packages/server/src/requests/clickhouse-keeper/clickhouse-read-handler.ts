@@ -36,26 +36,26 @@ const FLAGS = Uint8Array.of(FLAG_BITS >> 8, FLAG_BITS & 0xff)
 const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FLAGS.length)
 
 const MULTI_READ_OPCODES = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
-/** A list is built at once only if it has at most `sliceNodes` / this many children, because one multiRead slice has many ops. */
+/** A child list is built synchronously only up to `sliceNodes / LISTS_PER_SLICE` children, because a multiRead slice has many ops. */
 const LISTS_PER_SLICE = 256
-/** The op limit of a multiRead, since a write may have to answer all ops first. It fits ClickHouse's blocks of 65,409 rows. */
+/** The op limit of a multiRead, since a write may have to wait until all ops are answered. Fits ClickHouse's blocks of 65,409 rows. */
 const OPS_MAX = 100_000
-/** Fits the values of one ClickHouse block, at 16 KB each. The memory guard may refuse smaller replies too. */
+/** The reply size limit: enough for one ClickHouse block with 16 KB values. The memory guard may refuse smaller replies too. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 /**
- * Ops that are answered early delay a write, and all clients with it. This much work, for all connections together, takes about a
- * third of a second; the requests that need more fail. The unit is one child of a list.
+ * Limits the work on ops that must be answered early, before a write is applied, which delays all clients. The unit is one listed child.
+ * All connections share the limit, which is about a third of a second of work; requests that exceed it fail.
  */
 const EARLY_WORK_MAX = 1_500_000
 const WORK_PER_OP = 50
 const BYTES_PER_WORK = 64
-/** `MultiReadPayloadLimit` expects the header of each op, and one that ends the reply. */
+/** The size of an op header and the final header, which `MultiReadPayloadLimit` counts for a multiRead reply. */
 const TWO_HEADERS_BYTES = 18
 
 export class ClickHouseReadHandler extends ReadHandler {
   /** False while the leader lacks the extensions. */
   private readonly isOffered: () => boolean
-  /** The work on early answers since a long reply last took a step, which happens in every turn of the event loop. */
+  /** The work counted toward `EARLY_WORK_MAX`. Reset whenever a long reply advances, which happens in every event loop turn. */
   private earlyWork = 0
 
   constructor(isOffered: () => boolean, ...args: ConstructorParameters<typeof ReadHandler>) {
@@ -175,7 +175,10 @@ export class ClickHouseReadHandler extends ReadHandler {
       : ErrorCode.OK
   }
 
-  /** Starts a child list. Short lists complete at once, as do `isEarly` lists of up to a slice, because open lists are limited. */
+  /**
+   * Starts building a child list. Short lists are built synchronously. With `isEarly`, so are lists of up to `sliceNodes` children, because
+   * the number of unfinished lists is limited.
+   */
   private beginList(
     node: number,
     part: MultiReadOpCursor,

@@ -7,7 +7,7 @@ import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, nullOnError, runNonBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 
-/** The deadline for a command that can succeed without this disk. */
+/** How long a command waits for the test write if the command can succeed without this disk. */
 export const DISK_PROBE_TIMEOUT_MS = 1000
 
 export class DiskProbe {
@@ -43,7 +43,7 @@ export class DiskProbe {
     this.waiters.set(done, timer)
     if (this.jobCount > 0) return
     const jobs = [this.write(disk)]
-    // In the configuration directory only a hang matters. After an error, the member lists go to the data directory.
+    // Probe the configuration directory only for hangs: after a write error there, member lists are stored in the data directory.
     if (this.configDirectory !== null) jobs.push(io(disk, 'syncDirectory', this.configDirectory))
     this.jobCount = jobs.length
     for (const job of jobs) runNonBlocking(job, () => this.jobEnded())

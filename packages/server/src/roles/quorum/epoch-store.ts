@@ -65,7 +65,7 @@ export class EpochStore {
     this.take(epochs)
   }
 
-  /** `onProgress` is called as each file call begins. */
+  /** Stores an epoch durably without blocking. `onProgress` is called at the start of each file system call. */
   storeLater(name: keyof Epochs, epoch: number, onProgress: () => void, done: (error: Error | null) => void): void {
     const epochs = this.prepare(name, epoch)
     this.pending = {}

@@ -45,8 +45,8 @@ import type { Role, RoleDeps } from './role.ts'
 import { MemberPacketLimits } from './sync/member-packet-limits.ts'
 
 /**
- * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
- * ticks instead, because the other server may be starting too.
+ * The quorum oracle (`oraclePath`) must grant permission for this many ticks before a server leads alone. Right after startup the wait is
+ * `initLimit` ticks instead, because the other server may be starting too.
  */
 const LONE_TIMEOUT_TICKS = 2
 
@@ -97,7 +97,7 @@ export class PeerComponents implements MemberRuntimeState {
   private readonly addresses: DnsCachingNetwork
   /** For elections: connections to other servers are encrypted, if the configuration says so. */
   private readonly peerRuntime: Runtime
-  /** For roles: their connections are authenticated as well, if the configuration says so. */
+  /** The runtime for leader-learner connections: like `peerRuntime`, plus authentication if that is configured. */
   private readonly linkRuntime: Runtime
 
   constructor(start: PeerInitialState, host: QuorumPeerCallbacks) {

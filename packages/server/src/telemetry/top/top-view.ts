@@ -14,7 +14,7 @@ export type ClientLoad = {
   /** The total time that the connections have waited for the write budget. Members before 0.5.0 omit it. */
   held_ms?: number
   new_connections: number
-  /** This and `watches` describe the end of the measurement, and are never rates. */
+  /** `connections` and `watches` are counts at the end of the measurement, never rates. */
   connections: number
   watches: number
   /** The open connection with the most requests. */
@@ -115,7 +115,7 @@ function rounded(value: number): number {
 
 const CLIENTS_MAX = 2048
 
-/** Sums the load by address and user. When it is full, it forgets the quiet clients. */
+/** Sums the load by address and user. At `CLIENTS_MAX` entries, it drops the least active clients. */
 export class ClientLoadTally {
   private clients = new Map<string, ClientLoad>()
 

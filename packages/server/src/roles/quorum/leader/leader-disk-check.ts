@@ -2,9 +2,9 @@
 // replica, and the backlog of the leader's log would soon stop all writes. After resigning it joins no election until its log is
 // synced.
 //
-// The check measures how long the followers are ahead, not how long a sync takes. So a leader stays if the quorum needs its disk, if
-// all disks are equally slow, or if its disk is slow but still answers. Only if that backlog keeps holding up writes does a slow
-// leader transfer leadership.
+// The check measures how long the followers are ahead, not how long a sync takes. So a leader stays if the quorum needs its disk, if all
+// disks are equally slow, or if its disk is slow but still answers. A slow leader transfers leadership only if its log backlog keeps
+// stalling writes.
 
 import type { Leader } from '@tskeeper/core'
 import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
@@ -30,7 +30,10 @@ export class LeaderDiskCheck {
   private diskAnswerCount = 0
   /** The number of intervals in which the followers were ahead of this server's log. Reset whenever the disk responds. */
   private behindCount = 0
-  /** Rises if writes wait only for this server's disk at more than a third of the checks. Negative after the quorum was slow, too. */
+  /**
+   * Rises by 1 for each check at which writes wait only for this server's disk, and otherwise falls by 0.5, so it grows if over a third of
+   * the checks stall. Reset to a negative value when the quorum is slow, too.
+   */
   private stallScore = 0
 
   constructor(

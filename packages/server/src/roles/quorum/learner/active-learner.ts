@@ -1,4 +1,4 @@
-// The objects of a learner that process the leader's transactions from the beginning of the synchronisation.
+// The components with which a learner processes the leader's transactions, from the start of its sync onward.
 
 import type { Learner } from '@tskeeper/core'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'

@@ -55,8 +55,8 @@ export class MemberPacketLimits {
   private readonly localLimit: MemberPacketLimit
   private readonly silentBytes: number
   /**
-   * The size of a probe in bytes. 0 if probing is disabled, or if the probe would be no larger than the assumed limit,
-   * `silentBytes`.
+   * The size of the packet that tests a learner's limit. 0 if probing is disabled, or if the probe would be no larger than `silentBytes`,
+   * the limit assumed for servers that announce none.
    */
   readonly probeBytes: number
   /** The servers that have not answered a large probe. Another probe would break their link again. */
@@ -129,12 +129,12 @@ export class MemberPacketLimits {
     for (const member of this.members.values()) if (member.link === link) member.limit = limit
   }
 
-  /** The limit of a learner that has introduced itself. */
+  /** The packet limit of a learner that has sent FOLLOWERINFO or OBSERVERINFO. */
   of(link: LearnerLink): MemberPacketLimit {
     return this.ofLinks.get(link) ?? this.localLimit
   }
 
-  /** Whether all connected learners have the flag `carriesSilence`, and these servers are among them. */
+  /** Whether all connected learners report session idle times (`carriesSilence`), and all of `serverIds` are connected. */
   allCarrySilence(serverIds: readonly number[]): boolean {
     for (const { link, limit } of this.members.values()) if (link.isOpen && limit.carriesSilence !== true) return false
     return serverIds.every((serverId) => this.members.get(serverId)?.link.isOpen === true)
