@@ -87,7 +87,10 @@ export class EventJournal {
     this.writeSoon()
   }
 
-  /** Records a start or a stop, together with the newest log. If that changes after a stop, another server has used the directory. */
+  /**
+   * Records a server start or stop with the first zxid of the newest log. If that zxid changes after a stop, another server has used the
+   * directory.
+   */
   recordRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
     try {
       this.record({ ...event, log: newestLogStartZxid(this.deps.disk, this.deps.directory) })
@@ -113,7 +116,7 @@ export class EventJournal {
   recordCurrent(heartbeat: Heartbeat): void {
     if (this.state !== 'open' || this.isWritingHeartbeat) return
     this.isWritingHeartbeat = true
-    // Errors are ignored, because the previous heartbeat is still true.
+    // Ignore write errors, because the heartbeat that is already in the file remains valid.
     this.queue.run(this.writeHeartbeat(encodeHeartbeatFile(heartbeat)), () => {
       this.isWritingHeartbeat = false
       if (this.state === 'over') this.release(this.heartbeatFile)

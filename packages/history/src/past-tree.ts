@@ -322,7 +322,7 @@ export async function loadSnapshotIntoNewDatabase(
   return { ...(await loadSnapshot(disk, file, new DatabaseRestorer(database))), database }
 }
 
-/** An empty database for the files of a server whose settings are unknown. */
+/** Creates an empty database that can load a server's snapshots and logs without knowing that server's settings. */
 export function createOfflineDatabase(isDigestEnabled: boolean): Database {
   return new Database({
     hashSeed: 0,

@@ -23,7 +23,7 @@ export function isOpenAcl(list: readonly Acl[]): boolean {
   return list.length === 1 && entry?.perms === Perm.all && entry.scheme === 'world' && entry.id === 'anyone'
 }
 
-/** The ACL that a child inherits: its parent's, without the entries that a command has added for the duration of its work. */
+/** The ACL that a child inherits: the parent's ACL without the entries marked `TEMPORARY_ENTRY`, which a running command has added. */
 export function withoutTemporaryEntries(parent: readonly Acl[]): readonly Acl[] {
   if (parent.every(isLasting)) return parent
   // Keep the parent's ACL if all its entries are temporary, because an empty ACL would grant everything.

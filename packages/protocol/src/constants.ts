@@ -135,8 +135,8 @@ export const ReservedPath = {
  */
 export const LINEARIZABLE_SYNC_PATH = '/zookeeper/linearizable'
 /**
- * The path in the reply to that `sync` from a server that is standalone or whose leader confirms
- * syncs with a quorum. The answer is the same for the whole life of a connection.
+ * The path in the reply to a `sync` of `LINEARIZABLE_SYNC_PATH`, if the server is standalone or its leader confirms syncs with a quorum.
+ * The answer is the same for the whole life of a connection.
  */
 export const CONFIRMED_SYNC_PATH = '/zookeeper/linearizable/confirmed'
 /**

@@ -24,7 +24,7 @@ export interface RecipeNodeInfo {
   readonly text: string
 }
 
-/** The node of a lock's holder or waiter. If it is unreadable, only its path and its side are known. */
+/** The node of a lock's holder or waiter. If it is unreadable, only `path` and `side` (read or write) are known. */
 export interface Contender {
   readonly path: string
   /** Null unless the node's name tells the side of a read/write lock. */
@@ -97,20 +97,20 @@ export interface JobFailure {
 export type RecipeState = LineState | PartitionerState | QueueState
 
 const NAME_LENGTH_MAX = 200
-/** The most claims that are read to find the oldest. A claim's age is only in its Stat. */
+/** The maximum number of job claims to read when looking for the oldest. Each needs a read, because only its Stat shows its age. */
 const CLAIMS_READ_MAX = 5000
 /** The largest node data that is read as a display name. Without a limit, 10,000 waiters could have a megabyte each. */
 const DATA_BYTES_MAX = 4096
 /** The maximum number of concurrent reads. */
 const CONCURRENT_READS_MAX = 64
-/** The most attempts to read a wait queue whose nodes keep leaving. */
+/** The maximum number of attempts to read a wait queue whose nodes keep being deleted during the reads. */
 const ROUNDS_MAX = 4
 /** Names that are parsed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
 /** The UUID with which all libraries begin the name of a node in a wait queue. */
 const UNIQUE_PREFIX = /^(?:_c_[\da-f-]{32,37}|[\da-f]{32})/
 const LEAF_KINDS = [...layouts.WAIT_QUEUE_MARKERS, layouts.LEASE_MARKER]
-/** Words that merely end like the marker `lock-`. ClickHouse's `block-0000000001` is ephemeral, too. */
+/** Matches `block-` and `clock-` names, which only look like lock nodes. ClickHouse's `block-0000000001` is even ephemeral. */
 const NO_LOCK = /(?<![a-z\d])[bc]lock-+\d+$/i
 const KAZOO_LEASE = /^[\da-f]{32}$/
 /** Curator's default data: the IP address of the client. */
@@ -142,15 +142,15 @@ export class RecipeStateReader {
   private readonly source: RecipeNodeSource
   private readonly listedMax: number
 
-  /** `listedMax` limits the holders of a wait queue that are read, and likewise its waiters and each list of jobs. */
+  /** `listedMax` is the maximum length of each list in a result: holders, waiters, and the jobs of each state. */
   constructor(source: RecipeNodeSource, listedMax: number) {
     this.source = source
     this.listedMax = listedMax
   }
 
   /**
-   * The lock, election, semaphore or shard at a node with these children. For a part of a semaphore it is the whole semaphore, with
-   * that one's path. Null for the consumers' wait queue of a job queue, and if no client holds or waits.
+   * Reads the state of the lock, election, semaphore or shard at `path`, whose children are `names`. For a directory of a semaphore,
+   * returns the state and path of the whole semaphore. Null for the consumers' wait queue of a job queue, and if no client holds or waits.
    */
   async line(path: string, names: readonly string[]): Promise<LineState | null> {
     const semaphore = await this.semaphoreAt(path, names)
@@ -281,7 +281,8 @@ export class RecipeStateReader {
       return this.semaphore(path.slice(0, -layouts.KAZOO_REQUESTS_SUFFIX.length), true)
     if (names.includes(layouts.LEASES_DIRECTORY)) {
       const state = await this.semaphore(path, false)
-      // If the path also has a lock, report the lock. The semaphore is independent of it, and is still found at its subdirectories.
+      // If the path also has lock nodes, report the lock instead. The semaphore is independent, and is still reported for its
+      // subdirectories.
       if (state !== null && !names.some((each) => layouts.parseSequentialName(each, layouts.WAIT_QUEUE_MARKERS) !== null))
         return state
     }
@@ -294,7 +295,7 @@ export class RecipeStateReader {
     // A semaphore in kazoo's layout may itself be called `leases`.
     if (!isKazoo && (await this.source.node(paths.leases + layouts.KAZOO_REQUESTS_SUFFIX)) !== null) return null
     const names = known ?? (await this.source.list(paths.leases))
-    // kazoo names a permit with a bare UUID, as do other recipes. Only the sibling wait queue tells them apart.
+    // kazoo names both permits and other recipes' nodes with bare UUIDs. They are permits only if a sibling wait queue exists.
     const hasKazooLine = isKazoo && path !== '/' && (await this.source.node(paths.requests)) !== null
     const permits = await this.sorted(paths.leases, (names ?? []).filter(isOurLease), [layouts.LEASE_MARKER])
     if (hasKazooLine) for (const name of names ?? []) if (KAZOO_LEASE.test(name)) permits.push({ name, kind: '', sequence: 0 })
@@ -317,8 +318,9 @@ export class RecipeStateReader {
   }
 
   /**
-   * Curator's first request creates the node of its permit before it waits for a free permit. Ours does not, so there a younger permit
-   * of the same session belongs to an earlier request. That one has left the wait queue since, and its nodes lack Curator's default data.
+   * Whether the newest permit node is not granted yet. In Curator, the first waiter creates its permit node before a permit is free. Our
+   * semaphore does not, so a permit that is newer than our first waiter and has its session belongs to an earlier request. In that case the
+   * earlier request has since left the wait queue, and the nodes lack Curator's default data.
    */
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {
     if (newest?.kind !== layouts.LEASE_MARKER || first === undefined) return false
@@ -356,8 +358,8 @@ export class RecipeStateReader {
   }
 
   /**
-   * Reads the first holders and waiters. A node that is gone by then leaves the wait queue, and the others move up. If the reads cannot
-   * catch up, the result has only the counts of the list, so that a busy lock does not look free.
+   * Reads the first holders and waiters. Nodes deleted since the listing are skipped, and the next ones are read instead. If nodes
+   * disappear faster than they can be read, returns only the counts from the listing, so that a busy lock does not look free.
    */
   private async read(
     directory: string,
@@ -445,7 +447,7 @@ export class RecipeStateReader {
   }
 }
 
-/** The UUID in an entry's name, which the consumers' logs show, too. The entries of kazoo have none, so it is their name. */
+/** A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their name is used. */
 export function jobIdOf(path: string): string {
   return /_c_([\da-f-]{36})-/.exec(nameOf(path))?.[1] ?? nameOf(path)
 }

@@ -5,12 +5,12 @@ import type { ByteWriter } from './byte-writer.ts'
 export const CHECK_STAT = 504
 
 /**
- * An ordinary check that fails with this version gets BAD_ARGUMENTS from a leader that accepts `CHECK_STAT`. Sending the operation
- * itself is no way to ask: Apache's server would log the request as an error, and other servers may end the session.
+ * Probes for `CHECK_STAT` support: if an ordinary check with this version fails, a leader with that support returns BAD_ARGUMENTS. Probing
+ * with `CHECK_STAT` itself is unsafe: Apache's server would log the request as an error, and other servers may close the session.
  */
 export const CHECK_STAT_PROBE_VERSION = -504
 
-/** The key under which a check of the client carries its `ExpectedStat`. Only our commands use it. */
+/** The property of a client's `check` operation that holds its `ExpectedStat`. Only tskeeper's own commands use it. */
 export const EXPECTED_STAT: unique symbol = Symbol.for('tskeeper.client.expectedStat')
 
 /** The Stat fields that `CHECK_STAT` expects. Absent fields are not compared. */

@@ -107,7 +107,7 @@ export class TestEnsemble implements AsyncDisposable {
     this.#network.partition(groups.map((group) => group.map(this.#hostOf)))
   }
 
-  /** Removes all cuts. Everything that was sent meanwhile arrives. */
+  /** Ends all network partitions. The data that was sent during them is then delivered. */
   heal(): void {
     this.#network.heal()
   }

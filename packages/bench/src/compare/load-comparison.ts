@@ -16,7 +16,7 @@ export interface PairedLoadResult {
   readonly disk: Readonly<Record<DiskBaselineMode, LatencySummary>> | null
   /** The latency of the disk alone, with one log per member. Measured only for single writes to ensembles. */
   readonly quorumDisk: LatencySummary | null
-  /** The latency of the disk for one batch with all writes in flight, of all members. Measured only for batched writes. */
+  /** The raw disk latency when every member writes one batch that holds all in-flight writes. Measured only for batched writes. */
   readonly batchDisk?: LatencySummary
 }
 

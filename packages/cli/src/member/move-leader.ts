@@ -52,8 +52,8 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
 }
 
 /**
- * Finds a member that answers, because the request itself must not be repeated: without an id it would move the leader twice.
- * The leader is best, since an observer or a member of another release may be unable to forward the request.
+ * Finds a responsive member first, because `move_leader` must not be retried: without a target id it would transfer leadership twice.
+ * Prefers the leader, since an observer or a member of another release may be unable to forward the request.
  */
 async function chooseServer({ servers, connector }: AdminTarget, environment: Environment): Promise<URL> {
   const failures: string[] = []

@@ -60,7 +60,7 @@ interface Refusal {
   readonly error: ZooKeeperError
   readonly units: readonly BatchItem[]
   readonly unit: BatchItem
-  /** The type of the guard (the check before an item's operation) if it failed, or if a transaction with a guard was too long. */
+  /** The type of the item's guard, the check sent before its operation. Null unless the guard failed or its transaction was too long. */
   readonly guard: TransactionOperation['type'] | null
 }
 
@@ -87,7 +87,7 @@ class PlanExecution {
   private readonly unguarded = new Set<BatchItem>()
   private hasChecks = false
   private hasConflict = false
-  /** The error that the command ends with, after it has tried the other steps of the same stage. */
+  /** A deferred error, thrown once the remaining steps of the current stage have been tried. */
   private refusal: Error | null = null
   private hasFreedSpace = false
   private hasOpenedParents = false
@@ -132,7 +132,7 @@ class PlanExecution {
     this.stopIfRefused()
     await access.end((path, stat) => this.hasOwnData(path, stat))
     const closed = await this.openNodes.end(this.done, operation, this.context.warn)
-    // The first node is sent alone, so that a wrong version there changes nothing.
+    // Set the first ACL before the others, so that a version mismatch on that node leaves all of them unchanged.
     const lists = steps.filter((step) => step.type === 'set-acl')
     for (const some of [lists.slice(0, 1), lists.slice(1)]) {
       await forEachConcurrently(some, (step) => this.setAcl(step))
@@ -273,7 +273,7 @@ class PlanExecution {
     else throw error
   }
 
-  /** Drops the checks of all nodes that the session has made unreadable to itself, so that a transaction does not fail once for each. */
+  /** Drops the guard checks of all nodes that our own ACL changes made unreadable, so that the transaction does not fail once per node. */
   private async dropGuards(failed: BatchItem, others: readonly BatchItem[]): Promise<void> {
     this.unguarded.add(failed)
     await forEachConcurrently(others, async (unit) => {
@@ -285,8 +285,8 @@ class PlanExecution {
   }
 
   /**
-   * Servers check a quota against the usage before a transaction, so the steps that lower it need their own, earlier ones. Throws
-   * `error` without a change if they cannot free enough quota for the refused items.
+   * Frees quota by committing the plan's deletions and shrinking writes first. They need separate transactions, because servers check a
+   * quota against the usage before a transaction. Throws `error` and changes nothing if they cannot free enough for the refused items.
    */
   private async freeQuota(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
     this.hasFreedSpace = true
@@ -338,7 +338,7 @@ class PlanExecution {
     if (type === 'create' || type === 'raise') this.blocking.create.add(path)
   }
 
-  /** Whether a node with the temporary entry has the planned data; null if that is unknown. */
+  /** Whether a node that has our temporary ACL entry holds the data that the plan wrote; null if that is unknown. */
   private hasOwnData(path: string, { mzxid }: Stat): boolean | null {
     const zxid = this.done.get(path)
     if (zxid === undefined) return this.doubtful.has(path) ? null : false

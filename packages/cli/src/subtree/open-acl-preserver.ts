@@ -23,9 +23,9 @@ export class OpenAclPreserver {
   private readonly access: TemporaryAclGrants
   /** Maps each new open-ACL node to its group: the connected open-ACL nodes, listed from the topmost one down. */
   private readonly groups = new Map<string, string[]>()
-  /** The parent ACLs that open-ACL nodes get instead, if only the temporary entry on a new parent would permit the open ACL. */
+  /** For each node that could get the open ACL only through the temporary ACL entry on its new parent: the parent ACL to use instead. */
   private readonly inherited = new Map<string, readonly Acl[]>()
-  /** The nodes that get children, if only to raise their counters. */
+  /** The nodes that get children, including children that are created only to raise the parent's counter. */
   private readonly parents = new Set<string>()
 
   constructor(client: ZooKeeper, access: TemporaryAclGrants) {
@@ -61,7 +61,7 @@ export class OpenAclPreserver {
     return { acl: this.groups.get(path)?.[0] === path && (data?.length ?? 0) <= BATCH_BYTES_MAX ? DELIBERATELY_OPEN_ACL : acl }
   }
 
-  /** Opens the nodes that have inherited an ACL. Warns about those for which that is forbidden, and returns their paths. */
+  /** Sets the open ACL on the nodes that inherited another ACL instead. Warns where that is denied, and returns those paths. */
   async end(
     created: ReadonlyMap<string, bigint>,
     operation: OperationOptions,
@@ -93,7 +93,7 @@ export class OpenAclPreserver {
 
 /** Whether `acl.inherit` applies below the absent node `top`, and the user lacks the permission admin on its parent. */
 async function inheritsWithoutAdmin(client: ZooKeeper, top: string): Promise<boolean> {
-  // The third create is refused only if the second node inherits the read-only ACL.
+  // Detect inheritance with a dry run: creating `top/a/b` is refused only if `top/a` inherits the read-only ACL of `top`.
   const acl = [...READ_ACL, { scheme: 'world', id: 'anyone', perms: Perm.create | TEMPORARY_ENTRY }]
   const below = [`${top}/a`, `${top}/a/b`].map((path) => ({ type: 'create', path, acl: OPEN_ACL }) as const)
   const refusal = await dryRun(client, [{ type: 'create', path: top, acl }, ...below])

@@ -80,11 +80,11 @@ export class Request<Body, Result> implements RequestContent<Body> {
   readonly #resolve: (result: Result) => void
   readonly #reject: (error: ZooKeeperError) => void
   xid = 0
-  /** Whether it is a read that needs a fence before it: see `ReadFence`. */
+  /** Whether this is a linearizable read, which must be preceded by a `ReadFence`. */
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
   guard: WriteGuardWithServerPath | null = null
-  /** The `WriteGuards` of the connection that the write may use without a further check. */
+  /** The connection's `WriteGuards` that have cleared this write. It needs no further check on that connection. */
   passedGuards: object | null = null
   status: RequestStatus = RequestStatus.waiting
   /** Whether the request continues on the next connection if this one is lost: see `RequestRecovery`. */

@@ -84,8 +84,9 @@ export class TreeMutator {
   }
 
   /**
-   * Resets a recreated node to its state at creation. A closeSession without a path list does not delete such a node, so replay over a
-   * fuzzy snapshot may have applied the earlier ephemeral node's changes to it. Its own changes are replayed later.
+   * Resets a node to its state at creation, in case an ephemeral node had the same path earlier. Replay over a fuzzy snapshot may have
+   * applied the earlier node's changes to the new node, and a closeSession without a path list does not delete the new node. The new node's
+   * own changes are replayed later.
    */
   private undoEarlierChanges(existing: number, node: NewNode): void {
     const { tree } = this

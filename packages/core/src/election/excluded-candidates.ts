@@ -1,8 +1,6 @@
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
-/**
- * How long a search excludes failed candidates, in milliseconds. Other servers may need two seconds to abandon them, too.
- */
+/** How long an election excludes failed candidates, in milliseconds. Other servers may need two seconds to abandon them, too. */
 const EXCLUSION_MS = 3000
 /** Replaces `EXCLUSION_MS` if no quorum can be formed without the excluded voters and their supporters. */
 const EXCLUSION_WITHOUT_QUORUM_MS = 500
@@ -11,21 +9,21 @@ type VoterTest = (serverId: number) => boolean
 
 /**
  * Voters that were elected but failed to lead, or that a quorum has abandoned. They still have the best vote and would win again.
- * Until this server serves or fails to lead, each search therefore begins by excluding them: it neither votes for them nor follows them.
+ * Until this server serves or fails to lead, each election therefore excludes them at first: it neither votes for them nor follows them.
  *
  * This is as safe as an election while they are down. The winner still has the best history of a quorum, and every quorum has
- * each acknowledged write. If no other leader is found, the search continues with all voters.
+ * each acknowledged write. If no other leader is found, the election continues with all voters.
  */
 export class ExcludedCandidates {
   /** The ids of the failed candidates, in the order of their last failures. */
   private readonly ids = new Set<number>()
-  /** The part of `ids` that the current search still excludes, in the same order. */
+  /** The subset of `ids` that the current election still excludes, in the same order. */
   private excluded = new Set<number>()
   /** When the current election began to exclude the failed candidates. */
   private sinceMs = 0
-  /** For each leader: the voters that have reported it missing during this search. */
+  /** For each leader, the voters that have reported it as silent during this election. */
   private readonly reports = new Map<number, Set<number>>()
-  /** For each voter, the leader that it last reported as silent. The entry is removed when that voter begins its own search. */
+  /** For each voter, the leader that it last reported as silent. The entry is removed when that voter enters LOOKING. */
   private readonly missedBy = new Map<number, number>()
 
   add(serverId: number): void {
@@ -37,7 +35,7 @@ export class ExcludedCandidates {
     return this.excluded.has(serverId)
   }
 
-  /** When the current search stops excluding voters at the latest. Infinity if it excludes none. */
+  /** The time at which the current election's exclusions expire. Infinity if no voter is excluded. */
   get endMs(): number {
     return this.excluded.size === 0 ? Number.POSITIVE_INFINITY : this.sinceMs + EXCLUSION_MS
   }
@@ -54,8 +52,8 @@ export class ExcludedCandidates {
   }
 
   /**
-   * Records that a voter reports `leader` as silent while this server, `localId`, is searching. Returns true if the reporters and
-   * this server have just become a quorum. The reporters then abandon that leader, and this server excludes it, too.
+   * Records that a voter reports `leader` as silent while this server, `localId`, is LOOKING. Returns true if the reporters and this server
+   * have just become a quorum. The reporters then abandon that leader, and this server excludes it, too.
    */
   reported(from: number, leader: number, localId: number, verifier: QuorumVerifier, nowMs: number): boolean {
     this.missedBy.set(from, leader)
@@ -69,8 +67,8 @@ export class ExcludedCandidates {
   }
 
   /**
-   * Records that a voter has begun a search. If that voter had reported an excluded leader, its exclusion period starts now.
-   * This server then restarts its own period and returns true. Both periods must end together, or the two votes would stay split.
+   * Records that a voter has entered LOOKING. If it had reported an excluded leader as silent, it starts excluding that leader now. This
+   * server then restarts its own exclusion period and returns true. Both periods must end together, or the two votes would stay split.
    */
   voterIsLooking(from: number, nowMs: number): boolean {
     const leader = this.missedBy.get(from)
@@ -85,7 +83,8 @@ export class ExcludedCandidates {
     const { excluded } = this
     const mayContinue = (): boolean => nowMs < this.endMs && this.leavesQuorum(verifier, isAvailable, isLooking)
     if (excluded.size === 0 || nowMs - this.sinceMs < EXCLUSION_WITHOUT_QUORUM_MS || mayContinue()) return false
-    // Readmit the oldest failures first, since they may have recovered. If all returned at once, the latest could keep winning.
+    // Readmit the candidates that failed first, since they may have recovered. If all were readmitted at once, the one that failed last
+    // could keep winning.
     for (const id of excluded) {
       excluded.delete(id)
       if (mayContinue()) break
@@ -101,7 +100,7 @@ export class ExcludedCandidates {
   /** Whether a quorum can be formed without the excluded voters and their supporters. */
   private leavesQuorum(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest): boolean {
     const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.excluded.has(id)))
-    // Discount voters that stay with a silent leader although a quorum has lost it: they cannot receive, and will elect nobody.
+    // Do not count voters that still follow a silent leader after a quorum has lost it: they receive no messages, so cannot elect anyone.
     if (verifier.containsQuorum(new Set([...others].filter((id) => isLooking(id) || this.missedBy.has(id)))))
       for (const id of this.missedBy.keys()) others.delete(id)
     return verifier.containsQuorum(others)

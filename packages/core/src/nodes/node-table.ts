@@ -103,9 +103,9 @@ export class NodeTable {
   }
 
   /**
-   * Whether freed space can hold a node with these lengths, after `waitingCount` pending changes have each taken a share.
-   * `nameLength` is 0 for a node that cannot be compact. A free record of the other kind must not count: it would stay free, and
-   * so admit any number of nodes.
+   * Whether a node with these lengths fits into freed memory, after `waitingCount` pending changes have each taken a share. `nameLength` is
+   * 0 for a node that cannot be compact. Only a free record of the node's own kind, compact or full, counts. One of the other kind would
+   * never be used up, so this check would pass for any number of nodes.
    */
   hasFree(pathLength: number, nameLength: number, dataLength: number, waitingCount = 0): boolean {
     const { slabs, compact, records } = this

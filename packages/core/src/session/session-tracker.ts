@@ -37,10 +37,10 @@ const NONE: readonly never[] = []
 export class SessionTracker<Attachment extends object = object> {
   readonly tickMs: number
   /**
-   * The time until which this owner may have given answers that it has not reported; null stands for an unknown owner. It is Infinity
-   * while the owner's reports fail to arrive. Each answer restarts the client's own timeout, so the owner's sessions last for a timeout
-   * from that time (the rule `timeout-after-join`). They need at most a third more than usual, because a server answers only for that
-   * long after its last report (the rule `extra-third`).
+   * The time until which this owner may have replied to clients without reporting their activity; a null owner is unknown. Infinity while
+   * the owner's reports fail to arrive. Each reply restarts the client's own timeout, so the owner's sessions last for one timeout from
+   * that time (the rule `timeout-after-join`). The extension is at most a third of the session timeout, because a server replies only for
+   * that long after its last report (the rule `extra-third`).
    */
   unheardUntilMs: (owner: SessionOwner | null) => number = () => Number.NEGATIVE_INFINITY
   /** Called for each `touchWaiting` of a live session. */
@@ -124,9 +124,9 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /**
-   * Brings a session's expiry forward by the idle time that its last member has reported to this leader. The report is ignored if another
-   * link owns the session (the rule `only-unowned`), because it may be stale. It never postpones the expiry, or a member that keeps
-   * rejoining could keep the session alive.
+   * Makes a session expire earlier by the idle time that the client's last server has reported to this leader. The report is ignored if
+   * another link owns the session (the rule `only-unowned`), because it may be stale. A report never postpones the expiry, or a member that
+   * keeps rejoining could keep the session alive.
    */
   carry([id, silentMs]: SessionIdleTime, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
@@ -238,7 +238,7 @@ export class SessionTracker<Attachment extends object = object> {
   private extend(session: Session<Attachment>): void {
     const { owner, left, timeoutMs, expiryTick } = session
     let untilMs = this.unheardUntilMs(owner)
-    // Check earlier owners too: the client may have abandoned the attempt that resumed the session, and still be with one of them.
+    // Check earlier owners too: the client may have abandoned its reconnect attempt, and still be connected through an earlier owner.
     for (const earlier of left?.owners ?? NONE) untilMs = Math.max(untilMs, this.unheardUntilMs(earlier))
     const neededTick = Math.floor((untilMs + timeoutMs) / this.tickMs) + 1
     if (neededTick <= expiryTick) return

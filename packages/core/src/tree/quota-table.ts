@@ -11,7 +11,10 @@ import type { TreeAccess } from './tree-interfaces.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
 const STATS_NAME = '/zookeeper_stats'
-/** Longer quota texts are cached by mzxid and version. The server's usage updates change neither, but are always shorter. */
+/**
+ * Quota texts longer than this are cached by mzxid and version. The server's own usage updates change neither field, but their texts are
+ * always too short to be cached.
+ */
 const SHORT_TEXT_BYTES_MAX = 128
 
 /** -1 means no limit. */
@@ -58,16 +61,16 @@ export class QuotaTable {
   private readonly prefixes: Set<string> = new Set()
   private readonly top = new QuotaTrieNode()
   /**
-   * The initial counts in progress, by path. Until a count completes, its stats node keeps its original text and the limits are
-   * not enforced.
+   * The usage counts in progress for new quotas, by path. Until a subtree is fully counted, its stats node keeps its original text and the
+   * limits are not enforced.
    */
   private readonly counts: Map<string, QuotaUsageCounter> = new Map()
   /** The parsed long texts by node. Every write below a quota reads its texts, and a client can make them a megabyte long. */
   private readonly longTexts: Map<number, { readonly mark: string; readonly pairs: Pairs }> = new Map()
   private readonly countWaiters: (() => void)[] = []
-  /** The zxid of the last transaction that began a count. */
+  /** The zxid of the last transaction that started counting a subtree's usage. */
   private countedZxid = 0
-  /** A count has begun since the last call of `afterCounts`. */
+  /** Whether a usage count of a subtree has started since the last call of `afterCounts`. */
   hasNewCount = false
   /** The estimated heap size of all quotas: see `quotaHeapBytes`. */
   heapBytes = 0
@@ -207,7 +210,7 @@ export class QuotaTable {
     counts.get(prefix)?.close()
     counts.delete(prefix)
     const top = tree.findPath(prefix)
-    // A multi may set thousands of quotas, so only its first subtree is counted at once.
+    // A multi may set thousands of quotas, so count the usage synchronously only for the first quota of each transaction.
     const zxid = tree.nodes.getNumber(stats, MZXID)
     const stepsMax = zxid === this.countedZxid ? 0 : tree.sliceNodes
     this.countedZxid = zxid
@@ -224,15 +227,14 @@ export class QuotaTable {
     return this.counts.size > 0 || this.countWaiters.length > 0
   }
 
-  /** Calls `done` from `countSome` once no count is in progress. */
+  /** Calls `done` from `countSome` once no subtree's usage is being counted. */
   afterCounts(done: () => void): void {
     this.hasNewCount = false
     this.countWaiters.push(done)
   }
 
   /**
-   * Advances the oldest count by `nodeCount` nodes. Do not call it from a transaction or a request: it may resume waiting
-   * clients.
+   * Advances the oldest usage count by `nodeCount` nodes. Do not call it from a transaction or a request: it may resume waiting clients.
    */
   countSome(nodeCount: number): void {
     const [first] = this.counts
@@ -240,7 +242,7 @@ export class QuotaTable {
     if (this.counts.size === 0) for (const done of this.countWaiters.splice(0)) done()
   }
 
-  /** Completes all counts. Call it after log replay, during which `countSome` is not called. */
+  /** Completes all pending usage counts. Call it after log replay, during which `countSome` is not called. */
   finishCounts(): void {
     while (this.isCounting) this.countSome(Number.POSITIVE_INFINITY)
     this.hasNewCount = false

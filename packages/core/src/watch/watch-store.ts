@@ -33,7 +33,7 @@ const HOLDER = 1
 const MODES = 2
 /** The watch's slot in `WatcherEntry.watches`. */
 const SLOT = 3
-/** NEXT and PREVIOUS each have one field for each list. */
+/** NEXT and PREVIOUS are each the first of `LIST_COUNT` consecutive fields, one per watch list. */
 const NEXT = 4
 const PREVIOUS = NEXT + LIST_COUNT
 
@@ -41,7 +41,7 @@ const PREVIOUS = NEXT + LIST_COUNT
 const WATCH_COUNT = WATCHED_PATH_FIELD_COUNT
 /** One of the path's watches is stored here instead of in the index. Most paths have only one watch. */
 const UNINDEXED = WATCH_COUNT + 1
-/** FIRST and LENGTH each have one field for each list. */
+/** FIRST and LENGTH are each the first of `LIST_COUNT` consecutive fields, one per watch list. */
 const FIRST = UNINDEXED + 1
 const LENGTH = FIRST + LIST_COUNT
 
@@ -53,12 +53,12 @@ export class WatcherEntry {
   readonly watcher: Watcher
   readonly id: number
   readonly watches: SlotList = new SlotList()
-  /** The number of its data watches and child watches. */
+  /** The number of this watcher's data watches and child watches. */
   dataCount = 0
   childCount = 0
   /** The watcher has been removed. Its remaining watches await cleanup, and no longer count in the totals. */
   hasLeft = false
-  /** The watcher has received at least this many of all deferred events that were ever queued. */
+  /** The watcher's position in the sequence of all deferred events ever queued. It has received its events at least up to there. */
   deferredEventCount = 0
 
   constructor(watcher: Watcher, id: number) {
@@ -80,7 +80,7 @@ export class WatchStore {
   recursiveCount = 0
   private readonly records: IntRecords
   private readonly entries: IntRecords
-  /** Finds a watch by its path and holder. */
+  /** Finds a watch by its path and watcher. */
   private readonly index = new PathIndex()
   private readonly holdersById: (WatcherEntry | null)[] = []
   private readonly freeIds: number[] = []
@@ -123,7 +123,7 @@ export class WatchStore {
 
   // --- watches ---------------------------------------------------------------------------------
 
-  /** The holder's watch of this path, 0 if there is none. */
+  /** Returns the watcher's watch on the path `entry`, or 0 if it has none. */
   find(entry: number, { id }: WatcherEntry): number {
     const { entries, records, index } = this
     const unindexed = entries.get(entry, UNINDEXED)

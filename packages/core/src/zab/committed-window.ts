@@ -46,7 +46,7 @@ export class CommittedWindow {
   appendedBytes = 0
   /** Set while members with clients are disconnected, so that they can catch up from memory. The size limit still applies. */
   isExtended = false
-  /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
+  /** Returns the window size in bytes that the server's memory allows, given that the window already holds `heldBytes`. */
   capacityOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
   /** The last zxid that can be read from the log files. The window keeps this transaction, as an overlap, and all later ones. */
   readableZxid: () => number = () => Number.POSITIVE_INFINITY
@@ -74,7 +74,7 @@ export class CommittedWindow {
     return this.committed
   }
 
-  /** How many of the entries, from the oldest on, are there only because the window is extended, or the tree lacks them. */
+  /** The number of oldest entries that are kept only because `isExtended` is set, or because they are not applied to the tree yet. */
   get extraCount(): number {
     return Math.max(0, Math.min(this.committed - this.entriesMax, this.indexAfter(this.readableZxid()) - 1))
   }
@@ -84,7 +84,7 @@ export class CommittedWindow {
     return this.byteCount
   }
 
-  /** The current size limit. The other buffers for a member that lags are sized after it. */
+  /** The window's current size limit. The limits of the other buffers for a lagging member are derived from it. */
   get limitBytes(): number {
     if (this.bytesUntilReview <= 0) {
       this.capacityBytes = Math.min(this.bytesMax, this.capacityOf(this.byteCount))
@@ -130,7 +130,7 @@ export class CommittedWindow {
   }
 
   /**
-   * From now on all transactions up to `zxid` are committed. Those after `appliedZxid` stay, because a snapshot of the tree lacks
+   * Marks all transactions up to `zxid` as committed. Those after `appliedZxid` are not evicted, because a snapshot of the tree would lack
    * them, and the log may be corrupt.
    */
   commit(zxid: number, appliedZxid: number = zxid): void {

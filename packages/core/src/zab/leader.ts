@@ -41,20 +41,19 @@ const FENCE_REPORT_BEATS = 3
 const ACK_EPOCH_WAIT_MIN_MS = 2000
 
 /**
- * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the shell sends and receives the
- * bytes.
+ * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the server does the I/O.
  *
  * The class is long because it is one state machine: nearly every input has another meaning in each phase, and each phase begins with the
  * results of the last one. Parts that do not depend on the phase have their own files: the transactions of a leader (`broadcast.ts`), and
  * the learners with their states (`learner-links.ts`, `learner-state.ts`).
  *
- * `Link` is the shell's type for a connection with a learner; the leader only distinguishes links. It counts time in heartbeats of half a
+ * `Link` is the server's type for a connection with a learner; the leader only distinguishes links. It counts time in heartbeats of half a
  * tick, so it does not take a pause of its own process for silence of its learners.
  */
 export class Leader<Link extends object> {
   /**
-   * The cluster ID of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
-   * With a new id, it would take the absent members for those of another installation.
+   * The cluster ID of a learner whose log may match this leader's, or 0. This leader has no cluster ID if its previous leader failed before
+   * UPTODATE. If it generated a new one, it would treat the absent members as belonging to another cluster.
    */
   learnersClusterId = 0
   private readonly options: LeaderOptions
@@ -82,7 +81,7 @@ export class Leader<Link extends object> {
   private greetingCount = 0
   /** The voters with empty disks that should connect before the leader decides its epoch. */
   private expected: readonly number[] = []
-  /** The committed configuration at the last heartbeat, and the heartbeats for which members may still be storing it. */
+  /** The committed configuration as of the last heartbeat, and how many more heartbeats members get to write it to disk. */
   private storing: { readonly config: QuorumVerifier; beats: number }
 
   constructor(options: LeaderOptions, effects: LeaderEffects<Link>) {
@@ -164,7 +163,7 @@ export class Leader<Link extends object> {
     return this.storing.beats > 0
   }
 
-  /** The shell must call `heartbeat` at this interval, in milliseconds. */
+  /** The interval in milliseconds at which the server must call `heartbeat`. */
   get heartbeatMs(): number {
     return this.options.tickTimeMs / 2
   }
@@ -174,7 +173,7 @@ export class Leader<Link extends object> {
     return this.learners.get(link)?.sid ?? null
   }
 
-  /** Returns true if the link has live traffic in both directions. */
+  /** Whether the link's learner has finished synchronising and is in the broadcast phase. */
   isInBroadcast(link: Link): boolean {
     return this.learners.get(link)?.phase === 'broadcast'
   }
@@ -185,9 +184,9 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Returns true if the learner answers each heartbeat's round before the next heartbeat. Other packets prove nothing: on a slow link,
-   * writes and old PINGs keep arriving while newer reports of sessions wait behind them. After a gap the answers must have been in time
-   * for a whole tick, because the first ones after a pause lack the last answers of I/O threads.
+   * Whether the learner's session reports are current: it answers each heartbeat's PING before the next heartbeat. Other packets prove
+   * nothing: on a slow link, writes and old PINGs keep arriving while newer session reports wait behind them. After a late answer, the
+   * learner must be on time for a whole tick, because its first reports after a pause omit the latest activity on its I/O threads.
    */
   isReporting(link: Link): boolean {
     const learner = this.learners.get(link)
@@ -213,16 +212,16 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([link, learner]) => (learner.owesPackets ? [] : [link]))
   }
 
-  /** Whether this server does not lead yet, and lacks the connection of this voter. */
+  /** Whether this server is still gathering its quorum, and the voter `sid` is not connected. */
   awaitsVoter(sid: number): boolean {
     return this.broadcast === null && this.configs.committed.voters.has(sid) && !this.synchronisingSids().includes(sid)
   }
 
-  /** Whether the joining servers may yet establish the epoch. They cannot if too few of their disks count. */
+  /** Whether the joining servers can still establish the epoch. False if too few of them have disks that count towards a quorum. */
   get isQuorumJoining(): boolean {
     if (this.state === 'epoch') return false
     if (this.state === 'promises' && [...this.learners].every(([, { phase }]) => phase === 'quorum')) return false
-    // A follower that waits for a slower one leaves after `syncLimit`, but its ACK of NEWLEADER still counts.
+    // Count earlier ACKs of NEWLEADER too: a follower that waits for a slower one disconnects after `syncLimit`, but its ACK stays valid.
     const acknowledged = this.state === 'newLeader' ? this.quorum.acks : []
     const joining = new Set([this.options.sid, ...acknowledged, ...this.synchronisingSids()])
     const { committed } = this.configs
@@ -239,7 +238,7 @@ export class Leader<Link extends object> {
     return this.state === 'leading' && this.voters.isQuorumResponsive()
   }
 
-  /** Whether enough members of a configuration are connected to propose it. */
+  /** Whether a quorum of the configuration `next` is connected, which is required before proposing it. */
   isQuorumSynced(next: QuorumVerifier, countsSelf = true): boolean {
     return this.voters.isQuorumSynced(next, countsSelf)
   }
@@ -251,7 +250,10 @@ export class Leader<Link extends object> {
     this.considerEpoch(this.options.sid, this.options.acceptedEpoch)
   }
 
-  /** Call before `start`, with the empty disks of the election. If it returns true, call `stopExpectingEmptyDisks` after `EMPTY_DISK_WAIT_MS`. */
+  /**
+   * Makes the leader wait for the voters that reported empty disks in the election. Call it before `start`. If it returns true, call
+   * `stopExpectingEmptyDisks` after `EMPTY_DISK_WAIT_MS`.
+   */
   expectEmptyDisks(sids: readonly number[]): boolean {
     if (this.options.hasTransactions) this.expected = sids
     return this.expected.length > 0
@@ -290,7 +292,7 @@ export class Leader<Link extends object> {
     this.learners.forget(link)
   }
 
-  /** Whether `approveNewDisks` could end this leader's wait. */
+  /** Whether this leader is waiting for a quorum in a state that `approveNewDisks` could unblock. */
   get awaitsApproval(): boolean {
     return this.state === 'promises' || (this.state === 'newLeader' && this.fence.waiting.size > 0)
   }
@@ -307,8 +309,8 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * A packet; its data is `bytes[start, end)`, empty for none. Of several successive ACKs the shell may pass only the last one. Returns
-   * true if the shell must handle the packet itself: a REQUEST, REVALIDATE or PING.
+   * Handles a packet whose data is `bytes[start, end)`, which may be empty. Of several consecutive ACKs, passing the last one is enough.
+   * Returns true if the caller must handle the packet itself: a REQUEST, REVALIDATE or PING.
    */
   packet(link: Link, type: number, zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     const learner = this.learners.get(link)
@@ -324,7 +326,7 @@ export class Leader<Link extends object> {
     return false
   }
 
-  /** The shell is about to send a synchronisation of this kind. Returns false if there are too many; then the leader has closed the link. */
+  /** Call before synchronising a learner. If too many synchronisations of this kind are running, closes the link and returns false. */
   beginSync(link: Link, kind: LearnerSyncKind): boolean {
     if (this.learners.takeSlot(link, kind)) return true
     const limit = this.learners.slotLimit(kind)
@@ -332,14 +334,14 @@ export class Leader<Link extends object> {
     return false
   }
 
-  /** A part of a synchronisation was sent, so the learner does not count as silent. */
+  /** Call when part of the synchronisation data has been sent. Keeps the learner from timing out. */
   progressed(link: Link): void {
     this.learners.progressed(link)
     // After a restore every member needs a full snapshot. That can be slow, so each part that is sent restarts the timeout.
     if (this.state === 'newLeader' && this.learners.get(link)?.isObserver === false) this.phaseBeats = 0
   }
 
-  /** Closes the link. The shell calls this when a synchronisation has failed. */
+  /** Closes the link. The server calls this when a learner's synchronisation has failed. */
   close(link: Link, reason: string): void {
     this.learners.close(link, reason)
   }
@@ -381,8 +383,8 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Reports that the local disk has completed a call, and has synced up to `syncedZxid`. Followers get more time for proposals that neither
-   * this disk nor a quorum has yet. Starting a log takes many calls, so slow disks would otherwise cause an election.
+   * Call when the local disk completes an operation; it has synced up to `syncedZxid`. Extends the followers' ACK timeout for proposals
+   * that are neither synced here nor committed. Creating a log file takes many operations, so slow disks would otherwise cause an election.
    */
   diskResponded(syncedZxid: number, lastSyncMs: number): void {
     // A follower with an equally slow disk may have to finish an earlier sync first.
@@ -406,7 +408,7 @@ export class Leader<Link extends object> {
     return this.begunBroadcast().requestRound(link)
   }
 
-  /** The shell calls this in response to the effect `roundDue`. */
+  /** Pings the learners to confirm that this server still leads. Call it in response to the effect `roundDue`. */
   beginRound(): void {
     if (this.state !== 'leading') return
     if (this.broadcast?.beginRound() !== true) return
@@ -422,7 +424,7 @@ export class Leader<Link extends object> {
     return { round: this.commonRound, zxid: this.lastProposed }
   }
 
-  /** Whether the learner has handled all packets from before the checkpoint. A follower must also have synced those proposals. */
+  /** Whether the learner has handled all packets sent before the checkpoint. A follower must also have acknowledged the proposals. */
   hasReached(link: Link, { round, zxid }: BroadcastCheckpoint): boolean {
     const learner = this.learners.get(link)
     return learner !== undefined && learner.ackedRound >= round && (learner.isObserver || learner.ackedZxid >= zxid)
@@ -446,7 +448,7 @@ export class Leader<Link extends object> {
       this.beatPhase()
       return
     }
-    // The members may have changed since the round began.
+    // Recheck the confirmation round, because the membership may have changed since it began.
     this.ackRoundLocally()
     this.beatQuorum()
   }
@@ -490,7 +492,8 @@ export class Leader<Link extends object> {
       this.close(link, `it has the id of this server, ${sid}: one of the two servers has a wrong myid file`)
       return
     }
-    // If this member was replaced, keep its older link until ACKEPOCH shows which machine this is: the old must not disconnect the new.
+    // If this member was replaced, keep its older link until ACKEPOCH shows whether the old or the new machine is connecting. The old
+    // machine must not disconnect the new one.
     if (this.diskZxidOf(sid) === 0) this.closeOlderLinkOf(sid, link)
     // Prefer the epoch in this packet, because the learner's last vote may not have arrived yet.
     const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
@@ -504,7 +507,8 @@ export class Leader<Link extends object> {
     else if (this.hasAcceptedLaterEpoch(sid, epochOf(zxid)) && !this.hasForeignDisk(sid, adoptedEpoch)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
-        // The next epoch must not overtake a foreign disk's. An implausible epoch is ignored too, so an operator can remove it.
+        // Pass 0 if the disk may be from another cluster: the next epoch must not exceed that disk's epoch. Also pass 0 for an implausibly
+        // high epoch, so that an operator can still remove it.
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= IMPORTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
@@ -520,9 +524,9 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Whether a voter's disk belongs to another history. A server adopts an epoch only after a quorum has accepted it, and every
-   * quorum contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble.
-   * The leader sends its epoch as usual, and the voter then disconnects.
+   * Whether a voter's data comes from another cluster. A server adopts an epoch only after a quorum has accepted it, and every quorum
+   * contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble. The leader sends
+   * its epoch as usual, and the voter then disconnects.
    */
   private hasForeignDisk(sid: number, adoptedEpoch: number): boolean {
     if (this.state !== 'leading' || adoptedEpoch <= this.proposedEpoch) return false
@@ -531,7 +535,8 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * If a learner's disk is from an epoch that a restore has skipped, sends it an earlier epoch, so that it disconnects in every release.
+   * Refuses a learner whose disk is from an epoch that a restore has skipped. The leader announces an earlier epoch than the learner's,
+   * which makes learners of every release disconnect. Returns true if the learner was refused.
    */
   private refusesPreRestoreDisk(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options
@@ -547,7 +552,7 @@ export class Leader<Link extends object> {
     return replacements?.diskZxidOf(sid, this.configs.committed, Math.max(lastZxid, this.lastProposed)) ?? 0
   }
 
-  /** Refuses a disk from before its member was replaced (rule replaced-disk-stays-out). Returns true if it has closed the link. */
+  /** Refuses a learner that runs on a replaced member's old disk (rule `replaced-disk-stays-out`). Returns true if it closed the link. */
   private refusesFormerDisk(link: Link, sid: number, history: AckEpochHistory): boolean {
     const reason = replacedDiskRejection(sid, { ...history, zxid: history.claim?.zxid ?? history.zxid }, this.diskZxidOf(sid))
     if (reason === null) this.closeOlderLinkOf(sid, link)
@@ -664,7 +669,10 @@ export class Leader<Link extends object> {
     if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.record(sid, 'ahead')
   }
 
-  /** Resigns if the quorum needs a server that is ahead. A follower whose ACKEPOCH is outstanding for over a tick may have failed. */
+  /**
+   * Resigns if a quorum is impossible without a server that has newer data. A follower whose ACKEPOCH is over a tick late may have failed,
+   * and is not counted.
+   */
   private yieldLeadership(): void {
     const limitMs = Math.max(this.options.tickTimeMs, ACK_EPOCH_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
     const connectedSids = new Set([this.options.sid, ...this.quorum.acks])
@@ -700,7 +708,7 @@ export class Leader<Link extends object> {
     const { acks, verifiers } = this.quorum
     if (!this.isEpochStored || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
-    // Before its first epoch, no client has seen this server's tree, so the stricter root ACL can still win.
+    // Restrict the root ACL if a learner's is restricted. This is safe before the first epoch, when no client has seen this server's tree.
     if (!this.disks.hasHistory && [...this.learners].some(([, { history }]) => history.firstRoot === 'closed'))
       this.effects.restrictRootAcl()
     this.enter('newLeader')
@@ -744,14 +752,15 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([, { sid, phase }]) => (sid !== null && phases.includes(phase) ? [sid] : []))
   }
 
-  /** Call after each event that may end the wait of a fenced learner. */
+  /** Rechecks the fenced learners, which wait because their disks were replaced. Call it after each event that may end that wait. */
   private openFence(): void {
     const { fence } = this
     if (fence.waiting.size === 0) return
-    // A learner that has disconnected starts a new wait with its next ACKEPOCH.
+    // Forget fenced learners that have disconnected. Each starts a new wait with its next ACKEPOCH.
     const present = this.sidsIn('quorum', 'fenced')
     for (const sid of fence.waiting.keys()) if (!present.includes(sid)) fence.waiting.delete(sid)
-    // Count only synchronised followers. The replaced disk must not wait for a commit that needs a slow or hung synchronisation.
+    // Count only synchronised followers, so that a member with a replaced disk does not wait for a commit that depends on another
+    // follower's slow or hung synchronisation.
     const synced = this.sidsIn('starting', 'broadcast')
     const isWaived = this.isFenceWaivedWith(synced) || this.isFenceWaivedWith([...synced, ...this.sidsIn('syncing', 'newLeader')])
     for (const [link, learner] of this.learners) {
@@ -768,7 +777,8 @@ export class Leader<Link extends object> {
   private isFenceWaivedWith(synced: Iterable<number>): boolean {
     const { disks, fence } = this
     const present = new Set([this.options.sid, ...synced])
-    // Once leading, ignore the operator's approval and the election's findings: they must not cover a disk that is lost months later.
+    // Once leading, ignore the operator's approval and the disk states seen in the election: they must not apply to a disk that is lost
+    // months later.
     if (this.state === 'leading') return isReplacedDiskFenceWaived([this.configs.committed], new Set(fence.lostDisks()), present)
     const doubtful = new Set([...disks.with('new'), ...fence.lostDisks(disks.with('unbound'))])
     return disks.areNewDisksApproved || isReplacedDiskFenceWaived(this.voters.verifiers, doubtful, present)
@@ -777,7 +787,7 @@ export class Leader<Link extends object> {
   private beginSynchronisation(link: Link, learner: LearnerState): void {
     learner.phase = 'syncing'
     learner.silentBeats = 0
-    // The learner may now truncate transactions that it has acknowledged. They count when it acknowledges them again.
+    // Discard the learner's earlier ACKs, because synchronisation may truncate those transactions. It must acknowledge them again.
     if (learner.sid !== null) this.broadcast?.retract(learner.sid)
     this.fence.passed(learner.sid ?? -1, learner.history.zxid)
     this.recordClusterId(learner.history)
@@ -788,7 +798,7 @@ export class Leader<Link extends object> {
     const { lastZxid } = this.options
     if (relation === 'other' || clusterId === 0) return
     if (relation === 'same' || zxid === lastZxid) this.learnersClusterId = clusterId
-    // Fall back to the cluster ID of a learner that is behind: after a snapshot, this leader has no transaction to compare with it.
+    // Fall back to a lagging learner's cluster ID: after a snapshot, this leader lacks the transaction needed to compare their logs.
     else if (zxid >= 0 && zxid < lastZxid) this.learnersClusterId ||= clusterId
   }
 
@@ -808,7 +818,7 @@ export class Leader<Link extends object> {
   private countNewLeader(sid: number): void {
     this.quorum.addAck(sid)
     if (this.state !== 'newLeader' || !this.isEpochStored || !this.quorum.hasAllQuorums()) return
-    // Rule copied-disk-is-new: acknowledgements from copied disks do not rule out a later leader.
+    // A quorum of ACKs is not enough: those from copied disks do not prove that no later leader exists (rule `copied-disk-is-new`).
     if (this.disks.isConfirmed(this.quorum.verifiers, this.quorum.acks)) this.establish()
   }
 
@@ -910,13 +920,13 @@ export class Leader<Link extends object> {
   private beatPhase(): void {
     this.phaseBeats++
     if (this.state === 'promises' && this.disks.with('ahead').size > 0 && this.phaseBeats <= this.options.initLimitTicks * 2) {
-      // Wait before yielding. A server that is ahead may be unable to lead, and can connect before this leader's own voters, which wait for
-      // better votes or are far away.
+      // Wait before yielding leadership. The server with newer data may be unable to lead, and can connect sooner than the servers that
+      // voted for this leader, which may be far away or still waiting for better votes.
       if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
       this.yieldLeadership()
     }
     const uncounted = this.state === 'promises' ? this.disks.votersWithLostEpochAck(this.quorum.verifiers, this.quorum.acks) : []
-    // A follower with a slow disk may still send an ACKEPOCH that makes up for the lost one.
+    // Do not resign yet if a follower with a slow disk may still send its ACKEPOCH, which could replace another voter's lost ACKEPOCH.
     const isAckEpochDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
     if (uncounted.length > 0 && !isAckEpochDue) {
       this.resign(`the promise of ${serverNames(uncounted)} for epoch ${this.proposedEpoch} did not arrive: a later one begins`)
@@ -972,7 +982,7 @@ export class Leader<Link extends object> {
     const { sid } = this.options
     if (this.state === 'epoch') this.considerEpoch(partner, -1)
     else if (this.state !== 'leading' && !mayBeginEpochAlone(this.proposedEpoch, sid, partner)) {
-      // This epoch is reserved for the partner to lead alone. The partner has not accepted it, so it might start the same epoch.
+      // Resign, because only the partner may start this epoch alone. The partner has not accepted the epoch, so it might start it too.
       this.resign(`server ${partner} disconnected before it joined epoch ${this.proposedEpoch}: a later one begins`)
       return
     }

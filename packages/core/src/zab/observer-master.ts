@@ -7,13 +7,13 @@ import type { LearnerState } from './learner-state.ts'
 import type { LearnerSyncKind } from './learner-sync.ts'
 import { packetReaderOf } from './packet-data.ts'
 
-/** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
+/** The actions that the server performs for an observer master, in call order. See the methods of the same names in `LeaderEffects`. */
 export interface ObserverMasterEffects<Link extends object>
   extends Pick<
     LeaderEffects<Link>,
     'localHistory' | 'sendLeaderInfo' | 'synchronising' | 'sendNewLeader' | 'sendUpToDate' | 'closeLink'
   > {
-  /** As for a leader: the shell uses `LearnerSync` with this server's own window. An observer gets only committed transactions. */
+  /** Runs `LearnerSync` as a leader does, but from this follower's `CommittedWindow`. An observer gets only committed transactions. */
   synchronise(link: Link, learner: LearnerHistory): void
   sendPing(link: Link, zxid: number): void
 }
@@ -68,7 +68,7 @@ export class ObserverMaster<Link extends object> {
     this.observers.forget(link)
   }
 
-  /** A packet; its data is `bytes[start, end)`. Returns true if the shell must handle the packet itself: a REQUEST, REVALIDATE or PING. */
+  /** Handles a packet whose data is `bytes[start, end)`. Returns true if the caller must handle it: a REQUEST, REVALIDATE or PING. */
   packet(link: Link, type: number, zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     const observer = this.observers.get(link)
     if (observer === undefined) return false
@@ -83,7 +83,7 @@ export class ObserverMaster<Link extends object> {
     return false
   }
 
-  /** The shell is about to send a synchronisation of this kind. Returns false if there are too many; then the link has been closed. */
+  /** Call before synchronising an observer. If too many synchronisations of this kind are running, closes the link and returns false. */
   beginSync(link: Link, kind: LearnerSyncKind): boolean {
     if (this.observers.takeSlot(link, kind)) return true
     const limit = this.observers.slotLimit(kind)
@@ -96,7 +96,7 @@ export class ObserverMaster<Link extends object> {
     this.observers.progressed(link)
   }
 
-  /** Closes the link. The shell calls this when a synchronisation has failed. */
+  /** Closes the link. The server calls this when an observer's synchronisation has failed. */
   close(link: Link, reason: string): void {
     this.observers.close(link, reason)
   }
@@ -107,7 +107,7 @@ export class ObserverMaster<Link extends object> {
     this.effects.sendNewLeader(link, epochStart(this.options.epoch), this.options.configs.lastSeen)
   }
 
-  /** The shell has passed on all transactions up to `zxid`. */
+  /** Call when all transactions up to `zxid` have been forwarded to the observers. */
   forwarded(zxid: number): void {
     this.lastForwarded = zxid
   }

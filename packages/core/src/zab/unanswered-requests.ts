@@ -118,7 +118,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
       this.doubt(write)
       return null
     }
-    // The leader answers in order, so the doubted writes before this one did fail with SESSION_MOVED.
+    // The leader answers in order, so the earlier writes marked `isDoubted` really failed with SESSION_MOVED. Drop them.
     while (writes.at(0) !== write) this.dropOldest()
     if (this.state !== 'detached') return write
     // Disconnect instead of replying: the transaction may be an expiry, which also has xid 0 and may predate the pending syncs.
@@ -126,7 +126,8 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
       this.dropOldest()
       return null
     }
-    // Release the earlier syncs, which the lost leader will never answer. It received them before this write, so the commit covers them.
+    // Release the earlier syncs, which the lost leader will never answer. It received them before this write, so this write's commit
+    // satisfies them too.
     while ((this.syncs.peek()?.serial ?? write.serial) < write.serial) this.releaseSync()
     return write
   }
@@ -149,12 +150,13 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   }
 
   /**
-   * The rule `doubt-session-moved`: SESSION_MOVED may refuse a late write of the session's previous connection, or this write, if the
-   * session has moved again. A later transaction resolves the doubt, or at the latest the answer to a sync.
+   * Marks a write as possibly failed (rule `doubt-session-moved`). A matching SESSION_MOVED transaction may belong to a late write from the
+   * session's previous connection, or to this write if the session has moved again. A later transaction shows which, or at the latest the
+   * leader's reply to a sync.
    */
   private doubt(write: Request): void {
     write.isDoubted = true
-    // Without a leader, `attach` resolves the doubt. Otherwise a sync that will resolve it may be in flight already.
+    // Send no sync if there is no leader (`attach` then handles the write), or if `doubt` has already sent one after this write.
     if (this.state === 'detached' || write.serial < this.doubtSerial) return
     const serial = this.lastSerial + 1
     this.doubtSerial = serial
@@ -165,8 +167,9 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   }
 
   /**
-   * The rule `forget-at-resumption`: no transaction after the record of a resumption answers a write that the session has sent so far,
-   * whether its connection is open or closed. Such a write leaves the queue when it is the oldest, so a resumption needs no search.
+   * Stops matching the session's pending writes to transactions (rule `forget-at-resumption`). No transaction after a logged session
+   * resumption answers an earlier write, whether its connection is open or closed. To avoid a search, each such write is removed only when
+   * it reaches the head of the queue.
    */
   forgetWritesOf(sessionId: bigint): void {
     this.forgottenSerials.delete(sessionId)
@@ -209,9 +212,9 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   }
 
   /**
-   * The rule `resend-after-history`: call when the member has applied the leader's history. That has answered the writes in it, and has
-   * closed the connections whose sessions have moved. The other writes can never commit, so the member sends all requests of open
-   * connections again, in their order.
+   * Resends the pending requests of open connections, in order (rule `resend-after-history`). Call it after applying the leader's history,
+   * which answers the writes that it contains and closes the connections of moved sessions. Resending is safe, because the first attempts
+   * of the remaining writes can never commit.
    */
   attach(state: Exclude<RequestsState, 'detached'>, epoch: number): void {
     this.state = state

@@ -17,7 +17,7 @@ function openCalls(): HelperCalls {
   const gssapi = new Gssapi(library)
   const krb5 = new Krb5(library)
   const tickets = new TicketCache(gssapi, krb5)
-  // Like Java, this accepts the right key under another version number, as `ktutil` writes it for accounts with a password.
+  // As in Java, accept a matching key even if its key version number is wrong. `ktutil` writes such keys for accounts with a password.
   const accept: HelperCalls['accept'] = (key, token, offer) => {
     try {
       return gssapi.accept(key, token, offer)

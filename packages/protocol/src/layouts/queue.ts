@@ -83,7 +83,7 @@ export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean 
   return retryAtMs >= DELAYED_FROM_MS
 }
 
-/** Whether an entry is a *repeater*: a job that was put back with a delay after its second or a later attempt. */
+/** Whether the job was requeued with a delay after its second or a later attempt. Such an entry is called a *repeater*. */
 export function isRepeatedRetry(entry: Pick<EntryName, 'attempts' | 'retryAtMs'>): boolean {
   return entry.attempts > 1 && isDelayed(entry)
 }

@@ -158,8 +158,8 @@ export class Configuration<T> {
   }
 
   /**
-   * Writes a value and returns the new version. Without `version`, creates the node if it is missing. If a later such call of this
-   * object has overtaken a retry, the value is skipped, and the result is that call's.
+   * Writes a value and returns the new version. Without `version`, creates the node if it is missing. If a later unversioned `publish` on
+   * this object succeeds before this call retries, this call skips its write and returns the later call's result.
    */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
@@ -258,8 +258,8 @@ export class Configuration<T> {
       await pinner.pin(null)
       if (pinner.isTypeKnown || (before !== null && !hasNeverHadData(before)) || after.version === 0 || after.cversion === 0)
         return
-      // Pin the node if this is its first value. If the earlier read failed, infer that from the version, which then counts only
-      // this call's writes.
+      // Pin the node if this write gave it its first value. If the read before the write failed, use the version instead: the value is the
+      // first if this call's own writes account for the whole version number.
       if (before !== null || after.version <= changes.count) await pinContainer(zk, this.path, this.#acl)
     })
     // A failed call may still have written. The pinning then continues in the background.
@@ -267,7 +267,7 @@ export class Configuration<T> {
     return (stat ?? this.#newest).version
   }
 
-  /** Returns null without writing if a later call has written. A retry would otherwise leave the older value in the node. */
+  /** Skips `write` and returns null if a later `publish` has succeeded, so that a retry cannot overwrite the newer value. */
   async #unlessOvertaken(call: number, signal: AbortSignal, write: () => Promise<Stat>): Promise<Stat | null> {
     while (call < this.#sentCall) {
       const [later] = [...this.#unanswered].find(([, other]) => other > call) ?? []

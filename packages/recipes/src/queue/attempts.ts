@@ -27,7 +27,7 @@ export interface JobAttempt {
   readonly undo: () => Promise<void>
 }
 
-/** The claims that the servers have counted under an entry's present name. */
+/** The number of times an entry has been claimed since it was created or renamed, computed from its Stat. */
 export function claimCountOf(stat: Stat): number {
   return (stat.cversion >> 1) - stat.aversion
 }

@@ -47,7 +47,7 @@ export class SortedList<T> {
   }
 }
 
-/** A binary search below `end`. Returns `end`, or 0 if that is negative, when no index passes the test. */
+/** Binary search for the first index below `end` that passes the test. Returns `end` if there is none, or 0 if `end` is negative. */
 function firstIndex(end: number, passes: (index: number) => boolean): number {
   let low = 0
   for (let high = end; low < high; ) {

@@ -14,9 +14,9 @@ interface SharedWatch {
   readonly forget: () => void
   /** Whether a read has set the watch. */
   isSet: boolean
-  /** The signal of the latest reader. */
+  /** The abort signal of the last caller that read the node. */
   signal: AbortSignal | null
-  /** Settles at the first event. */
+  /** Settles when the watch first fires. */
   readonly fired: Promise<void>
 }
 
@@ -106,7 +106,7 @@ function sharedWatch(zk: ZooKeeper, key: string, path: string): SharedWatch {
   return made
 }
 
-/** Whether all waits have ended, or the caller was cancelled before it began to wait. */
+/** Whether no caller needs the watch: all have stopped waiting, or the last reader was aborted before it began to wait. */
 function isAbandoned({ fired, signal }: SharedWatch): boolean {
   const count = promiseWaiterCount(fired)
   return count === null ? signal?.aborted === true : count === 0

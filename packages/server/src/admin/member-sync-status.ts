@@ -79,7 +79,8 @@ export class SyncJudge {
   private isHeard(id: number, { role, masterId }: SyncReport): boolean {
     if (this.leader?.learnerIds?.includes(id) === true) return true
     if (role === 'follower') return false
-    // Prefer the masters' lists of learners to the observer's report: on a shared host, it may reach a different master than it dialled.
+    // Trust the observer masters' learner lists over the observer's `masterId`: on a shared host, an observer may reach a different master
+    // than it dialled.
     const mayFeed = (master: SyncReport): boolean =>
       master.learnerIds?.includes(id) ?? (masterId === null || masterId === master.id)
     return this.reports.some((master) => master.role === 'follower' && mayFeed(master) && this.whyDetached(master) === null)

@@ -68,7 +68,7 @@ export async function loadReplica(
   }
 }
 
-/** Whether the configuration accepts the loss that the disk has now. */
+/** Whether the operator has accepted this disk's current data loss in the configuration. */
 export function isDataLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
   return loss !== null && config.acceptedLosses?.includes(formatAcceptLossValue(loss)) === true
 }

@@ -79,7 +79,7 @@ export class ClientAuthentication {
       if (!this.answerSasl(connection, xid, step)) connection.end()
       return
     }
-    // The open slot holds back the connection's later requests, which may need the identity.
+    // Reserve an output slot to block the connection's later requests, which may need the identity from this SASL step.
     const slot = connection.reserveSlot()
     void step.then((result) => {
       if (!connection.isOpen) return

@@ -1,6 +1,6 @@
 // Finds the requests in the input of the connections, and passes them to the router one by one. The reader also applies back-pressure.
 // While a connection has a `PauseReason`, its requests wait in its input or in the socket. A request that waits for the server,
-// for example for a lease or for the end of a long transaction, does so behind an output slot.
+// for example for a lease or for the end of a long transaction, blocks its connection by reserving an output slot.
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
@@ -25,7 +25,10 @@ import type { StaleRequestDetector } from './stale-requests.ts'
 
 /** Once the buffered replies exceed this size, they are written to the socket before more requests are handled. */
 const OUTPUT_FLUSH_BYTES = 256 * 1024
-/** The replies that a connection may have unsent because nodes grew after `estimateReadCost`, apart from `LARGE_READS_BEFORE_WRITE_MAX` whole frames. */
+/**
+ * The limit on a connection's unsent reply bytes, on top of `LARGE_READS_BEFORE_WRITE_MAX` maximum-size frames. It allows for nodes that
+ * grow after `estimateReadCost` has estimated their replies.
+ */
 const FORCED_REPLY_BYTES_MAX = 48 * 1024 * 1024
 /** A write waits while this many multi ops precede it, so that one client cannot fill the shared write queue. */
 const OPS_BEFORE_WRITE_MAX = 2048
@@ -114,7 +117,8 @@ export class RequestReader {
       connection.pause.remove(ended)
       return
     }
-    // Handling input counts as client activity, which would keep a frozen client's session alive for as long as its write is held.
+    // Skip the input while a write waits for the write budget. Handling input counts as client activity, and would keep a frozen client's
+    // session alive for the whole wait.
     const isHeld = ended !== PauseReason.WRITE_BUDGET && connection.pause.has(PauseReason.WRITE_BUDGET)
     const mayHandle = this.missingBytes(connection) <= 0 && !isHeld && this.mayHandle(connection)
     // `begin` must run before the pause reason is removed, because the requests' arrival time depends on it.
@@ -169,7 +173,7 @@ export class RequestReader {
     const { pause, input, state } = connection
     // Keep reading during the handshake, up to a limit: a paused socket would hide that the client has disconnected.
     pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= READ_AHEAD_BYTES)
-    // Being queued for the next turn of the event loop continues a measured wait, but does not start one.
+    // Waiting for the next event loop turn keeps `waitingSinceMs` if it is set, but does not set it.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
     else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
     pause.apply(connection.socket, input.size)
@@ -211,7 +215,7 @@ export class RequestReader {
     connection.isHandlingInput = false
     if (input.size === 0) input.release()
     if (input.size === 0 || !connection.isOpen) connection.dropInput()
-    // The connection cannot end during the loop, because every frame in the input counts as unanswered.
+    // Check again now: `endIfDone` does nothing during `handleFrames`, because every frame still in the input counts as unanswered.
     if (connection.endsWhenDone) this.endIfDone(connection)
   }
 
@@ -267,7 +271,7 @@ export class RequestReader {
     return at
   }
 
-  /** The open slot blocks the connection until the scheduler resumes it. */
+  /** Lets other connections run: reserves an output slot, which blocks this connection until the scheduler closes the slot. */
   private yieldThread(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.deps.share.resumeLater(() => slot.close())
@@ -331,7 +335,7 @@ export class RequestReader {
     const cost = queue.popMark()
     if (queue.isFrameNext()) this.answerDeferred(connection)
     this.limits.writeAnswered(connection, cost)
-    // Blocked output holds the next write back too, but lets pings in. `drained` then checks that write again.
+    // Also lift the pause if output is blocked: that still delays the next write, but lets pings be read. `drained` rechecks the write.
     if (pause.has(PauseReason.WRITE_WAITS) && (connection.isBlocked || !holdsWrites(queue, this.limits)))
       this.continue(connection, PauseReason.WRITE_WAITS)
   }
@@ -364,7 +368,7 @@ export class RequestReader {
       this.router.answerDeferred(connection, deferredRead)
       share.handled(deferredRead.op, deferredRead.frameLength)
       queue.dropFrame()
-      // The closeSession of a local session could not end the connection while its own frame was still queued.
+      // Check again now: a local session's closeSession could not close the connection while its own frame was still queued.
       if (connection.isClosedByClient) this.endIfDone(connection)
     }
   }
@@ -377,7 +381,8 @@ export class RequestReader {
       const { frameCount } = connection.queue
       this.times.begin(-1)
       this.answerDeferred(connection)
-      // Reading replies counts as client activity, since its pings may be unread behind a large request. A commit does not count.
+      // Keep the session alive while the client consumes replies, because its pings may be stuck behind a large request. A commit does not
+      // count as client activity.
       if (connection.isOpen && connection.queue.frameCount < frameCount) this.touch(connection)
       connection.flush()
     }
@@ -403,7 +408,7 @@ export class RequestReader {
   }
 }
 
-/** Whether the frame is a connect request with a session id. While it waited unread, its session would count as silent. */
+/** Whether the frame is a connect request that resumes a session. While such a request is unread, its session looks idle. */
 function isResumption({ state }: ClientConnection, view: DataView, start: number, length: number): boolean {
   return state === ConnectionState.FRESH && length >= 24 && view.getBigInt64(start + 16) !== 0n
 }

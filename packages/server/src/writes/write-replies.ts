@@ -33,8 +33,8 @@ export class WriteReplies {
     this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
     if (database.code === ErrorCode.SESSION_MOVED) {
-      // The session has moved to another server, so its old connection must get no more replies. Apache's leader logs this error for a
-      // multi in its ops.
+      // The session has moved to another server, so its old connection must get no more replies. For a multi, Apache's leader records this
+      // error in the individual operations.
       connection.destroy()
       return
     }

@@ -1,5 +1,5 @@
-// The end of a schedule. First a quorum becomes healthy while the faults of all other servers stay, and it must commit a write, also
-// quickly after one more short fault. Then all faults end, and every member must serve the same history.
+// The final phase of a fault schedule. First one quorum is repaired while the other servers stay faulty. That quorum must commit a write,
+// and must commit again quickly after one more short fault. Then all faults end, and every member must serve the same history.
 
 import { type ConsensusEnsemble, type ConsensusServer, RESTART_DELAY_MS_MAX } from './ensemble.ts'
 import type { FaultPhase } from './fault-phase.ts'
@@ -27,7 +27,8 @@ export function healQuorum(ensemble: ConsensusEnsemble, faultPhase: FaultPhase):
   const hasEarlyFailover = settings.config.quorum.leaderSilenceLimitMs > 0
   for (const server of servers)
     if (!healthy.includes(server) && (!hasEarlyFailover || needsApproval || ensemble.random.isLikely(crashShare))) server.crash()
-  // A known limit: a foreign disk that reaches only some voters can keep winning their votes.
+  // Crash the servers with unproven disks. Known limit: a server with another cluster's data that reaches only some voters can keep winning
+  // their votes.
   if (settings.features.has('foreign-disk')) for (const server of servers) if (ledger.doubtful.has(server.id)) server.crash()
   for (const one of healthy) for (const other of healthy) network.mend(one.machine.address, other.machine.address)
   if (needsApproval) {
@@ -41,7 +42,8 @@ export function healQuorum(ensemble: ConsensusEnsemble, faultPhase: FaultPhase):
   if (!hasEarlyFailover || healthy.length < 2) return
   ensemble.run(LIVENESS_TIMEOUT_MS, () => healthy.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
   if (!healthy.every(({ member }) => member?.isServing)) return
-  // A member whose disk does not count towards a quorum can elect a rival, which then waits until the leader notices its silent links.
+  // Allow extra time if a running member's disk does not count towards a quorum. That member can help elect a rival leader, which must wait
+  // until the current leader notices its silent links.
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
   faultPhase.jolt(healthy)
@@ -109,8 +111,8 @@ export function healAllServers(ensemble: ConsensusEnsemble, faultPhase: FaultPha
 }
 
 /**
- * In a healthy ensemble, so many followers cannot finish synchronising that the quorum needs all other voters. One of these gets an empty
- * disk, earlier or later. All voters are linked and can store an epoch, so they must commit.
+ * Makes so many followers of a healthy ensemble fail to synchronise that a quorum needs all other voters. Before or after that, it empties
+ * the disk of one of the other voters. All voters are connected and can store an epoch, so a write must still commit.
  */
 export function replaceDiskWhileFollowerStuck(ensemble: ConsensusEnsemble): void {
   const { random, servers, settings, leader, ledger } = ensemble
@@ -134,13 +136,15 @@ export function replaceDiskWhileFollowerStuck(ensemble: ConsensusEnsemble): void
     step()
   }
   ensemble.trace?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
-  // A known limit: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
+  // Repair all stuck followers but one. Known limit: several stuck followers can make two servers win elections in turn, or never answer
+  // within a single wait of the emptied server.
   if (stuck.length > 1) {
     runWithWrites(ensemble, initLimit * tickTimeMs, (write) => historyContains(ledger.committed, write))
     for (const server of stuck.slice(1)) server.syncFailure = null
     return expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   }
-  // A hung synchronisation that began before the empty disk connected ends only at `initLimit`, and the disk may miss one election.
+  // Allow extra time: a hung synchronisation that began before the emptied server connected ends only at `initLimit`, and the emptied
+  // server may miss one election.
   const hungMs = failure === 'hangs' ? 2 * (initLimit + 1) * tickTimeMs : 0
   expectCommit(ensemble, 2 * (QUICK_MS + RESTART_DELAY_MS_MAX) + hungMs)
 }
@@ -162,7 +166,10 @@ function acceptLosses({ servers, ledger, trace }: ConsensusEnsemble): void {
   for (const { disk } of servers) if (disk.loss !== null) disk.isApproved = true
 }
 
-/** Forces a new epoch if an observer has accepted a later one than the leader's. A known limit: leaders do that only for voters. */
+/**
+ * Forces a new epoch if an observer has accepted a later epoch than the leader. This works around a known limit: a leader starts a new
+ * epoch only for a voter in that state.
+ */
 function releaseObservers({ leader, servers }: ConsensusEnsemble): void {
   if (leader === null) return
   const promised = Math.max(
@@ -202,7 +209,7 @@ function keepOneHistory(ensemble: ConsensusEnsemble): void {
   }
 }
 
-/** Gives each leader one new write, until `isDone` for one of these writes. */
+/** Runs the ensemble and proposes one write on each leader, until `isDone` is true for one of the writes or `limitMs` has passed. */
 function runWithWrites(ensemble: ConsensusEnsemble, limitMs: number, isDone: (write: Transaction) => boolean): boolean {
   const writes = new Map<object, Transaction>()
   for (let passedMs = 0; passedMs < limitMs; passedMs += 50) {

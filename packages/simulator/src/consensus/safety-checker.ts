@@ -18,7 +18,7 @@ export class SafetyChecker {
   isVoid = false
   /** Too many disks were replaced, so a leader may use an epoch again. */
   mayReuseZxids = false
-  /** The servers that have not served with their present disks. */
+  /** The servers with unproven disks: they have not served since they got their current disk. */
   readonly doubtful: Set<number> = new Set()
   /** The history with which each established epoch began. */
   readonly epochs: Map<number, Transaction> = new Map()

@@ -14,10 +14,7 @@ const SERVICE_LIMIT_MS = 5000
 const RESOLVED_MS = 300
 const CHECK_INTERVAL_MS = 100
 
-/**
- * The faults for which the state of the machines and the network shows which servers are affected. Any other fault suspends the
- * check.
- */
+/** The fault kinds whose affected servers can be identified from machine and network state. Any other fault suspends the liveness check. */
 const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
   'crash',
   'kill',
@@ -49,7 +46,7 @@ export class LivenessMonitor {
   private readonly invariants: Invariants
   private readonly voters: readonly ServerNode[]
   private readonly hidden = new Set<Fault>()
-  /** The last time at which a quorum served or none had to, or a fault began or ended. */
+  /** The start of the current outage: the last time that a quorum served, no quorum was required to serve, or a fault began or ended. */
   private sinceMs = 0
   /** Since when each leader has been unable to hear a quorum. */
   private readonly aloneSinceMs = new Map<ServerNode, number>()
@@ -72,13 +69,13 @@ export class LivenessMonitor {
     return this.subsets().filter((nodes) => this.mustServe(nodes))
   }
 
-  /** Whether these voters are a quorum that no documented rule makes wait for other members or for an operator. */
+  /** Whether these voters must serve: they form a quorum, and no documented rule makes them wait for other members or an operator. */
   mustServe(nodes: readonly ServerNode[]): boolean {
     const { disks } = this.invariants
     if (nodes.some(({ machine }) => disks.isForeign(machine.name))) return false
     const old = nodes.filter(({ machine }) => !disks.isNew(machine.name) && !disks.unproven.has(machine.name))
     if (old.some(({ id }) => id === this.scenario.settings?.favouredServer)) return true
-    // Rules new-disk-waits and new-disk-supports-best: a new disk may wait for any absent voter.
+    // Count servers with new disks only if all voters are present (rules `new-disk-waits` and `new-disk-supports-best`).
     const counted = nodes.length === this.voters.length ? nodes : old
     return this.configurations(nodes).every((voterIds) => this.isQuorum(counted, voterIds))
   }

@@ -44,8 +44,8 @@ function repeated(length: number, operation: Operation): Operation[] {
 }
 
 /**
- * Server 1 takes over, stops, and names server 3 as its successor. A second failed attempt would outlast the time for which connections are
- * kept.
+ * Server 1 becomes leader, stops, and names server 3, whose port is blocked, as its successor. If server 3 failed to lead twice, the
+ * failover would take longer than members keep their client connections.
  */
 function blockedSuccessor(seed: number): Scenario {
   const faults: Fault[] = [
@@ -85,7 +85,7 @@ function aheadWithoutPort(seed: number): Scenario {
   return { ...threeVoterScenario(seed, faults), clients: [repeated(25, { kind: 'set', key: 0, waitMs: 50 })] }
 }
 
-/** Sessions from before a backup create their first ephemeral nodes, one after the other, while it is restored. */
+/** While a backup is being restored, sessions older than the backup create their first ephemeral nodes, one after the other. */
 function busyRestore(seed: number): Scenario {
   const clients = Array.from({ length: 12 }, (_, index): Operation[] => [{ kind: 'create-ephemeral', waitMs: 1500 + 25 * index }])
   const restore: Fault = { kind: 'restore', atMs: 1000, durationMs: 500, server: 3, to: 3 }
@@ -124,7 +124,10 @@ function lateNames(seed: number): Scenario {
   }
 }
 
-/** Every quorum needs server 2, whose disk is new. It hears of server 1's foreign history before the operator empties that disk. */
+/**
+ * Every quorum needs server 2, whose disk is new. Server 1 has another cluster's data, and server 2 hears of that data before the operator
+ * empties server 1's disk.
+ */
 function foreignBesideNewDisk(seed: number): Scenario {
   const faults: Fault[] = [
     { kind: 'empty-disk', server: 2, atMs: 1000, durationMs: 600 },

@@ -22,10 +22,10 @@ export interface AcknowledgedWrite {
 }
 
 export interface WriteAvailabilityReport {
-  /** The virtual time for which each verdict held. */
+  /** The virtual time spent under each verdict, that is, each kind of `ServiceExpectation`. */
   readonly verdictMs: Readonly<Record<ServiceExpectation['kind'], number>>
   readonly lastVerdict: ServiceExpectation['kind']
-  /** The longest time without an acknowledged write, whatever the verdict. */
+  /** The longest time without an acknowledged write, whether or not the ensemble was required to serve. */
   readonly longestGapMs: number
   /** The longest time without an acknowledged write during which the same quorums were required to serve. */
   readonly longestOutageMs: number
@@ -43,7 +43,7 @@ export class WriteAvailabilityOracle {
   private writers: readonly Writer[] = []
   private readonly verdictMs = { serve: 0, refuse: 0, wait: 0 }
   private verdict: ServiceExpectation = { kind: 'wait' }
-  /** The last change of the verdict or its quorums. */
+  /** The time at which the `ServiceExpectation` or its quorums last changed. */
   private changedMs = 0
   private checkedMs = 0
   /** The start of the run, and the time of each acknowledgement. */
@@ -67,7 +67,7 @@ export class WriteAvailabilityOracle {
     }
   }
 
-  /** Since when the verdict has been the same, and writes have succeeded without a gap or a new epoch. */
+  /** The start of the current stable period: the same `ServiceExpectation`, no gap between successful writes, and no new epoch. */
   get steadySinceMs(): number {
     return Math.max(this.changedMs, this.disturbedMs)
   }

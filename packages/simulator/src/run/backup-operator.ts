@@ -31,7 +31,7 @@ export class BackupOperator {
     this.deps = deps
   }
 
-  /** Whether a live server is still running a command. A restore that began with the last fault can end sessions after it. */
+  /** Whether a live server is still running a backup or restore. A restore can outlast the last fault and then close sessions. */
   get isBusy(): boolean {
     return [...this.running].some(({ incarnation }) => incarnation.isAlive)
   }

@@ -34,7 +34,7 @@ export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promis
   transcript.recordEvent(world.nowMs, 'faults', `stay, but the quorum of ${names} is healthy`)
   const writer = new Writer(network, quorum)
   const untilMs = world.nowMs + limitMs
-  // A reconfiguration that was under way can still take the quorum away.
+  // Recheck `mustServe` each time: after a pending reconfiguration, these servers may no longer be a quorum.
   while (!writer.isServed && service.mustServe(quorum)) {
     if (world.nowMs >= untilMs) throw new Violation('a healthy quorum serves', `${names} have taken no write in ${limitMs} ms`)
     faults.heal(quorum)

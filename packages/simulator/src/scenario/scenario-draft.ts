@@ -12,7 +12,7 @@ import {
   type Scenario,
 } from './scenario.ts'
 
-/** A setting, fault or load. `rate` is the chance that a seed of average density switches it on. */
+/** An optional setting, fault or workload. `rate` is its probability in a scenario with an average number of features. */
 export type ScenarioFeature = readonly [rate: number, add: (draft: ScenarioDraft) => void]
 export type ScenarioFeatures = Readonly<Record<string, ScenarioFeature>>
 
@@ -45,7 +45,7 @@ export class ScenarioDraft {
   busyShare = 1
   /** Whether a session may ask for a longer timeout when it resumes. */
   mayTimeoutsGrow = false
-  /** The number of reconfigurations; null for a random one. */
+  /** The number of reconfigurations; null to choose the number at random. */
   changeCount: number | null = null
 
   constructor(seed: number) {
@@ -105,8 +105,8 @@ export class ScenarioDraft {
   duration(): number {
     if (!this.chance(this.deadlineShare)) return Math.floor(20 * 1.06 ** this.below(75))
     const { tickMs, sessionTimeoutMs } = this.traits
-    // A lease ends after a third of the timeout, the connection after two, and the session after three or four, counted
-    // from any election.
+    // Aim at multiples of a third of the session timeout: a lease expires after 1/3, a connection after 2/3, and a session after 3/3 or
+    // 4/3, counted from the election if there is one.
     const thirds = [1, 2, 3, 4, 5, 6].map((count) => (count * sessionTimeoutMs) / 3)
     const limits = [
       (this.settings.syncLimit ?? SYNC_LIMIT) * tickMs,

@@ -11,7 +11,7 @@ const DEADLINE_MS = 20_000
 /** The number of nested async functions that an application may have between a call and its use of the result. */
 const PROGRAM_DEPTH = 10
 const USERS_MAX = 6
-/** The leader replaces the scheme `auth` with the users that come with the request. */
+/** An ACL with an `auth` entry, which the leader replaces with the authenticated users of the request. */
 const USERS_ACL = [
   { perms: 31, scheme: 'world', id: 'anyone' },
   { perms: 1, scheme: 'auth', id: '' },
@@ -47,7 +47,7 @@ export class PipelineWorkload {
     const calls: Promise<unknown>[] = this.deps.nodes.exists(path) ? [] : [zk.create(path)]
     for (let left = 3 + random.below(10); left > 0; left--) calls.push(this.call(random))
     this.isClosed = random.below(15) === 0
-    // If the connection breaks meanwhile, `close` resolves a few microtasks before the calls of `retryWrites` reject.
+    // If the connection breaks during `close`, that call resolves a few microtasks before writes pending under `retryWrites` reject.
     if (this.isClosed)
       calls.push(
         zk

@@ -89,7 +89,7 @@ export class World {
           reject(error)
         }
       }
-      // Promises settle between two of these callbacks.
+      // Run each event in its own `setImmediate` callback, so that promise callbacks run between events.
       const schedule = (): void => {
         if (isOver) return
         for (let i = 0; i < TURNS_AHEAD; i++) setImmediate(turn)
@@ -117,7 +117,7 @@ export class World {
     try {
       while (this.step(untilMs));
     } catch (error) {
-      // The interrupted code must not catch exceptions from other events.
+      // Fail the run instead of rethrowing, because the interrupted code must not catch another event's exception.
       this.fail(error)
     }
     this.isInterrupted = false

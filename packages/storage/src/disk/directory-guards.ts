@@ -17,7 +17,7 @@ export class DirectoryGuards {
     }
   }
 
-  /** Like `check`, but it blocks only if a directory has been replaced. */
+  /** Like `check`, but as a disk job, which uses blocking I/O only if a directory has been replaced. */
   *checking(...paths: readonly string[]): DiskJob {
     for (const directory of new Set(paths.map(directoryOf))) {
       const pin = this.guards.get(directory)?.pinOf()

@@ -1,9 +1,9 @@
 // Decides whether a path still leads to a file or directory that this process has open.
 //
 // A remembered inode number alone would not do: file systems reuse numbers, and some give a file another one when it leaves their cache. An
-// open descriptor prevents both. Where the numbers differ all the same, the timestamps decide, which no copy can reproduce.
+// open descriptor prevents both. If the inode numbers still differ, the timestamps are compared, which a copy cannot reproduce.
 //
-// No caller depends on an answer, so an error, such as a lack of descriptors, only makes it unknown.
+// The check is best effort: after an error, such as running out of descriptors, the result is just unknown.
 
 import type { BigIntStats } from 'node:fs'
 import type { Pin } from './disk.ts'

@@ -26,8 +26,8 @@ export function* snapshotDigestZxidJob(disk: Disk, file: StoredFile): DiskJob<nu
 }
 
 /**
- * The zxid after which the snapshot holds no change. Null if the file is compressed, or has neither of the two sections that record
- * it. 0 means that the server had applied nothing since it loaded its tree, so the zxid in the name is the end.
+ * The last zxid whose change the snapshot may contain. Null if the file is compressed, or has neither a digest nor a last-zxid section. 0
+ * means that the server had applied nothing since it loaded its tree, so the zxid in the file name is the last one.
  */
 export function* snapshotEndZxidOf(disk: Disk, file: StoredFile): DiskJob<number | null> {
   const tail = yield* readTail(disk, file)

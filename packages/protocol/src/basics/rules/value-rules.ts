@@ -19,7 +19,7 @@ export type Warn = (text: string) => void
 export interface Rule {
   /** Returns the value to work with, or throws a `ValidationFailure`. */
   readonly check: (value: unknown, warn: Warn) => unknown
-  /** The default, or a function that recognizes it. A misspelt or misplaced option with this value is harmless. */
+  /** The option's default value, or a predicate for it. A misspelt or misplaced option that has its default value is harmless. */
   readonly usual?: unknown
   /** Whether null is a value of this option. Otherwise null stands for a missing option. */
   readonly takesNull?: boolean
@@ -183,8 +183,8 @@ export function withDefault(usual: unknown, inner: Rule): Rule {
 }
 
 /**
- * Marks an option that must not be ignored. A wrong name for it is an error, and so is a value that it `claims`, if that is passed
- * instead of the options.
+ * Marks an option that must not be ignored, so misspelling its key is an error. Passing its bare value instead of the options object is an
+ * error too; `claims` recognizes such values.
  */
 export function neverIgnored(inner: Rule, claims: (value: unknown) => boolean = () => false): Rule {
   return { ...inner, claims }
@@ -272,7 +272,7 @@ export interface OptionAdvice {
    * right key is `neverIgnored`, or if the function throws `unknownKeyError`. Otherwise it is ignored with a warning.
    */
   readonly instead?: Readonly<Record<string, string | Adviser>>
-  /** Recognizes values that must not be ignored if they are passed instead of the options, besides those that `neverIgnored` options claim. */
+  /** Recognizes values that are an error if passed instead of the options object, in addition to those of `neverIgnored` options. */
   readonly claims?: (value: unknown) => boolean
   /** An example for the error about a value that is not an object. */
   readonly example?: string
@@ -369,8 +369,8 @@ export function isOptionsObject(value: unknown): value is Fields {
 }
 
 /**
- * Creates the handler for unknown keys. It throws if the key stands for a `neverIgnored` option, and warns if it has other advice.
- * It returns false if it has none.
+ * Creates the handler for unknown option keys. The handler throws if the key was meant as a `neverIgnored` option. Otherwise it warns if it
+ * has a hint for the key, and returns false if it has no hint.
  */
 function unknownKeys(
   known: ReadonlyMap<string, Rule>,

@@ -23,7 +23,7 @@ export interface ConsoleSession {
   lastSeenMs: number
   /** The session began before this server's last start. */
   readonly isResumed: boolean
-  /** The running calls. `isPersonal` is set if the answer depends on the identities. */
+  /** The API calls in progress. `isPersonal` is set if a call's response depends on the session's `identities`. */
   readonly calls: Set<{ readonly isPersonal: boolean; readonly stop: () => void }>
 }
 

@@ -1,4 +1,4 @@
-// The words that show and reset the statistics of connections and requests.
+// The four-letter words that show and reset the statistics of connections and requests.
 
 import { remoteAddressText } from '@tskeeper/core'
 import { bareHexText, hexText, shownText } from '@tskeeper/protocol/basics'

@@ -42,7 +42,7 @@ export function descriptorBudget(
   const httpMax = share(16 * Math.max(1, httpPortCount), HTTP_CONNECTIONS_MAX)
   const probesMax = share(16, PROBES_MAX)
   const serverCount = FILES + PER_MEMBER * memberCount
-  // The kernel assigns the lowest free descriptor, so some of the server's own files and links also lie below the ceiling.
+  // The kernel assigns the lowest free descriptor, so leave space below `ceiling` for half of the server's own files and links.
   const belowCount = count + PER_THREAD * threadCount + Math.ceil(serverCount / 2) + probesMax
   const clientsMax = Math.max(SHARE_MIN, limit - serverCount - httpPortCount * httpMax - belowCount)
   return { ceiling: belowCount + clientsMax, clientsMax, probesMax, httpMax }

@@ -54,7 +54,7 @@ export interface IoConnectionDeps {
   readonly clock: Clock
   readonly timeBudget: RequestTimeBudget
   readonly buffers: OutputBufferPool
-  /** The sum of what the connections have reported with `HOLDS`. */
+  /** The total bytes that this thread's connections hold, as reported to the main thread in `HOLDS` records. */
   readonly held: { bytes: number }
   readonly garbage: SharedMemoryGcTrigger
   readonly toMain: RecordBatchWriter
@@ -83,9 +83,7 @@ export class IoConnection implements ConnectionHandler {
   private readonly readPause = new SocketPauseState()
   /** True while input is being handled. The output is flushed afterwards. */
   private isHandling = false
-  /**
-   * A request used the xid of events. Its reply looks like an event, so the thread can no longer count the unanswered requests.
-   */
+  /** A request used `EVENT_XID`. Its reply looks like a watch event, so the thread can no longer count the unanswered requests. */
   private hasLostCount = false
   /** The client has half-closed the connection. The main thread is told after the last request. */
   private isEndDue = false
@@ -218,8 +216,9 @@ export class IoConnection implements ConnectionHandler {
   }
 
   /**
-   * Some limits depend on state that only the main thread knows: whether the server serves, and whether the client has read Keeper's
-   * flags. The main thread gets the header of such a frame at once, so that it can refuse the frame before the rest arrives.
+   * Returns how many header bytes of an incomplete frame to forward at once, so that the main thread can refuse an oversized frame early.
+   * The limit depends on state that only the main thread knows: whether the server is serving, and whether the client has read the
+   * ClickHouse Keeper feature flags.
    */
   private bytesToAnnounce(view: DataView, at: number, end: number): number {
     if (end - at < 4) return 0

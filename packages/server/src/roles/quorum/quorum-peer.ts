@@ -373,7 +373,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
       })
       timeoutTimer.cancel()
     }
-    // The other members do not wait for the vote of a server whose port is closed.
+    // Close the election port now, so that the other members do not wait for this server's vote.
     election.stop()
     await new Promise<void>((resolve) => clients.endConnections(resolve))
     this.close()

@@ -1,9 +1,9 @@
 import { type HistogramCheckpoint, LogHistogram } from './log-histogram.ts'
 
-/** Precision of the percentiles of a single summary: at most 3 % below the true value, 6.5 KB for each generation. */
+/** Percentile precision of a single summary: at most 3 % too low, 6.5 KB per histogram generation (see `rotate`). */
 const SUMMARY_PRECISION_BITS = 5
 
-/** Precision inside a set, of which there may be hundreds: at most 12 % below the true value, 1.6 KB for each generation. */
+/** Precision in a `SummarySet`, which may hold hundreds of summaries: at most 12 % too low, 1.6 KB per histogram generation. */
 export const SUMMARY_SET_PRECISION_BITS = 3
 
 /**

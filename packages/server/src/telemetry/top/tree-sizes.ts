@@ -34,7 +34,7 @@ export function* measureSubtreeSizes(tree: DataTree, done: (sizes: SubtreeFigure
   const { nodes } = tree
   const tally = SubtreeTally.ofPaths(weighBySize)
   const weightMin = SHARE_MIN * weighBySize(tree.nodeCount, tree.dataBytes)
-  /** The path from the root to the walk's position, each node with the sums that are not yet in the tally. */
+  /** The stack of nodes from the root to the current node, each with the node count and bytes not yet added to `tally`. */
   const open: { readonly node: number; count: number; bytes: number }[] = []
   const settle = (node: number, count: number, bytes: number): void => {
     const parent = open.at(-1)

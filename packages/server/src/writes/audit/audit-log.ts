@@ -55,7 +55,7 @@ export class AuditLog implements AuditWriter {
     this.file.append(`${start}${who}operation=${action.operation}\t${what}result=${result}\n`)
   }
 
-  /** Creates the trail that audits the writes of one role's clients. */
+  /** Creates an `AuditTrail`, which audits client writes for as long as the server keeps its current role. */
   follow(database: Database, schemes: AclSchemes): AuditTrail {
     return new AuditTrail(this, database, schemes)
   }

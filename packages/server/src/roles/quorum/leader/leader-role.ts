@@ -67,7 +67,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   private readonly outsiders = new Map<number, number>()
   private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
   private readonly heartbeats: HeartbeatTimer
-  /** See `Extension`. */
+  /** The latest epoch whose leader may not have logged session resumptions, as sent to learners. Undefined if this leader logs none. */
   private readonly unloggedEpoch: number | undefined
 
   constructor(deps: RoleDeps) {
@@ -175,14 +175,14 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
     const { diskProbe } = this.deps
     if (this.phase.name !== 'serving') return refuse('the leader is not serving')
-    // If the role ends meanwhile, the asking member reports the next leader.
+    // If the role ends during the disk probe, do nothing: the member that requested the transfer reports the next leader.
     diskProbe.run(DISK_PROBE_TIMEOUT_MS, () => {
       if (this.phase.name === 'serving') this.phase.serving.leaderTransfer.move(targetId, refuse, diskProbe.problem)
     })
   }
 
   finish(): void {
-    // The leader transfer commits and answers the accepted writes of all members.
+    // Do not wait for the pending requests here: the leader transfer commits and answers the accepted writes of all members.
     this.deps.clients.finishRequests(() => {})
     if (this.phase.name !== 'serving') this.end(SHUTDOWN_REASON)
     else this.phase.serving.leaderTransfer.begin(SHUTDOWN_REASON, true)
@@ -304,8 +304,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { epochs, clients, replica } = this.deps
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.checkInvariant(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
-    // An operator may have let a server lead that was waiting for a leader's data. It needs a snapshot, because a restart treats an
-    // epoch without one as data loss.
+    // Write a snapshot if there is none, because a restart treats an epoch without a snapshot as data loss. The snapshot can be missing if
+    // this server was waiting for a leader's data, and an operator allowed it to lead instead.
     if (!storeOrFailServer(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
       clients.retained.adopt(this.termOf(epoch))

@@ -1,4 +1,5 @@
-// An archive adds a report to each answer to a PING, if its leader has sent a cluster ID. Other leaders do not know this packet.
+// The report packet that an archive member sends with each PING reply. It goes only to leaders that have sent a cluster ID, because other
+// leaders do not support it.
 
 import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import {
