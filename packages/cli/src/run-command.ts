@@ -200,7 +200,7 @@ const UNLISTED: Readonly<Record<string, Load>> = {
   zkSnapshotRecursiveSummaryToolkit: async () => (await import('./files/summarise-snapshot.ts')).runSnapshotSummary,
 }
 
-/** These commands' `--help` follows Apache's tool or is missing, so completion uses only their usage. */
+/** Commands whose `--help` imitates Apache's tool or is missing. Shell completion takes their options from the usage line only. */
 const WITH_FOREIGN_HELP = ['server', 'serve', 'shell', 'cleanup', 'log', 'snapshot', 'version']
 
 const LISTED = Object.values(COMMAND_GROUPS)

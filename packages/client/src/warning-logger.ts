@@ -19,7 +19,7 @@ function warningLogger(runtime: Pick<ClientRuntime, 'warn'>): Logger {
 /** One logger per runtime, shared by its clients. */
 const loggers = new WeakMap<Pick<ClientRuntime, 'warn'>, Logger>()
 
-/** Maps a program's logger to its wrapper, and the wrapper to itself, so that clients with one logger warn once together. */
+/** Maps an application's logger to its wrapper, and the wrapper to itself, so that clients sharing a logger do not repeat a warning. */
 const wrappers = new WeakMap<Logger, Logger>()
 
 /**
@@ -51,7 +51,7 @@ export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRunt
   return wrapper
 }
 
-/** The guarded form of `client.logger`, which is the program's own object and may throw. */
+/** Returns a non-throwing wrapper of `client.logger`, which the application supplies and which may throw. */
 export function loggerOf(client: { readonly logger: Logger; readonly runtime: ClientRuntime }): Logger {
   return clientLogger(client.logger, client.runtime)
 }

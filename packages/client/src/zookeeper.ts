@@ -106,7 +106,7 @@ export class ZooKeeper implements AsyncDisposable {
   readonly logger: Logger
   /** The client whose `at` returned this one; null for a client with a session of its own. */
   readonly parent: ZooKeeper | null
-  /** Whether `at` created this client. Stored separately from `parent`, which a subclass may override. */
+  /** Whether the `at` method created this client. Stored separately from `parent`, which a subclass may override. */
   readonly #isView: boolean
   readonly #chroot: Chroot
   readonly #session: Session

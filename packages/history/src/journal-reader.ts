@@ -33,7 +33,7 @@ export function readJournals(disk: Disk, directories: readonly string[], session
         entries[stopIndex] = { ...stop, isTakenOver: true }
       stopIndex = -1
     }
-    // List the logs first, so that they cannot be those of a server that starts while the journal is read.
+    // List the transaction logs before reading the journal, to exclude the logs of a server that starts in the meantime.
     const presentLog = newestLogStartZxid(disk, directory)
     for (const path of listJournalFiles(disk, directory)) {
       for (const line of Buffer.from(disk.readFile(path)).toString('utf8').split('\n')) {

@@ -24,9 +24,9 @@ export interface NodeShape {
   readonly kind: CreatedKind
   /** Includes password hashes, which a restore needs. Mask them before showing the ACL to a reader. */
   readonly acl: readonly Acl[]
-  /** The last ACL at the path, if that was set later; null if a gap in the logs may hide it. */
+  /** The path's most recent ACL, if it was set after this version; null if a gap in the logs may hide that ACL. */
   readonly lastAcl?: readonly Acl[] | null
-  /** True if this data was overwritten before the readers of the last ACL could have read it. Present only with `lastAcl`. */
+  /** True if this data was overwritten before the users that `lastAcl` admits could read it. Present only with `lastAcl`. */
   readonly isOverwritten?: boolean
   /** A sequence counter above that of every sequential child in the logs. Omitted if there are none. */
   readonly counter?: number

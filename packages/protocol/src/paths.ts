@@ -99,7 +99,7 @@ export function counterChildName(counter: number): string {
   return COUNTER_CHILD_PREFIX + formatSequence(counter)
 }
 
-/** The counter that a child with this name asks for; 0 for other names. */
+/** Parses the sequence counter from a child name of the form `_tskeeper_counter-<ten digits>`. Returns 0 for other names. */
 export function counterOfChildName(name: string): number {
   const digits = name.startsWith(COUNTER_CHILD_PREFIX) ? name.slice(COUNTER_CHILD_PREFIX.length) : ''
   return /^\d{10}$/.test(digits) && Number(digits) <= SEQUENCE_MAX ? Number(digits) : 0

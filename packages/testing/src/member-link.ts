@@ -5,7 +5,7 @@ import type { PausableResource, ServerLifecycle } from './server-lifecycle.ts'
 /** Backpressure: `write` returns false when more bytes than this are queued for the peer. */
 const WAITING_BYTES_MAX = 1024 * 1024
 
-/** A member's host name and its current run. */
+/** A member's host name, and the lifecycle of its current server instance. */
 export interface MemberEndpoint {
   readonly host: string
   readonly life: ServerLifecycle

@@ -82,7 +82,7 @@ interface SampleMutation {
   readonly body: TxnBody
 }
 
-/** The folders and nodes are created first; then their data change, and sessions come and go. */
+/** Yields transactions: first the creates of all folders and nodes, then data updates mixed with session creates and closes. */
 function* bodiesOf({ nodes }: SampleHistoryOptions): Generator<SampleMutation, never, undefined> {
   const random = new SeededRandom(1)
   const versions = new Int32Array(nodes)

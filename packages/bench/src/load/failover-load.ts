@@ -47,7 +47,7 @@ interface Lane {
   answered: number
   acknowledged: number
   unknown: number
-  /** The version and number of the newest acknowledged write. */
+  /** The node version and the write number of the newest acknowledged write. */
   version: number
   lastAcknowledged: number
   isDone: boolean

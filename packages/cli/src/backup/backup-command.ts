@@ -164,7 +164,7 @@ async function keepIfReplaced(
 function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
   if (origin === undefined || last.origin === undefined) return null
   if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
-  // The root's create counter includes deleted children, so a count that is too low reveals a new cluster.
+  // The root's create counter also counts deleted children. If it grew by less than the number of new children, the cluster is new.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
   if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'

@@ -11,7 +11,7 @@ import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
 const DEFAULT_PACKET_BYTES = 0xfffff
-/** Java itself reads these, so they may be meant for any program on the machine. */
+/** Environment variables that every JVM reads, so their flags may be meant for another program on the machine. */
 const JAVA_VARIABLES = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
 const SECURE_FLAG = /-Dzookeeper\.client\.secure=/
 const KEY_STORE_FLAG = /-Dzookeeper\.ssl\.(client\.)?keyStore\.location=/
@@ -28,13 +28,13 @@ export class ConnectSettings {
   readonly values: ConnectOptionValues
   readonly environment: Environment
   readonly pem: PemSources
-  /** An option or its variable turns TLS on, whatever `zookeeper.client.secure` says. */
+  /** Whether a command-line option or its environment variable enables TLS, overriding `zookeeper.client.secure`. */
   readonly asksForTls: boolean
   /** True if `asksForTls` is set or --client-configuration is given. */
   readonly hasTlsOption: boolean
   /** The user has given TLS settings of any kind. */
   readonly hasTls: boolean
-  /** A session may use a plain port on loopback although Java's flags ask for TLS, because release 0.3.0 ignored those flags. */
+  /** Whether a session may use a plaintext loopback port although the JVM flags ask for TLS. Release 0.3.0 ignored those flags. */
   readonly mayBePlain: boolean
   /** If true, errors in the JVM flags are only warnings. Set for the invocations in which release 0.5.0 ignored those flags. */
   private readonly areFlagsOptional: boolean
@@ -83,7 +83,7 @@ export class ConnectSettings {
     return { ...rest, options: { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...options, ...tls, ...logins } }
   }
 
-  /** The settings of any connection that uses TLS. */
+  /** Loads and caches the TLS options that all TLS connections share. */
   tls(): Promise<TlsOptions> {
     this.tlsOptions ??= this.load().then((configuration) => configuration.tls(this.pem))
     return this.tlsOptions
@@ -124,7 +124,7 @@ export class ConnectSettings {
         return {}
       })
     const { tlsFault, ...tls } = secure
-    // Skip optional SASL if the client has another identity, because a second one would be added to ACLs written as `auth::cdrwa`.
+    // Skip optional SASL if the client has another identity: an `auth::cdrwa` ACL would expand to the SASL identity as well.
     const hasKeyStore = this.asksForTls && this.pem.cert === null && this.hasFlag(KEY_STORE_FLAG)
     const sasl = isOptional && (hasLogin || hasKeyStore || !hasOwnFlags) ? null : await read((each) => each.sasl())
     return { options: { ...limits, ...tls, ...(sasl && { sasl }) }, tlsFault, isSaslOptional: isOptional && sasl !== null }

@@ -41,7 +41,10 @@ export function ineffectiveSettings(
 
 /** Variables about TLS or logins, without their prefix. */
 const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SECURE|AUTH(ENTICATION)?|JAAS)(_|$)/
-/** Security variables that restrict nothing: details of stores, permissions, settings of Java clients, and names from widespread guides. */
+/**
+ * Matches security-related variable names that restrict no access: key store and trust store details, permissions, Java client settings,
+ * and names from popular guides.
+ */
 const HARMLESS_NAMES =
   /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT\w*)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
 
@@ -73,7 +76,7 @@ export function ignoredSecurityVariables(
   })
 }
 
-/** The flags `-Dzookeeper.a.bC=value`, as `A_B_C` and the value. Other flags, as for JMX or a login file, keep no client out. */
+/** Converts each `-Dzookeeper.a.bC=value` flag to `['A_B_C', value]`. Skips other flags (JMX, JAAS file): they block no clients. */
 function zookeeperFlags(flags: string): [name: string, value: string][] {
   return [...flags.matchAll(/-Dzookeeper\.([\w.]+)=["']?([^\s"']*)/g)].map(([, key = '', value = '']) => [
     key.replace(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase(),

@@ -49,7 +49,7 @@ export const EDITED_CONFIG_FINDING: Finding = {
 /** The membership, listener and durability keys. Like access control keys, they are risky to add during a migration. */
 const CRITICAL =
   /^(server|group|weight)\.|^(dynamicConfigFile|peerType|oraclePath|reconfigEnabled|quorumListenOnAllIPs|forceSync)$|(client|Master)Port$|^kerberos\.|^console\.hosts|Provider\.className/i
-/** The settings that disable access which tskeeper allows by default, whatever Apache's value is. */
+/** Matches `key=value` settings that disable access which tskeeper allows by default, regardless of the Apache server's value. */
 const CLOSING = /^((admin|console)\..*enable\w*|.*allowReverseDnsLookup)=false$|^admin\.serverAddress=(127\.|localhost$|::1$)/
 /** The settings that are more restrictive than their defaults, or replace a flag of the JVM. */
 const SAFE_TO_ADD = [
@@ -74,7 +74,7 @@ export async function examineMigration(path: string, pid: string, environment: E
       ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
     )
     if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
-    // The startup checks know which ignored flags affect security, such as the JVM's trust store.
+    // Run the flags that tskeeper ignores through the startup checks, which reject security-related ones such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
     if (info.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))

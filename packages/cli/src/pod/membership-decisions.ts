@@ -34,7 +34,7 @@ export interface StatefulSetView {
 }
 
 /**
- * The maximum number of pods in a new ensemble's first membership; the others join later. With more founders, pods with empty
+ * The maximum number of pods in a new ensemble's initial membership; the others join later. With more initial members, pods with empty
  * disks could outvote members with data.
  */
 export const INITIAL_MEMBERS_MAX = 3
@@ -60,8 +60,8 @@ export function decideBootstrap({ id, size, reports }: StatefulSetView, volumeId
     newest(reports.filter(({ isServing }) => isServing)) ?? newest(reports.filter(({ voters }) => voters.includes(id)))
   if (source !== null) return { kind: 'copy', source, hasData }
   if (hasData || id !== 1 || !isRunning(size)) return { kind: 'wait', unheard: [] }
-  // A pod beyond `size` may be starting with a membership that it copied before this pod lost its disk. Count that pod as a
-  // founder, so that the two cannot form separate quorums.
+  // A pod with an id above `size` may be starting with a membership that it copied before this pod lost its disk. Include that pod in the
+  // initial membership, so that the two cannot form separate quorums.
   return { kind: 'found', count: Math.min(Math.max(size, ...volumeIds), INITIAL_MEMBERS_MAX) }
 }
 
@@ -81,7 +81,7 @@ export function nextReconfig({ id, size, reports }: StatefulSetView, intent: Shu
   if (localReport === undefined || !localReport.isServing) return null
   const leaving = surplus(localReport, size)
   const isWanted = intent === 'stay' && !(isRunning(size) && id > size)
-  // Pods join in order, so that an ensemble of three or more always contains the founders.
+  // Pods join in id order, so that an ensemble of three or more always contains the initial members.
   const isNext = !localReport.voters.includes(id) && (id === 1 || localReport.voters.includes(id - 1))
   const joining = isWanted && isNext ? [id] : []
   return joining.length + leaving.length === 0 ? null : { joining, leaving, fromVersion: localReport.version }
@@ -97,7 +97,8 @@ export function reasonToDelayShutdown({ id, size, reports }: StatefulSetView, ha
   const otherVoters = known.voters.filter((voter) => voter !== id)
   if (otherVoters.length === 0) return null
   const others = reports.filter((report) => report.id !== id)
-  // The set was scaled to 0 or uninstalled. Check the other pods too, because a starting API server may refuse by mistake.
+  // The StatefulSet was scaled to 0 or uninstalled. Require the other pods to be terminating too, because a starting Kubernetes API server
+  // may refuse a request by mistake.
   if ((size === 0 || size === 'refused') && others.every(({ intent }) => intent !== 'stay')) return null
   const leaving = surplus(known, size)
   // This pod is removed by a scale-down and will not return. It must run until the ensemble has removed it from the voters, even
@@ -170,7 +171,7 @@ export function stuckPods<Pod extends PodStatus>(id: number, pods: readonly Pod[
   const others = pods.filter(
     (pod) => pod !== localReport && (localReport.isOutdated ? isHopeless(pod) : isCandidate(pod) || isForgotten(pod)),
   )
-  // This pod's anti-affinity keeps new pods off its node. So replace this pod, too, if no majority of the pods is scheduled.
+  // This pod's anti-affinity keeps new pods off its Kubernetes node, so replace it too if at most half of the pods are scheduled.
   const isInTheWay = pods.filter((pod) => pod.isScheduled).length * 2 <= pods.length
   return isCandidate(localReport) && isInTheWay ? [...others, localReport] : others
 }

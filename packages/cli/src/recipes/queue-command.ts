@@ -81,7 +81,7 @@ export async function runQueue(args: readonly string[], environment: Environment
 /** Returns whether the queue has any job. */
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<boolean> {
   const counts = await queue.jobCounts()
-  // The source needs no limit: `jobCounts` has just listed the same claims.
+  // `ClientRecipeSource` needs no limit here, because `jobCounts` has just listed the same claim nodes.
   const reader = new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const { oldestWaitingMs, ...states } = counts
@@ -162,8 +162,8 @@ async function requeueOrDiscard(
 }
 
 /**
- * A job is claimed before it moves, and the recipe would create the directory of the claims with the open ACL. So this creates it
- * with the ACL of the queue, and keeps the servers from removing it before the session ends.
+ * Creates `<queue>/taken` with the queue's ACL, and adds an ephemeral child so that it is not deleted before the session ends. Moving a job
+ * first creates a claim node there, and the queue recipe would otherwise create the directory with the open ACL.
  */
 async function protectClaimsDirectory(client: ZooKeeper, queue: string): Promise<void> {
   const claims = `${queue}/taken`
@@ -181,7 +181,7 @@ async function protectClaimsDirectory(client: ZooKeeper, queue: string): Promise
     if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return protectClaimsDirectory(client, queue)
     throw error
   }
-  // Delete the new directory and fail if it is open to everyone because the queue's ACL was masked and not inherited.
+  // If masked password hashes prevented copying the queue's ACL and the new directory ended up open to everyone, delete it and fail.
   if (!isNew || acl !== undefined || !isOpenAcl((await client.getAcl(claims)).acl)) return
   await client.delete(claims, { recursive: true })
   throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })

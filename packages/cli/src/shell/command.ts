@@ -188,7 +188,7 @@ export function requireValidPath(path: string): string {
   return path
 }
 
-/** `[a, b]`. */
+/** Formats the items as `[a, b]`. */
 export function bracketedListText(items: readonly string[]): string {
   return `[${items.join(', ')}]`
 }

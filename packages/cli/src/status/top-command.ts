@@ -52,7 +52,7 @@ export async function runTop(args: readonly string[], environment: Environment):
   return 0
 }
 
-/** No member has answered. */
+/** Thrown if no member has answered. */
 class NoReportError extends CommandError {
   /** A member refused the credentials. A retry would fail, too, and could get the caller's address locked out. */
   isLoginRefused = false

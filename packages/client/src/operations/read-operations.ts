@@ -139,7 +139,7 @@ export function decodeNodeValue(input: ByteReader, { path }: { readonly path: st
   return new ReadValue(data, readStat(input), path)
 }
 
-/** Reads the names of a node's children, without the pin (see container-pins.ts). */
+/** Decodes a node's child names. Omits `_tskeeper_pin`, the child that keeps a container from being deleted (see container-pins.ts). */
 export function decodeChildNames(input: ByteReader): string[] {
   const names = readStrings(input)
   const index = names.indexOf(PIN_NAME)

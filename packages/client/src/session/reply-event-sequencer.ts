@@ -26,7 +26,7 @@ export class ReplyEventSequencer {
   readonly #receive: Receive
   /** The delayed watch event and the frames behind it, or null if no event is delayed. */
   #held: Ring<HeldFrame> | null = null
-  /** Whether a reply has passed whose result may not have reached its caller yet. */
+  /** Whether a reply was just handled, so that its result may not have reached the awaiting caller yet. */
   #hasReplied = false
   /** Held frames share this buffer, because an allocation for each costs more than handling the frame. */
   #store = new Uint8Array(0)

@@ -57,8 +57,8 @@ import { WriteTracker } from './write-tracker.ts'
 const ROLLBACK_PAUSE_MS = 250
 
 /**
- * How long the search waits for a rollback probe before it continues concurrently. A member that is partitioned from its leader lags too,
- * but never answers, and the session could expire meanwhile.
+ * How long the client waits for a rollback probe before it tries the next server in parallel. A member that is partitioned from its leader
+ * is also behind the client, but never answers the probe, and the session could expire meanwhile.
  */
 const PROBE_WAIT_MS = 250
 
@@ -101,8 +101,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /** The current connection once it accepts requests, else null. */
   #ready: Connection | null = null
   /**
-   * Whether the ready connection counts as a successful attempt. If it begins with a query for outcomes, it counts only once
-   * that is answered.
+   * Whether `#ready` counts as a successful connection attempt. If the client first asks for the outcomes of writes whose replies were
+   * lost, the attempt succeeds only once that query is answered.
    */
   #hasSucceeded = false
   /** The fences of the ready connection. */
@@ -242,7 +242,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     })
   }
 
-  /** Returns false if the request must wait: for a connection, for the outcomes of writes, or behind a fence or a guard. */
+  /**
+   * Returns false if the request must wait: for a connection, for the outcomes of unanswered writes, or for `ReadFence` or `WriteGuards`.
+   */
   #trySend(request: AnyRequest): boolean {
     if (this.#ready === null || !this.#lost.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
     if (this.#guards?.admit(request) !== true) return false
@@ -255,7 +257,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     if (!this.#isOver) this.#waiting.send((request) => this.#trySend(request))
   }
 
-  /** Whether the server's watches on a path can be removed now, without removing one that a callback needs or a request sets. */
+  /**
+   * Whether a path's server-side watches can be removed now: no callback is registered for it, and no pending request sets a watch on it.
+   */
   canRemoveWatches(serverPath: string): boolean {
     if (this.#hasOldServers || this.#ready === null || this.watches.table.has(serverPath)) return false
     return ![this.#ready, this.#lost, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
@@ -402,7 +406,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
     // Limit the wait by elapsed time, too: while logins fail, each handshake renews the session, so it never becomes suspect.
     if (waitedMs >= this.#negotiatedTimeoutMs) return true
-    // `retryWrites` keeps waiting: detecting a silent server takes two thirds of the timeout, so a suspect session is often alive.
+    // With `retryWrites`, keep waiting even if the session may have expired. It is often still alive, because just detecting a silent
+    // server takes two thirds of the session timeout.
     return this.#liveness.isSuspect && !this.settings.retryWrites
   }
 
@@ -513,8 +518,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   }
 
   #substitute(request: AnyRequest): void {
-    // Mark the request as written, so that a timeout or an abort reports an unknown outcome. The substitute's requests cannot be
-    // cancelled.
+    // The fallback requests that replace this request cannot be cancelled. Mark it as written, so that a timeout or an abort reports an
+    // unknown outcome.
     request.status = RequestStatus.written
     const settle = (act: () => void): void => {
       if (request.status !== RequestStatus.settled) act()

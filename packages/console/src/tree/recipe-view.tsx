@@ -170,7 +170,7 @@ function Jobs({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs: nu
 
 interface JobTableProps<Job> {
   readonly columns: readonly string[]
-  /** Includes the jobs that are not listed. */
+  /** The total number of jobs, including those that are not listed. */
   readonly count: number | null
   readonly jobs: readonly Job[]
   readonly cellsOf: (job: Job) => readonly JSX.Element[]

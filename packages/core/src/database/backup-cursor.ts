@@ -30,7 +30,7 @@ export type BackupMemoryCheck = (bytes: number, totalBytes: number) => string | 
 
 export class BackupCursor implements TreeChangeListener {
   private readonly tree: DataTree
-  /** See `SnapshotStart`. */
+  /** The ACL id written for nodes whose ACL is missing. See `SnapshotStart`. */
   private readonly placeholderId: number
   private readonly allowance: BackupMemoryCheck
   private readonly walk: PointInTimeWalk
@@ -71,7 +71,7 @@ export class BackupCursor implements TreeChangeListener {
       const start = out.position
       if (!this.ready.isEmpty) out.writeBytes(this.ready.shift())
       else if (!this.walk.advance()) this.endWalk()
-      // Count a skipped new node towards the limit, because skipping also takes time.
+      // Nodes created after the backup began are skipped. Count them towards `byteCount` anyway, because skipping also takes time.
       if (out.position === start) enough -= NODE_FIXED_BYTES
     }
     this.out = null
@@ -158,7 +158,7 @@ export class BackupCursor implements TreeChangeListener {
   }
 
   nodeRenumbered(node: number, successor: number): void {
-    // Only nodes without children are renumbered, so the node's subtree is complete.
+    // Only leaf nodes are renumbered, so no descendants remain to be visited and the old number can be treated as removed.
     this.nodeRemoved(node)
     if (this.changed.has(node)) this.changed.set(successor, this.takeCopy(node))
   }
@@ -197,7 +197,7 @@ class Copies {
     this.last = last
   }
 
-  /** The queue must not be empty. */
+  /** Removes and returns the first copy. The queue must not be empty. */
   shift(): Uint8Array {
     const { bytes, next } = this.first as Link
     this.first = next

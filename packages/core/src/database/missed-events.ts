@@ -38,7 +38,7 @@ export class MissedEvents {
   private readonly byHash = new Map<number, WatchedPath[]>()
   /** Caches `mayRead` by ACL id. */
   private readonly verdicts = new Map<number, boolean>()
-  /** Hashes of the paths of the written events. */
+  /** The path hashes of the events already written to the reply. */
   private readonly written = new Set<number>()
   /**
    * Set if an ACL change makes the missed events unusable. Either the client can no longer read the node of an event, or it can

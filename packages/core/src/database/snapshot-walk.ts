@@ -14,7 +14,8 @@ interface DeletedChild {
   readonly zxid: number
   readonly bytes: Uint8Array
   /**
-   * The node before which this copy is written; 0 for the end. If the walk has passed it, the snapshot or the log already has the child.
+   * The copy is written just before this node, or at the end of the snapshot if 0. If the walk is already past this node, the snapshot or
+   * the log already contains the deleted child.
    */
   before: number
 }
@@ -72,7 +73,10 @@ export class SnapshotWalk extends TreeWalk {
     this.deleted = []
   }
 
-  /** Updates the copies when a node is removed or moved. Copies of its children are dropped, because replay deletes or creates it. */
+  /**
+   * Repositions the copies that precede a removed or moved node. Drops the copies of its children, because log replay deletes or creates
+   * the node itself.
+   */
   private vacate(node: number, wasNext: boolean): void {
     if (!this.deleted.some(({ before, parent }) => before === node || parent === node)) return
     const following = nextAfterSubtree(this.tree.nodes, node, this.tree.root)

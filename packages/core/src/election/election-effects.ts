@@ -47,10 +47,7 @@ export interface ElectionOptions extends ElectionConfiguration {
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
   readonly isMultiAddressEnabled: boolean
-  /**
-   * In an ensemble of two, an oracle may let one voter lead alone. The environment calls `consultOracle` during a search for a
-   * leader.
-   */
+  /** Whether a quorum oracle may let one of two voters lead alone. The server calls `consultOracle` during leader election. */
   readonly hasOracle: boolean
   /** A leader steps down if it has not heard from a quorum for this many milliseconds. */
   readonly quorumProofMs: number

@@ -45,7 +45,7 @@ export class RecordPages {
   /** The pages that are not full. Records are allocated from the last one. */
   private readonly open: Page[] = []
   private readonly pageBytes: number
-  /** The minimum number of bytes freed by emptying a sparse page. The slab store counts them as a hole. */
+  /** The minimum number of bytes freed by emptying a sparse page. The slab store counts them as reclaimable space (a hole). */
   private readonly sparseBytes: number
 
   constructor(kind: RecordPageLayout, memory: PageMemory, slabs: SlabStore) {

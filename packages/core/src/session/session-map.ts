@@ -23,7 +23,7 @@ export class SessionMap<Attachment extends object> {
     return position === undefined ? null : (this.sessions[position] as Session<Attachment>)
   }
 
-  /** The session's id must not be in the map. */
+  /** Adds a session. Its id must not be in the map yet. */
   add(session: Session<Attachment>): void {
     const position = this.freePositions.pop() ?? this.sessions.length
     this.sessions[position] = session

@@ -75,7 +75,7 @@ export interface PreparerOptions {
   /** Whether closeSession transactions list the nodes that they delete. */
   readonly isCloseSessionListed: boolean
   readonly isReconfigEnabled: boolean
-  /** Whether the writes of `KeeperOp` are accepted. A `checkStat` inside a multi always is. */
+  /** Whether ClickHouse Keeper's write operations (`KeeperOp`) are accepted. A `checkStat` inside a multi is always accepted. */
   readonly hasKeeperExtensions?: boolean
   /** Writes that need more memory than this allows are refused. Without it there is no limit. */
   readonly memory?: MemoryHeadroom
@@ -101,7 +101,7 @@ export interface MemoryHeadroom {
 export interface TooLongTransaction {
   readonly op: number
   readonly sessionId: bigint
-  /** Its size when preparation stopped. For a multi, that is after the first op that does not fit. */
+  /** The transaction's size when preparation stopped. A multi stops after the first op that exceeds the limit. */
   readonly bytes: number
   readonly bytesMax: number
 }
@@ -273,8 +273,8 @@ export class ChangePreparer {
   }
 
   /**
-   * The ACL of a new node below a path of `acl.inherit`. Null stands for a request with exactly the open ACL. If `asked` is open
-   * nevertheless, the request was for `DELIBERATELY_OPEN_ACL`.
+   * Returns the ACL for a new node below an `acl.inherit` path. `asked` is null if the request had exactly the standard open ACL. A
+   * non-null `asked` that is still open means that the client requested `DELIBERATELY_OPEN_ACL`.
    */
   private aclBelow(parent: number, asked: AclList | null): AclList | null {
     const aclId = this.database.tree.nodes.getInt(parent, ACL_ID)
@@ -294,7 +294,7 @@ export class ChangePreparer {
     return this.isAllowed(parent, Perm.admin) ? counterOfChildName(utf8Read(path, end - nameLength, end)) : 0
   }
 
-  /** Whether the path records a replaced machine and the requester lacks the reconfig permission. Such a node can lock a voter out. */
+  /** Whether the path is a member replacement record and the requester lacks the reconfig permission. Such a node can lock a voter out. */
   private isForOperators(bytes: Uint8Array, start: number, length: number): boolean {
     if (!isMemberReplacementPath(bytes, start, length)) return false
     const config = this.database.tree.findPath(CONFIG_PATH)

@@ -43,7 +43,7 @@ export class CommitTracker {
     return this.proposedZxid
   }
 
-  /** All transactions up to `zxid` are proposed, in the last span. */
+  /** Marks all transactions up to `zxid` as proposed. They belong to the last `ProposalSpan`. */
   proposed(zxid: number): void {
     assert(zxid > this.proposedZxid, 'proposals must have ascending zxids')
     this.proposedZxid = zxid
@@ -111,7 +111,7 @@ export class CommitTracker {
     return this.currentSpan().verifiers.every((verifier) => verifier.containsQuorum(possible))
   }
 
-  /** Everything up to `zxid` is committed. */
+  /** Marks all proposals up to `zxid` as committed. */
   commit(zxid: number): void {
     assert(zxid > this.committedZxid, 'commits must have ascending zxids')
     assert(zxid <= this.proposedZxid, 'a zxid must be proposed before it is committed')

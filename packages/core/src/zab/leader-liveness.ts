@@ -41,7 +41,7 @@ export class LeaderLiveness {
     this.reports.clear()
   }
 
-  /** The leader has sent something. */
+  /** Call when any data arrives from the leader. */
   heard(): void {
     // Data from the leader counts as contact, unless the leader keeps reporting that it does not hear this server. An old report
     // is ignored, because on a slow link newer fast heartbeats may be queued behind large proposals.
@@ -55,7 +55,7 @@ export class LeaderLiveness {
     this.unheardCount = isUnheard ? this.unheardCount + 1 : 0
   }
 
-  /** Another voter reports the leader missing. */
+  /** Records another voter's report that the leader is silent. */
   reported(serverId: number): void {
     this.reports.set(serverId, this.intervals)
   }

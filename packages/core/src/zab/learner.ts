@@ -27,7 +27,7 @@ const EXIT_COMMIT_OUT_OF_ORDER = 12
 const EXIT_UNEXPECTED_PACKET = 13
 
 /**
- * A follower or an observer, from the connection to its leader until it loses the leader. It makes the decisions; the shell sends and
+ * A follower or an observer, from the connection to its leader until it loses the leader. It makes the decisions; its caller sends and
  * receives the bytes.
  *
  * An acknowledged history is safe because of the following order, which only this class controls:
@@ -86,7 +86,7 @@ export class Learner {
     return this.state
   }
 
-  /** True while the shell must not pass on packets. They stay in the link. */
+  /** True while the caller must not deliver packets to this learner. They stay buffered in the connection to the leader. */
   get isWaiting(): boolean {
     return this.waitingFor !== null
   }
@@ -101,24 +101,24 @@ export class Learner {
     return this.lastReceived ?? this.operationZxid
   }
 
-  /** The end of the history for which the learner acknowledges NEWLEADER, unless the tree has all of it. */
+  /** The last zxid of the history that the ACK of NEWLEADER covers; null if all of that history is already applied to the tree. */
   get lastUnapplied(): number | null {
     return this.history.size === 0 ? null : this.history.at(this.history.size - 1)
   }
 
-  /** The shell must call `heartbeat` at this interval, in milliseconds. */
+  /** The interval at which `heartbeat` must be called, in milliseconds. */
   get heartbeatMs(): number {
     return this.options.tickTimeMs / 2
   }
 
   // Events that the server's learner role passes in.
 
-  /** The connection with the leader is established. */
+  /** Call when the connection to the leader is established. */
   start(): void {
     this.effects.sendLearnerInfo(epochStart(this.options.acceptedEpoch), this.options.currentEpoch === this.options.acceptedEpoch)
   }
 
-  /** The role has ended. All effects stop, including those of the current input. */
+  /** Call when the role ends. Turns all further effects into no-ops, even for the packet or event that is being handled. */
   stop(): void {
     this.effects = createNoOpEffects({
       configs: createNoOpEffects({ activateProposed: () => true, activateLastSeen: () => true }),
@@ -128,7 +128,7 @@ export class Learner {
     })
   }
 
-  /** A packet from the leader; its data is `bytes[start, end)`, empty for none. */
+  /** Handles a packet from the leader. Its payload is `bytes[start, end)`, which may be empty. */
   packet(type: number, zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.state === 'over') return
     assert(this.waitingFor === null, 'a learner must not get packets while it waits for an effect')
@@ -139,7 +139,7 @@ export class Learner {
     else this.syncPacket(type, zxid, bytes, start, end)
   }
 
-  /** The accepted or the current epoch is durable. */
+  /** Call when `acceptedEpoch` or `currentEpoch` has been stored durably. */
   epochStored(): void {
     if (!this.endWait('epochStored')) return
     if (this.state === 'operation') return this.effects.sendAckEpoch(this.options.lastZxid, this.options.currentEpoch)
@@ -147,33 +147,33 @@ export class Learner {
     this.effects.sendAck(epochStart(this.epoch))
   }
 
-  /** The snapshot is in the tree, and its signature was correct. */
+  /** Call when the leader's snapshot is loaded into the tree and its signature is verified. */
   snapshotLoaded(): void {
     if (this.endWait('snapshotLoaded')) this.beginSync()
   }
 
-  /** The log is truncated, and the tree corresponds to the disk. */
+  /** Call when the log is truncated and the tree matches the files on disk. */
   truncated(): void {
     if (!this.endWait('truncated')) return
     this.isDatabaseBroken = false
     this.beginSync()
   }
 
-  /** The snapshot is on disk and has its final name. */
+  /** Call when the snapshot is on disk under its final name. */
   snapshotWritten(): void {
     if (!this.endWait('snapshotWritten')) return
     this.isDatabaseBroken = false
     this.flush()
   }
 
-  /** Everything logged is synced. */
+  /** Call when all logged transactions are synced to disk. */
   logFlushed(): void {
     if (!this.endWait('logFlushed')) return
     if (this.state === 'adopting') this.adoptEpoch()
     else this.applyBacklog(false)
   }
 
-  /** The log is synced up to `zxid`. Of several syncs the shell may report only the last one. */
+  /** Call when the log is synced up to `zxid`. After several fsyncs, reporting only the last one is enough. */
   logged(zxid: number): void {
     if (this.state === 'adopted') this.lastSyncedEarly = zxid
     if (this.state !== 'broadcast' || this.options.isObserver || zxid <= this.lastAcknowledged) return
@@ -181,17 +181,17 @@ export class Learner {
     this.lastAcknowledged = zxid
   }
 
-  /** A part of a snapshot has arrived, so the leader does not count as silent. */
+  /** Call when a part of a snapshot arrives, so that the leader does not count as silent. */
   progressed(): void {
     this.silentBeats = 0
   }
 
-  /** The connection has ended. */
+  /** Call when the connection to the leader has closed. */
   linkClosed(): void {
     this.leave('the connection with the leader is gone')
   }
 
-  /** Half a tick has passed. While this server itself works on its disk, the leader does not count as silent. */
+  /** Call every half tick. Time that this server spends on its own disk I/O does not count as silence of the leader. */
   heartbeat(): void {
     if (this.state === 'over' || (this.isWaiting && this.waitingFor !== 'snapshotLoaded')) return
     this.silentBeats++
@@ -327,7 +327,7 @@ export class Learner {
       this.committedCount++
       if (this.backlogBytes > this.effects.backlogBytesMax()) {
         this.logCommitted()
-        // Skip the fsync wait, which could be too slow, if the commit is in the leader's own epoch: a quorum then has its history.
+        // A commit in the leader's own epoch proves that a quorum has the leader's history. Then apply without waiting for a slow fsync.
         if (epochOf(zxid) === this.epoch) this.applyBacklog(true)
         else this.flush()
       }
@@ -337,9 +337,9 @@ export class Learner {
     this.applyUnlogged(zxid)
   }
 
-  /** Frees the memory of the logged transactions. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
+  /** Applies the logged transactions to free their memory. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
   private applyBacklog(isCommitted: boolean): void {
-    // Disconnect retained clients, because whether they may stay under this leader is decided only when its epoch is adopted.
+    // Disconnect the clients kept through the failover: whether they may stay is decided only when the leader's epoch is adopted.
     if (this.state === 'syncing') this.effects.dropClients('backlog')
     while (!isCommitted && this.history.size > 0) this.effects.applyUnobserved(this.history.shift())
     this.applyHistory()
@@ -364,7 +364,7 @@ export class Learner {
     }
     this.state = 'adopting'
     this.logCommitted()
-    // A long history should not delay the first heartbeats, so it is applied now if nothing can see it.
+    // If nothing can observe the tree, apply the history now. Applying a long history later would delay the first heartbeats.
     if (!this.effects.isTreeObserved()) this.applyHistory()
     if (this.effects.isPromotedWithoutLog?.() === true) this.storeWholeTree()
     if (!this.needsSnapshot) {

@@ -14,8 +14,8 @@ import type { Session } from '../session/session.ts'
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_TIMEOUT_MS = 5000
 /**
- * Replaces `LEADERLESS_TIMEOUT_MS` if the member's log is still not synced. It cannot vote before that, and on such a disk a failover
- * outlasts `LEADERLESS_TIMEOUT_MS`.
+ * A shorter `LEADERLESS_TIMEOUT_MS` for a member whose log fsync is still pending. The member cannot vote until the fsync ends, and with
+ * such a slow disk a failover takes longer than `LEADERLESS_TIMEOUT_MS`.
  */
 const UNSYNCED_MS = 1000
 /** Multiplies `LEADERLESS_TIMEOUT_MS` for a member that is receiving its leader's history. */
@@ -43,7 +43,7 @@ export type FailoverCloseReason = keyof typeof FAILOVER_CLOSE_REASONS
 /** The facts about a leader that decide whether connections may stay. */
 export interface LeaderTerm {
   readonly epoch: number
-  /** The latest epoch whose leader may not have logged resumptions. This is `epoch` itself if this leader does not. */
+  /** The latest epoch whose leader may not have logged session resumptions. Equals `epoch` if this leader does not log them. */
   readonly unloggedEpoch: number
   readonly isBehindObserverMaster: boolean
   /** Whether the leader supports ClickHouse Keeper's operations. See `Extension`. */
@@ -69,7 +69,7 @@ export interface RetainedConnectionEffects {
   startTimer(delayMs: number): void
 }
 
-/** The rule `close-at-resumption`: a connection must close once the member has applied a later resumption of its session than its own. */
+/** Whether the member has applied a newer session resumption than this connection's, which must then close (rule `close-at-resumption`). */
 export function hasSessionMoved(connection: RetainedConnection): boolean {
   return connection.lastResumptionZxid > connection.localResumptionZxid
 }
@@ -79,7 +79,7 @@ export class RetainedConnections {
   /** The setting `keepConnections`. */
   private readonly isEnabled: boolean
   private state: 'leaderless' | 'catchingUp' | 'served' = 'leaderless'
-  /** The periods of `LEADERLESS_TIMEOUT_MS` that have passed since the member lost its leader; -1 until `UNSYNCED_MS`. */
+  /** How many `LEADERLESS_TIMEOUT_MS` periods have passed since the leader was lost; -1 while the `UNSYNCED_MS` timer runs. */
   private waitedCount = 0
   /** The leader under which the connections were last served. Only `attach` sets it. */
   servedTerm: LeaderTerm | null = null
@@ -108,7 +108,7 @@ export class RetainedConnections {
     const { session, isCloseRequested } = connection
     if (session === null || isConnecting) return 'opening'
     if (session.isLocal) return 'local'
-    // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
+    // The upgrade from a local to a global session may be lost. The client's writes would then create ephemeral nodes without a session.
     if (!this.effects.hasSession(session.id)) return 'opening'
     if (session.isClosing && !isCloseRequested) return 'expiring'
     return hasSessionMoved(connection) ? 'moved' : null
@@ -132,7 +132,7 @@ export class RetainedConnections {
   /** The `unloggedEpoch` that this server announces if it leads with the history of `currentEpoch`; undefined if it logs no resumptions. */
   unloggedEpochAfter(currentEpoch: number): number | undefined {
     if (!this.isEnabled) return undefined
-    // No leader between `currentEpoch` and the new epoch has had a quorum, or this server could not lead.
+    // Epochs between `currentEpoch` and the new one can be ignored: had their leaders had a quorum, this server could not lead.
     return this.adoptedTerm?.epoch === currentEpoch ? this.adoptedTerm.unloggedEpoch : currentEpoch
   }
 
@@ -141,9 +141,9 @@ export class RetainedConnections {
     const { effects, servedTerm } = this
     this.adoptedTerm = term
     if (servedTerm === null || !effects.hasClients()) return
-    // The previous master may still forward requests, and the leader takes it for the owner of the sessions.
+    // The previous observer master may still forward requests, and the leader still treats it as the owner of the sessions.
     const isMasterInvolved = term.isBehindObserverMaster || servedTerm.isBehindObserverMaster
-    // The rule `log-resumptions` must hold for this leader, and for each one since the connections were last served.
+    // This leader, and every leader since the connections were last served, must log session resumptions (rule `log-resumptions`).
     if (term.unloggedEpoch > servedTerm.epoch || term.unloggedEpoch === term.epoch) effects.closeAll('unlogged')
     else if (term.epoch === servedTerm.epoch && isMasterInvolved) effects.closeAll('master')
   }

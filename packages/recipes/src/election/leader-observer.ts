@@ -70,7 +70,7 @@ export class LeaderObserver {
     for (;;) {
       const names = await listDirectory(this.#zk, this.path, signal)
       const first = await this.#first(names, signal)
-      // A reader of a `ReadWriteLock` does not lead, and the candidates behind it wait.
+      // There is no leader while a `ReadWriteLock` reader is first in the wait queue, because the candidates behind it must wait.
       if (first === null || layouts.isReader(first.kind)) return null
       const path = childPath(this.path, first.name)
       const value = await readNode(this.#zk, path, signal)

@@ -94,7 +94,7 @@ export class UniqueIds {
       throw error
     })
     signal.throwIfAborted()
-    // The write has no version check, which would make concurrent calls fail and lose their order.
+    // Write without a version check, because a check would make concurrent calls fail and lose their order.
     if (stat === null || stat.dataLength === 0) return (await zk.set(this.path, '')).mzxid
     const scratch = childPath(this.path, SCRATCH)
     try {
@@ -165,7 +165,7 @@ export class UniqueIds {
     } catch (error) {
       // Start again if the servers have deleted the empty container meanwhile.
       if (isZooKeeperError(error, 'NO_NODE') && error.path?.startsWith(this.path) === true) return await this.#keepDirectory()
-      // Skip pinning without read permission, since the node's type is unknown. `nextName` needs only the permission to create children.
+      // Without read permission the node's type is unknown, so add no `_tskeeper_pin` child. `nextName` needs only create permission.
       if (isZooKeeperError(error, 'NO_AUTH')) return
       this.#directory = null
       throw error

@@ -30,7 +30,7 @@ interface Risk {
 }
 
 interface Job extends Risk {
-  /** When the job stops keeping others waiting. */
+  /** The monotonic time after which this job no longer blocks conflicting jobs. */
   untilMs: number
 }
 
@@ -64,7 +64,7 @@ export class CrashIsolation {
   defers(entry: EntryName): boolean {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
     if (risk.isInterrupted) return this.#hasConflict(risk)
-    // While a job is deferred, do not overlap last attempts, because they could starve it.
+    // While any job is deferred, run jobs on their final attempt one at a time. Overlapping ones could starve the deferred job.
     return risk.isLast && (this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#some(this.#running, (job) => job.isLast)))
   }
 
@@ -100,7 +100,7 @@ export class CrashIsolation {
     }
   }
 
-  /** Ends the reservations of the admitted entries that have not started. */
+  /** Cancels the reservations that `admit` made for entries that have not started. */
   withdraw(): void {
     for (const job of this.#admitted.values()) this.#interrupted.delete(job)
     this.#admitted.clear()

@@ -110,7 +110,7 @@ const PUT_WITH_PRIORITY = waitOptionsRule(
 const PUT_WITH_DELAY = waitOptionsRule({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 const PUT_AT = waitOptionsRule({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 
-/** Returns the entries of a queue. A protected member would collide with the names in programs' subclasses. */
+/** Accesses a queue's private `#entries`. A protected member could collide with a name in an application's subclass. */
 let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
 
 /** The members that `FifoQueue`, `PriorityQueue` and `DelayQueue` share. The package does not export this class. */
@@ -137,7 +137,7 @@ abstract class Queue<T> implements TakeSide {
 
   /** @internal */
   set failed(value: unknown) {
-    // A subclass written for an earlier release may assign a property of this name.
+    // Allow the assignment, because a subclass written for an earlier release may have its own `failed` property.
     Object.defineProperty(this, 'failed', { value, writable: true, enumerable: true, configurable: true })
   }
 

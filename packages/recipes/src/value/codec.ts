@@ -160,7 +160,8 @@ function refuseMisreadNulls(value: unknown, readBack: unknown, parse: (json: Uin
     return 1
   })
   if (unplacedCount === 0 || nullCount(readBack) >= nullCount(value)) return
-  // The schema has stripped these values, or renamed and converted them. Parse again with 1 in their place: only stripping ignores that.
+  // The schema either stripped these values, or renamed and converted them. Parse again with 1 in their place: the result stays the same
+  // only if they were stripped.
   if (!checks.inspected(() => JSON.stringify(parse(encodeText(probe))) === JSON.stringify(readBack), false))
     throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
 }

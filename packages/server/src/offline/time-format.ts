@@ -72,7 +72,7 @@ const FORMS = [
   String.raw`${WEEKDAY}${MONTH} (?<day>\d\d?) ${CLOCK}${ZONE} (?<year>\d{4})`,
   // 12/22/26, 2:03:07 PM UTC: dumps of logs. Without AM or PM, the day might come first.
   String.raw`(?=.*[ap]m)(?<month>\d\d?)/(?<day>\d\d?)/(?<year>\d\d),? ${CLOCK}${ZONE}`,
-  // Dec 22, 2026, 2:03:07 PM: cleanup
+  // Dec 22, 2026, 2:03:07 PM: printed by the cleanup command
   String.raw`${MONTH} (?<day>\d\d?),? (?<year>\d{4}),? ${CLOCK}${ZONE}`,
   // Tue, 22 Dec 2026 14:03:07 GMT: HTTP
   String.raw`${WEEKDAY}(?<day>\d\d?) ${MONTH} (?<year>\d{4}) ${CLOCK}${ZONE}`,

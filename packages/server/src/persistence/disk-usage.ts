@@ -47,7 +47,7 @@ export class DiskUsage {
   readonly free: Reading
   private tickCount = 0
   private fileCount = 0
-  /** The sizes of the logs and snapshots that have a successor. They rarely change, so only a full pass measures them again. */
+  /** Cached sizes of all logs and snapshots except the newest. They rarely change, so only a full scan measures them again. */
   private readonly oldSizes = new Map<string, number>()
 
   constructor(disk: Disk, directory: string, queue: DiskQueue) {

@@ -14,7 +14,7 @@ export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEa
 export interface MultiReadBounds {
   /** Reading stops once the answers exceed this. */
   readonly replyBytesMax: number
-  /** Whether an error is going to replace the reply for another reason. */
+  /** Whether the request has failed for a reason that only the caller tracks, so that an error will replace the reply. */
   readonly hasFailed: () => boolean
 }
 
@@ -42,7 +42,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private readonly part = new MultiReadOpCursor()
   private out = new ByteWriter()
   private chunksBytes = 0
-  /** The long list of the latest op, while it is being built. */
+  /** The latest op's child list while it is being built incrementally; otherwise null. */
   private late: DeferredReplyPart | null = null
   /** Finds the remaining ops by path. Built when the tree first changes. */
   private index: OpIndex | null = null
@@ -111,7 +111,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
     const { out } = this
     this.chunksBytes += out.position
     if (out.position >= REPLY_CHUNK_BYTES) {
-      // A large buffer becomes the chunk itself, because a copy would use memory that the guard does not count.
+      // Use a large buffer as the chunk without copying it, because the memory guard would not account for the copy.
       this.chunks.push(out.written())
       this.out = new ByteWriter()
       return

@@ -1,8 +1,8 @@
 import type { WritePath } from '../writes/write-path.ts'
 
 /**
- * Counts the connect requests or expiries in process. They come in thousands at once, and no write budget covers them. Each counts
- * until the leader has processed it, even if its client has given up.
+ * Limits the connect requests or session expiries in progress. Thousands can arrive at once, and write backpressure does not cover them.
+ * Each one counts until the leader has processed it, even if its client has given up.
  */
 export class SessionOpLimiter {
   private readonly writes: Pick<WritePath, 'whenApplied'>

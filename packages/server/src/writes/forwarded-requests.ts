@@ -50,9 +50,9 @@ export interface ForwardedRequest extends RequestSentToLeader, UnansweredRequest
   readonly recordLength: number
   /** The request's size if it counts as large, or else 0. */
   readonly largeBytes: number
-  /** The body of the reply to a sync, or to a refused write, which is queued with the syncs. Null for other writes. */
+  /** The prepared reply body for a sync or a refused write (refused writes are queued like syncs). Null for other writes. */
   echo: Uint8Array | null
-  /** The ops of an answered multi that the leader has logged with another type, or null. */
+  /** For an answered multi: the requested ops that the leader logged under a different op type. Otherwise null. */
   requestedOps: readonly RequestedOp[] | null
 }
 

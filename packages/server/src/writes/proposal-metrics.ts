@@ -102,7 +102,7 @@ export class ProposalMetrics {
     return localCount
   }
 
-  /** Copies the counters of the pending view into the metrics. */
+  /** Updates the metrics of pending changes, which are prepared but not yet applied. */
   countPending({ preparedCount, waitingCount }: TransactionPreparer['view']): void {
     const { prep } = this.metrics
     prep.pendingChangesAdded = preparedCount

@@ -26,7 +26,7 @@ export interface WritePath {
   submitCreateSession(connection: ClientConnection | null, session: NewSessionInfo, timeMs: number, arrivedMs: number): void
   /** Called when a client resumes its session here. Only a leader acts on this. Returns false if it cannot, because its epoch is ending. */
   sessionResumed?(session: Session<ClientConnection>): boolean
-  /** Called when the record of a session's resumption is applied. Only the members of an ensemble have such records. */
+  /** Called when a logged session resumption is applied. Only ensemble members log resumptions. */
   forgetWritesOf?(sessionId: bigint): void
   /** Ends a session; `connection` is null when the server ends it, not the client. */
   submitCloseSession(connection: ClientConnection | null, sessionId: bigint, xid: number, timeMs: number, arrivedMs: number): void

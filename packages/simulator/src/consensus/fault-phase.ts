@@ -7,7 +7,7 @@ import { type ConsensusEventName, FAILOVER_STEP_EVENTS } from './schedule-contex
 import { DISK_FAULTS, type FaultName } from './settings.ts'
 import type { ModelDisk } from './storage-model.ts'
 
-/** How long a fault lasts. The caller ends an `open` one. */
+/** How long a fault lasts. An `open` fault lasts until the caller ends it. */
 type Span = 'moment' | 'deadline' | 'steps' | 'open'
 
 const SPANS: readonly Span[] = ['moment', 'moment', 'deadline', 'steps', 'steps']
@@ -140,9 +140,9 @@ export class FaultPhase {
   }
 
   /**
-   * Lets two quorums act one after the other that share as few servers as possible, so that safety depends on what those remember.
-   * A minority is frozen at some event. The others go on. Then the minority returns while as many others leave, and one of the servers
-   * that stay gets a fault, if possible of its disk.
+   * Runs two minimally overlapping quorums in turn, so that safety depends on the state of the servers that are in both. First a minority
+   * is taken out at some event while the others continue. Then that minority returns while equally many others leave, and one of the
+   * remaining servers gets a fault, preferably a disk fault.
    */
   private shiftQuorums(): void {
     const { ensemble } = this

@@ -20,7 +20,7 @@ export interface DisasterClientDeps {
   readonly network: VirtualNetwork
   readonly random: SeededRandom
   readonly connectString: string
-  /** Null if the run does not judge locks. */
+  /** Null if this simulation does not check locks. */
   readonly locks: LockMonitor | null
 }
 
@@ -29,13 +29,13 @@ interface ExpectedSessionState {
   readonly zk: ZooKeeper
   /** For each ephemeral node with an acknowledged change, whether it exists. */
   readonly claims: Map<string, boolean>
-  /** The setting as each kind of watch has last read it. */
+  /** The setting's last observed value, by watch kind. */
   readonly shown: Map<string, string | null>
 }
 
 export class DisasterClient {
   readonly machine: Machine
-  /** If true, the program begins no further step. Its watches continue. */
+  /** If true, the client starts no further workload steps. Its watches stay active. */
   isResting = false
   /** The number of completed steps under the lock. */
   stepCount = 0

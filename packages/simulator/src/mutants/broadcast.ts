@@ -75,7 +75,7 @@ function acknowledgeAtOnce(original: OriginalMethod): (...args: never[]) => unkn
     original.call(this)
     const { syncs, deps, replication } = this
     if (this.isStopped || replication?.isAlone === true) return
-    // Also deceives the pipeline's assertion, so that the simulator's own checks must find the bug.
+    // Also fake `syncedZxid` to bypass the pipeline's assertion, so that the simulator's own checks must find the bug.
     syncs.syncedZxid = syncs.appendedZxid
     replication?.synced(syncs.appendedZxid)
     deps.onSynced?.(syncs.appendedZxid)

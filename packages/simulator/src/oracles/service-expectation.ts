@@ -6,15 +6,15 @@ import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 
 export interface MemberConditions {
   readonly id: number
-  /** False while the plan keeps its process down or paused. */
+  /** False while the fault plan keeps the member's process down or paused. */
   readonly isRunning: boolean
-  /** The supervisor's delay, if its process has exited for lack of space. Otherwise 0. */
+  /** The supervisor's restart delay if the member has exited for lack of disk space; otherwise 0. */
   readonly restartMs: number
   /** Whether the member knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean
   /** What the member's disk is certain to be able to store: all data, only an epoch, or nothing. */
   readonly stores: 'data' | 'epoch' | 'nothing'
-  /** The longest time of a sync with its other file calls; infinite if it cannot sync. */
+  /** The maximum duration of an fsync, including its related file operations; infinite if the member cannot sync. */
   readonly syncMs: number
   /** `new`: empty, copied or corrupt, and no client has written through it since. `foreign`: from another cluster. */
   readonly disk: 'own' | 'new' | 'foreign'
@@ -28,7 +28,7 @@ export interface VoterList {
 
 export interface EnsembleConditions {
   readonly members: readonly MemberConditions[]
-  /** The delay that the plan adds between two members; infinite if either direction is cut. */
+  /** The round-trip delay that the fault plan adds between two members; infinite if either direction is partitioned. */
   readonly roundTripMs: (one: number, other: number) => number
   /** The possible voter lists. There are several while clients cannot know the outcome of a reconfiguration. */
   readonly lists: readonly VoterList[]

@@ -11,7 +11,7 @@ import { CLIENT_PORT, ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
 
-/** The first id of such servers. Their addresses follow from the ids. */
+/** The base of the server ids given to standalone ex-members. Their network addresses are derived from those ids. */
 const FIRST_ID = 100
 const WRITE_INTERVAL_MS = 15
 

@@ -8,7 +8,7 @@ import { NO_SESSION, RawConnection, type RawConnectionDeps } from './raw-connect
 
 const INVARIANT = 'busy clients hurt nobody'
 const READ_PAUSE_MS = 250
-/** Clients give up a server that is silent for this share of their session timeout. */
+/** Clients disconnect from a server that is silent for this fraction of their session timeout. */
 const SILENCE_SHARE = 2 / 3
 
 /** A session on one server. It must keep its connection, and get replies without errors and without long gaps. */

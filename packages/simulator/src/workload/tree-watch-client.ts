@@ -32,7 +32,7 @@ export class TreeWatchClient {
   private check({ type, path, zxid }: WatchEvent): void {
     if (type === 'gap') this.zxid = null
     const kind = KINDS[type]
-    // Events without a zxid are meant for one-shot watches that the client has set again.
+    // Skip events without a zxid: they belong to one-shot watches that the client re-registered after a reconnect.
     if (kind === undefined || zxid === null || path.startsWith('/zookeeper/')) return
     if (Number(zxid) !== this.zxid) this.advance(Number(zxid))
     const index = this.owed.indexOf(`${kind} ${path}`)

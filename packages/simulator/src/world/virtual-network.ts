@@ -19,7 +19,7 @@ export interface NetworkProfile {
   /** The shortest and longest delay of a message, in milliseconds. */
   latencyMinMs: number
   latencyMaxMs: number
-  /** A write is delayed by its size at this speed. Only on a link from `narrow` does it also wait for earlier writes to leave. */
+  /** The speed from which a write's transmission delay is computed. Writes queue behind each other only on links limited by `narrow`. */
   bytesPerMs: number
   /** The probability that a write arrives in several chunks. */
   splitRate: number
@@ -34,7 +34,7 @@ export interface ConnectionTap {
   readonly clientReceived: (length: number) => void
   readonly serverReceived?: (length: number) => void
   readonly clientClosed: () => void
-  /** The server closes a connection whose client has not closed it, as far as the server can know. */
+  /** Called when the server closes a connection without having seen the client close it. */
   readonly serverCloses: () => void
   /** The server's end is gone, for whatever reason. */
   readonly serverClosed: () => void
@@ -67,9 +67,9 @@ const RETRANSMISSION_LIMIT_MS = 60_000
 const FIRST_RETRANSMISSION_MS = 1000
 /** The time after which a connection whose handshake is held back breaks. */
 const HELD_HANDSHAKE_MS = 15
-/** Held connections deliver their bytes within this time of each other, which is about one round trip to the leader. */
+/** Connections stalled by `holdBack` deliver their bytes within this time of each other: about one round trip to the leader. */
 const RELEASE_SPREAD_MS = 3
-/** The time for which the server's end of a held connection stays open after its last bytes. */
+/** How long the server's end of a connection stalled by `holdBack` stays open after its last bytes. */
 const LINGER_MS = 50
 /** A bandwidth-limited link delivers a long write in segments, each of which takes this long. */
 const SEGMENT_MS = 20
@@ -91,7 +91,7 @@ export class VirtualNetwork {
   /** The listeners, by "address:port". */
   private readonly bindings = new Map<string, readonly Binding[]>()
   private readonly machines = new Map<string, Machine>()
-  /** The directions that are cut, as "from>to" with addresses. */
+  /** The partitioned links, one entry per direction, as "from>to" with addresses. */
   private readonly cuts = new Set<string>()
   /** The additional delay of messages from one address to another, in milliseconds, by "from>to". */
   private readonly delays = new Map<string, number>()
@@ -109,7 +109,7 @@ export class VirtualNetwork {
   private readonly blocks = new Map<string, PortBlockMode>()
   /** By address: the bytes that its next connection receives before it breaks. */
   private readonly fragile = new Map<string, number>()
-  /** By address: one function for each of its next connections, which gets the connection's near end. */
+  /** By source address: a queue of callbacks. Each new outgoing connection consumes one and passes it the connecting socket. */
   private readonly interceptors = new Map<string, ((stream: VirtualSocket) => void)[]>()
   private readonly streams = new Set<VirtualSocket>()
   private nextPort = 40_000
@@ -123,7 +123,7 @@ export class VirtualNetwork {
     this.machines.set(machine.address, machine)
   }
 
-  /** The network of the machine's current process. */
+  /** Returns the `Network` implementation for the machine's current process. */
   of(machine: Machine): Network {
     return {
       lookUp: (name, done) => this.lookUp(machine, name, done),
@@ -161,7 +161,7 @@ export class VirtualNetwork {
     for (const stream of this.streams) stream.pump()
   }
 
-  /** Another program takes the port as soon as it is free, or releases it. */
+  /** Simulates another program that binds the port as soon as it is free, or releases the port if `isTaken` is false. */
   setTaken(address: string, port: number, isTaken: boolean): void {
     if (isTaken) this.takenPorts.add(`${address}:${port}`)
     else this.takenPorts.delete(`${address}:${port}`)
@@ -235,7 +235,7 @@ export class VirtualNetwork {
     return this.cuts.size > 0 && this.cuts.has(`${from}>${to}`)
   }
 
-  /** Resets the connections between two machines. Each end notices unless a cut separates them. */
+  /** Resets the connections between two machines. Each end notices unless a network partition separates them. */
   reset(one: string, other: string): void {
     for (const stream of [...this.streams]) {
       if (stream.connects(one, other)) stream.reset(systemError('ECONNRESET'))
@@ -414,7 +414,7 @@ export class VirtualNetwork {
     return this.extraMs(from, to) + latencyMinMs + this.random.next() * (latencyMaxMs - latencyMinMs)
   }
 
-  /** The delay that `delay` has added. */
+  /** The extra latency that the `delay` method has injected on this link. */
   extraMs(from: string, to: string): number {
     return this.delays.size > 0 ? (this.delays.get(`${from}>${to}`) ?? 0) : 0
   }
@@ -441,13 +441,13 @@ export class VirtualSocket implements NetworkConnection {
   /** Sent data that has not arrived yet. */
   private readonly outbox: StreamSegment[] = []
   private bytesUnderWay = 0
-  /** The number of parcels at the start of the outbox that are in flight. */
+  /** The number of segments at the start of the outbox that are in flight. */
   private movingCount = 0
-  /** Incremented on each retransmission, which invalidates the parcels in flight. */
+  /** Incremented on each retransmission, which invalidates the segments in flight. */
   private journey = 0
-  /** The arrival time of the last parcel; the next one cannot overtake it. */
+  /** The arrival time of the last segment; the next one cannot overtake it. */
   private arrivesMs = 0
-  /** The time until which a bandwidth-limited link is busy with the parcels in flight. */
+  /** The time until which a bandwidth-limited link is busy with the segments in flight. */
   private busyUntilMs = 0
   private stuckSinceMs = -1
   /** Received data that the process has not read, because it has paused the connection or not accepted it yet. */
@@ -564,7 +564,7 @@ export class VirtualSocket implements NetworkConnection {
     if (peer !== null) this.network.world.after(this.latencyMs(), () => peer.peerIsGone())
   }
 
-  /** The peer has closed. If a cut blocks its reset, this end notices only later. */
+  /** Handles the peer's close. If a network partition blocks the TCP reset, this end notices only later. */
   private peerIsGone(): void {
     if (this.isClosed || this.isForgotten) return
     if (this.network.isCut(this.remoteAddress, this.machine.address)) {
@@ -574,7 +574,7 @@ export class VirtualSocket implements NetworkConnection {
     this.close(systemError('ECONNRESET'))
   }
 
-  /** Sends all data that can leave now, one parcel after the other. */
+  /** Transmits the unsent segments of the outbox in order, or waits if the link is down. */
   pump(): void {
     if (this.isClosed || this.movingCount === this.outbox.length) return
     if (this.isForgotten || this.network.isCut(this.machine.address, this.remoteAddress)) {
@@ -612,11 +612,11 @@ export class VirtualSocket implements NetworkConnection {
     })
   }
 
-  /** Takes the oldest parcel, because rounding can swap two events that are due at the same time. */
+  /** Delivers the oldest segment, whichever timer fired, because rounding can swap two timers that are due at the same time. */
   private arrived(): void {
     const { world } = this.network
     if (this.isClosed) return
-    // A cut has dropped this parcel, so it must be sent again with all later ones.
+    // A network partition has dropped this segment, so it and all later segments must be retransmitted.
     if (this.isForgotten || this.network.isCut(this.machine.address, this.remoteAddress)) {
       this.journey++
       this.busyUntilMs = 0

@@ -32,7 +32,7 @@ function recordBytes(record: DiskIntegrityRecord): Uint8Array {
   out.writeInt((record.isSettled ? FLAG_SETTLED : 0) | (record.isUnlogged ? FLAG_UNLOGGED : 0))
   for (const field of [record.floor, record.logBegunMs, record.acceptedEpoch, record.currentEpoch, record.clusterId])
     out.writeNumber(field)
-  // Omit log ends that are not durable yet: a new log can begin before the previous one is synced.
+  // Omit a log's last zxid if it is not durable yet: a new log can begin before the previous one is synced.
   const logEnds = record.logEnds.filter((end) => end <= record.floor).slice(-RECORDED_LOG_ENDS_MAX)
   out.writeInt(logEnds.length)
   for (const end of logEnds) out.writeNumber(end)
@@ -72,8 +72,8 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
 }
 
 /**
- * Overwrites the record in place, unless `latest` returns null. Gets the record only after opening the file, because `writeDiskRecordNow`
- * may store a lower one until then.
+ * Overwrites the record in place, unless `latest` returns null. Reads the record from `latest` only after opening the file, because until
+ * then `writeDiskRecordNow` may store a record with lower values.
  */
 export function* overwriteDiskRecord(
   disk: Disk,
@@ -98,7 +98,7 @@ export function* overwriteDiskRecord(
   }
 }
 
-/** Opens the file, creating it if missing. Blocks, because a late creation could empty a file that `writeDiskRecordNow` has written. */
+/** Opens or creates the file synchronously. A delayed background create could empty a file that `writeDiskRecordNow` has written. */
 export function openDiskRecord(disk: Disk, path: string): DiskFile {
   return disk.open(path, disk.exists(path) ? 'update' : 'create')
 }

@@ -19,9 +19,9 @@ const COPY_BYTES = 1 << 20
 
 export interface TruncateOptions extends HistoryStore {
   readonly entryLengthMax: number
-  /** The last transaction in the server's tree. It limits the content of snapshots that do not record their end. */
+  /** The last zxid applied to the server's tree. It is the upper bound for fuzzy snapshots that do not record their end zxid. */
   readonly appliedZxid: number
-  /** A transaction that the files must have after the truncation: the last one that is known, or 0. */
+  /** The last known zxid that the files must still contain after the truncation, or 0. */
   readonly retainedZxid?: number
   /** The last zxid of each log, as stored in `diskRecord`. */
   readonly logEnds?: readonly number[]
@@ -82,13 +82,13 @@ function overrunningSnapshots(
   for (const file of snapshots.toReversed()) {
     const end = runBlocking(snapshotEndZxidOf(disk, file))
     if (end === null) {
-      // A server writes one snapshot at a time, so this one had ended when a later one began.
+      // A server writes one snapshot at a time, so `file` was complete before the later snapshot `base` began.
       const isBounded = appliedZxid <= zxid || (base !== null && file.zxid < base.zxid)
       if (!isBounded) return null
       base ??= file
       continue
     }
-    // The start of an epoch is no transaction: see `epochStartAfter`.
+    // An epoch's start zxid names no transaction, so a snapshot that ends there does not overrun `zxid`: see `epochStartAfter`.
     const isAtEpochStart = end === file.zxid && isEpochStart(end)
     if (end > zxid && !isAtEpochStart) overrunning.push(file)
     else base ??= file
@@ -97,8 +97,8 @@ function overrunningSnapshots(
 }
 
 /**
- * Whether the logs certainly have all transactions from `baseZxid` to `zxid`. A server checks only the logs after its newest
- * snapshot, so older ones may have lost what only the snapshot `givenUp` still has.
+ * Whether the logs certainly have all transactions from `baseZxid` to `zxid`. A server verifies only the logs after its newest snapshot, so
+ * older logs may have lost transactions that survive only in the snapshot `givenUp`.
  */
 function areLogsIntact(
   { disk, directories, entryLengthMax, logEnds }: TruncateOptions,
@@ -123,7 +123,7 @@ function areLogsIntact(
     })
     if (verdict !== null) return throwIfCorruptLog(verdict)
   }
-  // The start of an epoch is in no log.
+  // The logs ended before `zxid`. That is acceptable only for an epoch's start zxid, which is never logged.
   return isEpochStart(zxid) && runBlocking(gaps.areJoined(previous, givenUp.zxid + 1, true))
 }
 

@@ -47,7 +47,7 @@ export class SnappyFrameEncoder {
     return this.out.subarray(0, at)
   }
 
-  /** The container has no end mark. */
+  /** Returns no bytes, because the snappy stream format has no end marker. */
   end(): Uint8Array {
     return new Uint8Array(0)
   }

@@ -11,7 +11,7 @@ import { withPartialChangeReport } from '../partial-change-report.ts'
 import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 import { copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
 
-/** The warning after a failed move: finishing with `cp -f` deletes nothing, so it could revive a consumed queue job. */
+/** Printed after a failed move. Completing it with `cp -f` leaves stale nodes in the target, such as already consumed queue jobs. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
 
 export const moveCommand: ShellCommand = {
@@ -100,8 +100,8 @@ function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, NodeRecord
 }
 
 /**
- * Throws if a child was deleted in the source during the copy, which would bring it back. If it was also created meanwhile, both
- * sides look equal, but the copy would issue that child's sequence number again.
+ * Throws if a source child was deleted during the copy, because the move would bring that child back. If a child was both created and
+ * deleted during the copy, source and target look equal, but the target would reuse its sequence number.
  */
 function refuseChangedChildren(
   source: NodeRef,

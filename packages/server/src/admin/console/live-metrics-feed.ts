@@ -5,14 +5,14 @@ import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { METRIC_SAMPLE_INTERVAL_MS, type MetricSeries } from '../../telemetry/metrics/metric-series.ts'
 import type { LiveEvents, Overview, Sample } from './api.ts'
 
-/** The most pages that may follow the feed at once: enough for several operators with several tabs each. */
+/** The most browser tabs that may subscribe at once: enough for several operators with several tabs each. */
 const READERS_MAX = 32
-/** The pause between two surveys. */
+/** The pause between two polls of the members' status. */
 const SURVEY_PAUSE_MS = 2500
-/** The events queued for a slow page. Further events are dropped, since later ones supersede them. */
+/** The most events queued for a slow browser tab. Further events are dropped, since later ones supersede them. */
 const WAITING_EVENTS_MAX = 8
 
-/** One open page. */
+/** A console browser tab that subscribes to the feed. */
 interface Reader {
   readonly events: string[]
   /** Wakes the reader when it is waiting for an event. */
@@ -61,7 +61,7 @@ export class LiveFeed {
   }
 
   private add(reader: Reader): void {
-    // No survey runs without readers, so the last overview is stale.
+    // The members are not polled while there are no subscribers, so the last overview is stale.
     if (this.readers.size === 0) this.overview = null
     this.readers.add(reader)
     this.series.onPoint = (point) => this.publish('sample', toMetricSample(point))

@@ -45,7 +45,7 @@ export class AdminPorts {
       this.close()
       throw error
     }
-    // The server was stopped meanwhile.
+    // Close the ports again if the server was stopped while they were opening.
     if (this.isClosed) this.close()
   }
 

@@ -7,7 +7,7 @@ import { OPEN_ACL_ID } from '@tskeeper/core'
 const GRANTS_MAX = 64
 
 export class IoThreadReadPermit {
-  /** The I/O thread may answer reads: the client has a session, and the main thread holds back no events for it. */
+  /** Whether the I/O thread may answer reads: the client has a session, and the main thread is not delaying watch events for it. */
   isGiven = false
   /** The end of the session's lease, on the threads' clock. Later requests go to the main thread, which renews the lease first. */
   leaseEndMs: number = Number.NEGATIVE_INFINITY

@@ -10,7 +10,7 @@ import { type MultiReadOpCursor, type MultiReadPayloadLimit, STAT_BYTES, writeMu
 
 /** Copying a child takes as long as visiting this many nodes. */
 const NODES_PER_CHILD = 4
-/** A child that is left out counts like the shortest name, so that the budget also bounds the work. */
+/** The budget cost of an omitted child, equal to that of the shortest name, so that the budget also limits CPU time. */
 const SKIPPED_CHILD_BYTES = 5
 /** The most unfinished child lists per request. Each one must be notified of every change to the tree. */
 const OPEN_LISTS_MAX = 256
@@ -31,7 +31,10 @@ export class ListReplyBudget {
     this.memory = memory
   }
 
-  /** Charges `bytes` to the budget. `isEarly` bytes need the memory guard's approval: a write copies them before they can be reported. */
+  /**
+   * Charges `bytes` to the budget. `isEarly` means that they are copied ahead of a write to the tree. The memory guard must approve such
+   * bytes, because they are allocated before the reply can report its memory use.
+   */
   take(bytes: number, isEarly: boolean): boolean {
     this.byteCount += bytes
     if (this.byteCount > this.bytesMax || this.openCount > OPEN_LISTS_MAX) this.code = ErrorCode.MARSHALLING_ERROR
@@ -46,7 +49,9 @@ export interface ClickHouseListReplyDeps {
   readonly budget: ListReplyBudget
   readonly limit: MultiReadPayloadLimit | null
   readonly mayRead: (node: number) => boolean
-  /** The type for the header of an op of a multiRead; null for a request of its own, which has no such header. */
+  /**
+   * The op type to write in the multi header if the list is part of a multiRead; null for a standalone request, which has no such header.
+   */
   readonly opType: number | null
 }
 
@@ -99,7 +104,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
     this.finish()
   }
 
-  /** Lets `step` build the list. */
+  /** Starts a point-in-time walk of the children, so that calls of `step` can build the list incrementally. */
   open(): void {
     const { tree, budget } = this.deps
     budget.openCount++

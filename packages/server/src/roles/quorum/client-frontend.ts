@@ -75,8 +75,8 @@ export class ClientFrontend {
   }
 
   /**
-   * Whether a member without a leader may still have clients, or their sessions' idle times, which a snapshot would also discard. Once
-   * false, it stays so until `attach`.
+   * Whether a leaderless member may still have client connections or session idle times. Installing a snapshot would discard both. Once
+   * false, it stays false until `attach`.
    */
   get hasClients(): boolean {
     return this.current !== null && this.current.tracker.size + this.current.silent.size > 0
@@ -111,13 +111,13 @@ export class ClientFrontend {
     // client move to another server.
     const { initLimit, tickTimeMs } = this.deps.config
     answerPingsEarly(this.deps, connection, slot, initLimit * tickTimeMs)
-    // During a synchronisation, the activation follows the transaction. `attach` then continues.
+    // While synchronising with a leader, the configuration is activated only after its transaction, so `attach` starts the wait instead.
     if (this.leader !== null) this.awaitActivation(slot, connection, this.leader)
   }
 
   /**
-   * Waits until the new configuration is stored. A removed member asks its leader, which confirms only after storing it. Other members
-   * wait for their own disk. So does a removed one whose role ends, because it may never have a leader again.
+   * Releases a reconfig reply once the new configuration is stored. A removed member asks its leader, which confirms only after storing it.
+   * Other members wait for their own disk, as does a removed member whose role ends, because it may never have a leader again.
    */
   private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: LeaderRoute): void {
     const { membership, serverId, runtime } = this.deps
@@ -146,7 +146,7 @@ export class ClientFrontend {
       current.leases.detach()
     }
     this.retained.detach(this.isStopping)
-    // The role may have ended in the middle of a batch of commits.
+    // Flush the pending replies, because the role may have ended in the middle of a batch of commits.
     current?.commits.sendReplies()
   }
 
@@ -188,8 +188,8 @@ export class ClientFrontend {
   }
 
   /**
-   * A reconfig that moves the leader still gets its reply, unless the disk hangs. The next role waits for the same writes, so it never
-   * sees this connection. Returns false if the connection must close now.
+   * Delays the close, so that a reconfig that changes the leader still gets its reply unless the disk hangs. The next role waits for the
+   * same disk writes, so it never sees this connection. Returns false if the connection must close now.
    */
   private postponeClose(connection: ClientConnection, reason: FailoverCloseReason): boolean {
     const { membership, runtime } = this.deps
@@ -232,7 +232,7 @@ export class ClientFrontend {
     else change()
   }
 
-  /** Applies the end of the log, and answers the writes in it. It must be committed, unless no client is connected. */
+  /** Applies the unapplied log tail and replies to its writes. The tail must be committed, unless no client is connected. */
   applyUnapplied(): void {
     const { replica, runtime, onFailure } = this.deps
     const { commits, writes } = this.stack

@@ -10,7 +10,7 @@ export interface ConfigurationFiles {
   activated(config: QuorumVerifier): void
   /** Deletes the stored proposed configuration. Called when it is no longer newer than the committed one. */
   nextDone(): void
-  /** Omitted if the changes are durable at once. */
+  /** Calls `onIdle` when all changes so far are durable. Omitted by implementations that store changes synchronously. */
   whenIdle?(onIdle: () => void): void
   /** Called at the start of each file call in the background. */
   onProgress?: () => void
@@ -19,7 +19,7 @@ export interface ConfigurationFiles {
 export interface EnsembleMembershipDeps {
   readonly serverId: number
   readonly isReconfigEnabled: boolean
-  /** An archive stays an observer, whatever the member list says. */
+  /** Whether this server is an archive member, which stays an observer regardless of the member list. */
   readonly isArchive?: boolean
   readonly replica: { readonly database: Pick<Replica['database'], 'setConfig'> }
   readonly clock: Clock

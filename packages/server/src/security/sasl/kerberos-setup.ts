@@ -42,13 +42,13 @@ export class KerberosCredentialLoader {
     this.defaultKeytab = defaults.keytab
   }
 
-  /** The key of a section that accepts logins. */
+  /** Returns the service key for a server-side JAAS section. */
   async serviceKeyOf(login: KerberosLogin): Promise<ServiceKey> {
     checkAcceptingLogin(login)
     return this.keyOf(login)
   }
 
-  /** The credentials of a section that logs in. A keytab is preferred to a ticket cache, because it does not expire. */
+  /** Returns the credentials for a client-side JAAS section. Prefers a keytab to a ticket cache, because a keytab does not expire. */
   async credentialsOf(login: KerberosLogin): Promise<KerberosCredentials> {
     checkConnectingLogin(login)
     if (login.usesKeytab) return this.keyOf(login)

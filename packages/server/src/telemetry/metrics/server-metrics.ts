@@ -43,16 +43,16 @@ class OperationCounts {
 
 /** Written by the listener of client connections. */
 export class ConnectionMetrics {
-  /** Includes four-letter words. */
+  /** Packets received from clients, including four-letter words. */
   packetsReceived: number = 0
-  /** Includes notifications, and replies to four-letter words. */
+  /** Packets sent to clients, including watch notifications and replies to four-letter words. */
   packetsSent: number = 0
   bytesReceived: number = 0
-  /** Includes `sessions.revalidated`. */
+  /** The number of connect requests, including those counted in `sessions.revalidated`. */
   connectRequests: number = 0
   dropped: number = 0
   rejected: number = 0
-  /** Also counted in `rejected`. */
+  /** Connections rejected for lack of file descriptors. Also counted in `rejected`. */
   rejectedForDescriptors: number = 0
   /** The number of client connections that the limit on open files allows. */
   descriptorsMax: number = Number.POSITIVE_INFINITY
@@ -90,7 +90,7 @@ export class RequestMetrics {
   readonly readWaitMs: Summary = new Summary()
   readonly updateLatencyMs: Summary = new Summary()
   readonly propagationLatencyMs: Summary = new Summary()
-  /** Without the length prefix. */
+  /** Reply sizes, excluding the length prefix. */
   readonly responseSizes: SizeRange = new SizeRange()
   responseBytes: number = 0
   readonly writeFinalStageMs: Summary = new Summary()

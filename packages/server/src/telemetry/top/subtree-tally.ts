@@ -4,8 +4,8 @@
 import { parentPath } from '@tskeeper/protocol/server'
 
 /**
- * Two figures of a subtree, without the subtrees below it that are in the same list: reads and writes, or nodes and bytes of
- * data. The path is null for the sum of the subtrees that the caller may not see.
+ * A subtree's path and two totals: reads and writes, or node count and data bytes. The totals exclude nested subtrees that are listed
+ * separately. The path is null for the sum of the subtrees that the caller may not see.
  */
 export type SubtreeFigures<Key = string | null> = readonly [path: Key, first: number, second: number]
 
@@ -97,7 +97,8 @@ const LISTED_SHARE = 0.005
 /** A child is listed separately if it has this share of its parent's weight, not counting its heavier siblings. */
 const OUTSTANDING_SHARE = 0.25
 /**
- * The heaviest few children are also listed separately, if they have `share` of their parent's weight and `lead` times the next child's.
+ * Up to `countMax` of the heaviest children are also listed separately, if they have at least `share` of their parent's weight and weigh at
+ * least `lead` times as much as the next child.
  */
 const LEADERS = { countMax: 5, share: 0.05, lead: 3 }
 /** The ancestor of a listed subtree is listed, too, if this share of its weight is outside its listed subtrees. */
@@ -109,7 +110,7 @@ const REST_SHARE = 0.1
  */
 export function heaviestSubtrees(figures: readonly SubtreeFigures[], weigh: SubtreeWeightFunction): SubtreeFigures[] {
   type Entries = readonly SubtreeFigures<string>[]
-  // Only gains guide the search, so that a shrinking subtree does not hide its growing sibling.
+  // Count only positive weights, so that a shrinking subtree does not cancel out its growing sibling.
   const gainOf = (entries: readonly SubtreeFigures[]): number =>
     entries.reduce((sum, [, first, second]) => sum + Math.max(weigh(first, second), 0), 0)
   const weightMin = LISTED_SHARE * gainOf(figures)

@@ -28,7 +28,7 @@ export interface PastChange extends ChangePlace {
   readonly path: string
   readonly timeMs: number
   readonly deed: PastDeed
-  /** `unknown` for a change that is older than the logs. */
+  /** The originator of the change; `unknown` if the change is older than the transaction logs. */
   readonly author: (ClientView & { readonly ending: SessionEndReason | null }) | 'servers' | 'unknown'
 }
 
@@ -60,7 +60,7 @@ export interface StoryReply {
 }
 
 export interface VersionReply {
-  /** Base64, not truncated. */
+  /** The complete node data, in base64. */
   readonly data: string | null
 }
 
@@ -70,9 +70,9 @@ export interface RestorationReply extends VersionReply {
   readonly present: { readonly data: string | null; readonly mzxid: number } | null
   /** The kind of the deleted node, and its last ACL; null if the node exists. */
   readonly shape: { readonly kind: NodeKind; readonly acl: readonly AclEntryView[] } | null
-  /** The restore needs `acceptsNewReaders`. */
+  /** Set if the node's current ACL would expose the old data to more users. The restore request must then set `acceptsNewReaders`. */
   readonly hasNewReaders?: true
-  /** Explains `hasNewReaders`, or that a deleted node will not get its last ACL. The reply to the restore repeats the latter. */
+  /** Explains `hasNewReaders`, or warns that a deleted node will not get its last ACL back. The restore reply repeats that ACL warning. */
   readonly warning?: string
 }
 

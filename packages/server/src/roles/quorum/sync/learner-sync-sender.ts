@@ -78,7 +78,7 @@ export function beginLearnerSync(
       `Server ${leader.sidOf(link)} has the closed root of "tskeeper init", but gets this server's. ${OPEN_ROOT_ACL_WARNING}`,
     )
   const isOtherTree = learner.relation === 'other' || mayDifferInRootAcl(learner, localRoot, replica.lastTransactionZxid)
-  // A snapshot would leave a gap in an archive, so it is avoided as for a learner with clients, and the log has no limit.
+  // A SNAP would leave a gap in an archive member's log. Avoid it as for a learner with clients, and send any amount of log instead.
   const isForArchive = isArchive(membership.committed.member(leader.sidOf(link) ?? -1))
   const deps: LearnerSyncSenderDeps = {
     leader,
@@ -118,9 +118,9 @@ export class LearnerSyncSender implements LearnerSyncSink {
   /** The longest planned transaction, in bytes. */
   private longestBytes = 0
   private plannedBytes = 0
-  /** The last entry in this log before the learner's last zxid. A TRUNC may name it. */
+  /** The last entry of this server's log at or before the learner's last zxid: a possible TRUNC target. */
   private readonly shared = { zxid: -1, fingerprint: 0 }
-  /** The most bytes of transactions that the log may supply. With clients, those of the window count too. */
+  /** The most transaction bytes to send from the log. If the learner has clients, bytes from the in-memory window count too. */
   private bytesMax = Number.POSITIVE_INFINITY
   /** The monotonic time at which the current measurement of the link ends. */
   private periodEndMs = Number.NEGATIVE_INFINITY
@@ -139,7 +139,7 @@ export class LearnerSyncSender implements LearnerSyncSink {
     const { replica, snapshotSizeFactor, learnerLimit, isSnapshotForced } = this.deps
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
-    // The window must not evict transactions while the log is read.
+    // Keep the in-memory window of committed transactions from evicting entries while the log is read from disk.
     if (hasClients) replica.extendWindow()
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }
     if (this.sync.start(options) === 'planned') {
@@ -207,7 +207,7 @@ export class LearnerSyncSender implements LearnerSyncSink {
       const { zxid } = entry
       const length = entry.end - entry.start
       if (learnerLimit.hasClients && zxid <= this.learnerZxid) {
-        // A learner with clients may be told to truncate to the last entry before its own. So no gap may follow that entry.
+        // A learner with clients may get a TRUNC to the last entry at or before its last zxid, so the log must have no gap after it.
         lastZxid = zxid
         this.shared.zxid = zxid
         this.shared.fingerprint = transactionFingerprint(entry.buffer.bytes, entry.start)
@@ -228,11 +228,13 @@ export class LearnerSyncSender implements LearnerSyncSink {
     const { disk, snapshotSizeFactor, learnerLimit } = this.deps
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
     const shareBytes = newest === undefined ? 0 : Math.floor((yield* io(disk, 'size', newest.path)) * snapshotSizeFactor)
-    // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
+    // SNAP would disconnect the learner's clients. So allow as much log as the in-memory window holds, even if a snapshot is smaller.
     return Math.max(shareBytes, learnerLimit.hasClients ? this.window.limitBytes : 0)
   }
 
-  /** Whether nothing is missing before an epoch's first entry. The zxids alone would not show that an earlier file has lost its end. */
+  /**
+   * Whether no transaction is missing before an epoch's first entry. Zxids alone would not reveal that an earlier log file was truncated.
+   */
   private isVouchedFor(lastZxid: number, { zxid, offset }: LogCursor, snapshots: readonly StoredFile[]): DiskJob<boolean> {
     const { directories, disk: keeper } = this.deps.replica
     const logEnds = keeper.record.current?.logEnds
