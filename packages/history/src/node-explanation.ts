@@ -49,7 +49,7 @@ export interface NodeStory {
   readonly gaps?: readonly Gap[]
   /** True if a later snapshot disagrees with the logs. `origin` then has the node's state in that snapshot. */
   readonly isContradicted?: boolean
-  /** Replaces `last` in a contradicted explanation, because commands of earlier releases would present `last` as a fact. */
+  /** Set instead of `last` if `isContradicted`, because the CLI of earlier releases would present `last` as a fact. */
   readonly lastLogged?: HistoryPoint
   /**
    * True if a later gap makes the ACLs unknown. A restricted reader then gets an empty explanation, whether or not the node existed.
@@ -86,8 +86,8 @@ export async function explainNode(
   reader: Reader | null = null,
 ): Promise<NodeStory> {
   const untilZxid = until === null ? Number.POSITIVE_INFINITY : 'zxid' in until ? until.zxid : resolveMoment(source, until).zxid
-  // Choose the snapshot before reading the logs, so that it is not newer than they are. The config node changes without
-  // transactions.
+  // Choose the snapshot before reading the logs, so that it is not newer than the logs. Use no snapshot for the config node, which can
+  // change without a transaction.
   const snapshot = path === CONFIG_PATH ? undefined : snapshotsWithEndZxid(source).findLast(({ endZxid }) => endZxid <= untilZxid)
   const history = new NodeHistory({ source, path, isRecursive: false, until })
   const changes = await lastChanges(source, history, path, reader)
@@ -96,11 +96,11 @@ export async function explainNode(
   const logsBegin = reach?.zxid ?? Number.POSITIVE_INFINITY
   const [laterGap] = logGapsInRange(history.gaps, untilZxid, Number.POSITIVE_INFINITY)
   if (reader !== null && last === null && laterGap !== undefined) {
-    // The gap does not matter if the node has existed since then and still has its original ACL.
+    // The later log gap does not matter if the node has existed since `untilZxid` and still has its original ACL.
     const { firstList } = await reader.present(path, path)
     if (firstList === null || firstList.zxid > untilZxid) {
       const gaps = [{ afterZxid: 0, beforeZxid: laterGap.beforeZxid }]
-      // Omit `reach`: how far the search went would reveal a hidden change.
+      // Omit `reach`, because the zxid at which the search stopped would reveal a change that the reader may not see.
       const unknown = { origin: null, session: null, replaced: null, reach: null, areAclsUnknown: true }
       return { ...changes, ...NOTHING_RECORDED, ...unknown, path, gaps }
     }
@@ -109,7 +109,7 @@ export async function explainNode(
     afterZxid,
     beforeZxid,
   }))
-  // Blur the gaps, so that they do not reveal whether `lastChanges` hid a change.
+  // Report at most one gap, starting at zxid 0. The exact gaps would reveal whether `lastChanges` hid a change from the reader.
   if (last === null && reader !== null) gaps = gaps.slice(0, 1).map((gap) => ({ ...gap, afterZxid: 0 }))
   let origin: NodeOrigin | null = null
   let isContradicted = false
@@ -127,7 +127,7 @@ export async function explainNode(
   } else if (last === null && reach !== null && untilZxid < logsBegin) gaps.push({ afterZxid: 0, beforeZxid: logsBegin })
   else if (last === null) {
     origin = await findOrigin(source, path, logsBegin)
-    // Report a gap: only snapshots after the moment remain, and they would also lack a node that was deleted since.
+    // Report a gap, because the node may have existed: all snapshots are newer than `until`, and would lack a node deleted since.
     if (origin === null && reach !== null && !FIRST_ZXIDS.includes(logsBegin)) gaps.push({ afterZxid: 0, beforeZxid: logsBegin })
   }
   if (last !== null && !isContradicted && changes.created === null && last.deed.type !== 'created' && !changes.hasEarlierGap)
@@ -163,7 +163,7 @@ async function lastChanges(
     if (last === null) last = change
     else if (isBehindGap) continue
     else if (type === 'created') created = change
-    // Ignore data set in the deleting transaction, as `revert` does to identify the node. No client saw that data.
+    // Ignore a setData in the transaction that deletes the node, since no client saw that data. `revert` sends one to identify the node.
     else if (type === 'set' && (last.deed.type !== 'deleted' || change.zxid !== last.zxid)) set ??= change
   }
   if (last === null) return { last, set, created }

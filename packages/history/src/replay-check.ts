@@ -51,12 +51,12 @@ export class ReplayReport {
   mismatches: Mismatch[] = []
   corrupt: string[] = []
   skipped: string[] = []
-  /** The periods in which the tree of every moment can be built. */
+  /** The periods within which the tree can be restored to any point in time. */
   restorable: Period[] = []
-  /** The largest request, as far as its transaction shows it. */
+  /** The size of the largest write request, estimated from its logged transaction. */
   longestWriteBytes = 0
   hasTtlWrites = false
-  /** The logs end within the fuzzy range of the last snapshot, or before an unusable one. */
+  /** True if the logs end before the last transaction that the last fuzzy snapshot may contain, or before an unusable snapshot. */
   lacksLogs = false
   /** The logs that `findTruncatedLogs` has reported. */
   truncatedLogs: string[] = []
@@ -110,7 +110,7 @@ class SegmentCheck {
     this.hooks = hooks
   }
 
-  /** Checks the segment. `period` and the result are the restorable periods that are open at its start and at its end. */
+  /** Checks the segment. Takes the restorable period that is still open at the segment's start, and returns the one open at its end. */
   async run(period: Period | null): Promise<Period | null> {
     this.period = period
     const { disk, snapshots, logs } = this.segment
@@ -125,7 +125,7 @@ class SegmentCheck {
     return this.period
   }
 
-  /** Replays as far as the digests agree. Returns the tree with which to go on. */
+  /** Replays the logs until a digest differs. Returns the tree from which the check continues, or null if it is finished. */
   private async follow(tree: Tree): Promise<Tree | null> {
     const { database } = tree
     let cause = 'the logs lack them'
@@ -155,7 +155,7 @@ class SegmentCheck {
     return null
   }
 
-  /** Loads the snapshot just before the mismatch, if any. Its tree may have come from a leader, or have been changed at a start. */
+  /** Loads the snapshot just before the mismatch, if any. The server may have got that tree from a leader, or changed it at startup. */
   private async restartBefore({ database, agreedZxid }: Tree): Promise<Tree | null> {
     const next = await this.load(
       this.snapshotsFrom(agreedZxid)
@@ -166,7 +166,7 @@ class SegmentCheck {
     return next
   }
 
-  /** Compares the nodes with those of the next snapshot, and returns its tree. */
+  /** Investigates a digest mismatch by comparing the replayed nodes with the next snapshot. Returns that snapshot's tree. */
   private async judge(tree: Tree, mismatch: Mismatch): Promise<Tree | null> {
     const { database, agreedZxid } = tree
     const firstZxid = database.lastZxid
@@ -178,7 +178,8 @@ class SegmentCheck {
     const { name, path: snapshotPath } = next.file
     // If the replay cannot reach this snapshot, it must load the snapshot again.
     this.readPaths.delete(snapshotPath)
-    // The fuzzy range is replayed onto both trees, which would hide a bug. So its nodes are first compared with the snapshot's.
+    // Transactions that overlap the fuzzy snapshot are replayed onto both trees, which would hide a replay bug. So first compare the nodes
+    // that they touch with the snapshot's.
     const shown = new Set<string>()
     const inspect: OnLogEntry = (bytes, start, end, zxid) => {
       if (zxid <= next.database.lastZxid || shown.size >= DISPLAYED_PATHS_MAX) return
@@ -194,11 +195,11 @@ class SegmentCheck {
     const unexplained = new Set<string>()
     compareTrees(database, next.database, (path, changedZxid) => {
       if (shown.size < DISPLAYED_PATHS_MAX) shown.add(path)
-      // If no digest has matched yet, trace only changes that the logs lack. Zxids do not reveal a lost end of an epoch.
+      // If no digest has matched yet, trace only changes that the logs lack. An epoch's last transactions can be lost without a zxid gap.
       const isTraced = changedZxid < firstZxid && (agreedZxid > 0 || changedZxid > soundZxid)
       if (isTraced && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
     })
-    // The trees were equal before. So if no transaction has touched a differing node since, none was applied wrongly to it.
+    // The trees were equal at `soundZxid`. So a replay bug cannot explain a differing node that no later transaction touched.
     if (unexplained.size > 0)
       readLogRange(this.rangeOf(soundZxid, database.lastZxid), (bytes, start, end) => {
         for (const path of pathsIn(bytes, start, end))
@@ -218,7 +219,10 @@ class SegmentCheck {
 
   // --- logs ------------------------------------------------------------------------------------
 
-  /** Replays up to `untilZxid`. With `stops`, returns the first mismatch uncounted. `inspect` runs before and after each entry. */
+  /**
+   * Replays up to `untilZxid`. If `stops`, returns at the first digest mismatch without counting it in the report. `inspect` runs before
+   * and after each entry.
+   */
   private replay(tree: Tree, untilZxid: number, stops = false, inspect?: OnLogEntry): Mismatch | null {
     const { database } = tree
     let mismatch: Mismatch | null = null

@@ -24,11 +24,12 @@ export function callerEnvVariables(variables: Environment['variables']): Environ
 }
 
 /**
- * The caller's descriptors above stderr; none without Linux's /proc. Call this before opening anything.
+ * The file descriptors above stderr that this process inherited; none without Linux's /proc. Call this before opening anything.
  *
- * Node marks inherited descriptors as close-on-exec, so that flag does not tell them from its own. Its own are anonymous inodes,
- * and pipes of which it has both ends. A caller may pass both ends, too, as make does, but then it has the pipe itself. Node
- * may also have opened the terminal and /dev/null, after the rest. A caller's descriptor that high is not marked, and passes anyway.
+ * Node marks inherited descriptors as close-on-exec, so that flag does not distinguish them from Node's own. Node's own are anonymous
+ * inodes, and pipes with both ends open here. A parent such as make may pass both ends, too, but then also has the pipe open itself. Node
+ * may also have opened the terminal and /dev/null, at higher numbers. An inherited descriptor that high is not marked close-on-exec, so a
+ * child process gets it anyway.
  */
 export function inheritedFileDescriptors(): number[] {
   const open = descriptorsOf('self')

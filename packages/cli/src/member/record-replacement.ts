@@ -1,4 +1,4 @@
-// Writes the node by which the members recognise a replaced machine. `member-replacements.ts` in core has the rule.
+// Writes the znode that lets the members recognise a replaced machine. See `member-replacements.ts` in core for how they use it.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { Perm } from '@tskeeper/protocol'

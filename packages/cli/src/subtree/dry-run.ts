@@ -25,8 +25,8 @@ export async function dryRun(client: ZooKeeper, operations: readonly Transaction
 }
 
 /**
- * False if a quota would still refuse the `refused` items after the `freeing` ones. It dry-runs them with data that is shorter by
- * the freed bytes, because a session may be unable to read the quota.
+ * Whether the `refused` items may fit the quota once the `freeing` items are applied. The session may be unable to read the quota, so this
+ * dry-runs the refused items with their data shortened by the freed bytes.
  */
 export async function mayFitQuotaAfterFreeing(
   client: ZooKeeper,
@@ -46,7 +46,7 @@ export async function mayFitQuotaAfterFreeing(
     return (await dryRun(client, trials))?.code === 'QUOTA_EXCEEDED'
   }
   if (!(await isRefusedWithout(freedBytes))) return true
-  // If even empty nodes are refused, the limit is on their number, which deletions lower.
+  // If even empty nodes are refused, the quota limits the node count, so deleting nodes may help.
   return freeing.some(({ type }) => type === 'delete') && isRefusedWithout(Number.POSITIVE_INFINITY)
 }
 

@@ -24,13 +24,13 @@ export interface DiscoverySeeds {
   readonly membership: Membership | null
   /** Addresses known from the local configuration file. */
   readonly known: readonly KnownEndpoint[]
-  /** The user named the admin ports, so only those of members without a plain port are guessed. */
+  /** True if the user listed the admin ports. An admin port is then guessed only for members without a plaintext client port. */
   readonly areAdminsNamed: boolean
   /** Accepts a server with a member's id even if it reports a different member list. No credentials are sent to such a server. */
   readonly acceptsAnyList?: true
   /** Also queries archives that the user did not name. Off by default, because an unreachable one would delay every command. */
   readonly includesArchives?: true
-  /** Asks a member that has no diagnosis, such as Apache's, for its id and the membership. */
+  /** Reads the server id and the membership from a member that returns no diagnosis report, such as an Apache server. */
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
 }
 
@@ -39,7 +39,7 @@ export type DiscoveredEnsemble = Omit<EnsembleInfo, 'file'>
 /** Discovers and queries all members, and tells the connector which admin ports may receive credentials. */
 export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<DiscoveredEnsemble> {
   const ensemble = await search(start, connector)
-  // Two members can resolve to the same admin port, so the verified ports are marked as trusted last.
+  // Two members can resolve to the same admin port. Trust verified ports last, so that an unverified member cannot undo that.
   for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
   for (const { endpoint, isAdminVerified } of ensemble.members)
     if (endpoint.admin !== null && isAdminVerified) connector.trust(endpoint.admin, true)
@@ -61,7 +61,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
     if (reason === null) return reply
     if (start.acceptsAnyList && own !== null) return { ...reply, isAdminVerified: false }
     const { diagnosis, isAdminVerified } = reply
-    // A wrong guess of the admin port says nothing about the server at the client port.
+    // A guessed admin port may belong to a different server than the client port, so the error then names the admin address.
     const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== reply.endpoint.client?.port
     const address = isGuess ? reply.endpoint.admin?.host : addressOf(reply.endpoint)
     const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
@@ -71,8 +71,8 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
   const first = await Promise.all(
     identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.endpoints[index] ?? reply.endpoint, own)),
   )
-  // A named address may be another name of a member, a tunnel, or a balancer that leads to another member each time. So the members
-  // are also asked at their own addresses, unless they were named by those or by their admin ports.
+  // A user-supplied address may be an alias, a tunnel, or a load balancer that picks a different member each time. So also query the
+  // members at their configured addresses, unless the user supplied those addresses or the admin ports.
   const isDirect = ({ endpoint }: MemberProbeResult, index: number): boolean => {
     const { id, client } = start.endpoints[index] ?? endpoint
     return id !== null || client === null || [...membership.members.values()].some((member) => hasClientAddress(member, client))
@@ -172,7 +172,7 @@ async function majorityMembership(lists: readonly Membership[]): Promise<Members
   return best?.list ?? null
 }
 
-/** Why the server that has answered is not the member that its id or address suggests. `own` is its list of members. */
+/** Why the responding server is not the member that its id or address suggests, or null. `own` is the membership that it reported. */
 async function whyForeign(reply: MemberProbeResult, own: Membership | null, membership: Membership): Promise<string | null> {
   const { client, hasOtherId } = reply
   const member = memberAt(reply, membership)
@@ -207,8 +207,8 @@ async function isSameEnsemble(one: Membership, other: Membership, id: number | n
 }
 
 /**
- * Whether the addresses in the membership lead to this ensemble from this machine. Behind a tunnel or in containers, a name such
- * as localhost may lead to another one. The test: a named member is also found at its address in the membership.
+ * Whether the membership's addresses reach this ensemble from this machine. Behind a tunnel or in containers, localhost may reach a
+ * different ensemble. They are valid if a server that the user specified also answers at its address in the membership.
  */
 async function areAddressesValid(
   named: readonly MemberProbeResult[],

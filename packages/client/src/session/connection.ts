@@ -41,7 +41,7 @@ export interface ConnectionOwner {
   onWatchSet(request: AnyRequest, isMissing: boolean): void
   /** The server is known to have received a message from the client at `monotonicMs` or later. */
   onConfirmed(monotonicMs: number): void
-  /** The server does not support the operation. The owner sends its substitute on the next connection. */
+  /** The server does not support the operation. The session sends an older fallback operation on the next connection. */
   onUnknownOperation(request: AnyRequest): void
   /** The connection has closed. Called once. */
   onClosed(connection: Connection, error: Error): void
@@ -68,8 +68,8 @@ export function defaultXidRange(): Xids {
 }
 
 /**
- * Xids for which servers keep the outcomes of writes. The first is random, so that two programs that share a session by mistake
- * are unlikely to get each other's outcomes.
+ * The xid range for which servers record write outcomes, for retries. Numbering starts at a random xid, so that two programs that share a
+ * session by mistake are unlikely to get each other's outcomes.
  */
 export function retryWritesXidRange({ random }: ClientRuntime): Xids {
   return { last: KEPT_XID_MIN + Math.floor(random.next() * (KEPT_XID_MAX - KEPT_XID_MIN)), min: KEPT_XID_MIN, max: KEPT_XID_MAX }
@@ -108,7 +108,7 @@ export class Connection implements TransportHandler {
   /** Whether the server accepted the connection but closed it without answering the handshake. */
   wasTurnedAway = false
   #hasNoReply = true
-  /** False if a read-only server has resumed the session: the quorum hears nothing of it, and lets it expire. */
+  /** Whether traffic keeps the session alive. False if a read-only server resumed it, because the quorum never sees that traffic. */
   #extendsSession = true
   /**
    * The request that the server rejected as unsupported, if its operation has a substitute. When this is set, the connection was
@@ -131,7 +131,7 @@ export class Connection implements TransportHandler {
   #pingZxid = 0
   /** The zxid of the last successful repeatable write. Unanswered writes can only have higher ones. */
   lastWriteZxid = 0
-  /** The node that the newest request has read. A guarded write that follows it needs no read of its own. */
+  /** The node read by the latest request. A guarded write directly after it reuses this Stat instead of reading the node again. */
   lastRead: { readonly serverPath: string; readonly stat: Stat | null } | null = null
 
   constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: HandshakeRequest) {
@@ -170,7 +170,7 @@ export class Connection implements TransportHandler {
     })
   }
 
-  /** Connects to `target`, unless the caller has a socket that reports to this connection. */
+  /** Connects to `target`, or uses `socket` if given. That socket must deliver its events to this connection. */
   open(target: TransportTarget, socket?: TransportConnection): void {
     this.target = target
     this.#transport = socket ?? this.#context.runtime.transport.connect(target, this)
@@ -444,8 +444,8 @@ export class Connection implements TransportHandler {
       return request.succeed(resultIfMissing)
     }
     if (wireCode === ErrorCode.UNIMPLEMENTED && request.operation.substitute !== undefined) {
-      // An old server closes the connection after an unsupported operation. Close it first, so that the other pending requests
-      // can use their substitutes, too.
+      // An old server closes the connection after an unsupported operation. Close it from this side first, so that the other pending
+      // requests can fall back to older operations, too.
       this.unknown = request
       return this.fail('the server is older than release 3.5: the client falls back to older operations', null)
     }

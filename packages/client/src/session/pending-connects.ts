@@ -1,5 +1,5 @@
-// The lookups and TCP/TLS handshakes that are in progress. They outlive the connection attempt that began them, because a slow
-// server cannot be told from a dead one: the search moves on quickly, and still uses a late result.
+// DNS lookups and TCP/TLS handshakes in progress. They outlive the connection attempt that began them, because a slow server looks like a
+// dead one: the client quickly tries the next server, but can still use a late result.
 
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
@@ -7,7 +7,7 @@ import type { TransportConnection, TransportHandler, TransportTarget } from '../
 
 export type LookupCallback<Item> = (error: Error | null, found: readonly Item[]) => void
 
-/** The lookups of one name by successive attempts. The first that succeeds answers the newest attempt. */
+/** Concurrent DNS lookups of one name by successive connection attempts. The first successful result goes to the newest attempt. */
 export class DnsLookupRace<Item> {
   readonly #query: (done: LookupCallback<Item>) => void
   #pending: { done: LookupCallback<Item> } | null = null
@@ -20,7 +20,7 @@ export class DnsLookupRace<Item> {
     return this.#pending !== null
   }
 
-  /** Starts another lookup. An error concerns only the attempt that asked. */
+  /** Starts another lookup. If it fails, only this call's `done` gets the error. */
   query(done: LookupCallback<Item>): void {
     const pending = this.#pending ?? { done }
     this.#pending = pending
@@ -45,7 +45,7 @@ interface SocketUser {
   onHandshake(durationMs: number): void
 }
 
-/** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. It can be attached again. */
+/** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old, so that a later connection attempt can reuse it. */
 export class ReattachableSocket implements TransportConnection, TransportHandler {
   readonly target: TransportTarget
   /** Whether the socket has carried a connect request. */
@@ -75,7 +75,7 @@ export class ReattachableSocket implements TransportConnection, TransportHandler
     return this.#state === 'opening' || this.isReady
   }
 
-  /** Whether the socket is open, and waits for an attempt. */
+  /** Whether the socket is open and available to a connection attempt. */
   get isReady(): boolean {
     return this.#state === 'open'
   }

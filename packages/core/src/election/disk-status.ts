@@ -20,7 +20,7 @@ export const INTACT_DISK: DiskStatus = { kind: 'whole', trust: 'trusted' }
 
 /** Sentinel values for the last zxid in a vote. */
 export const VoteZxidSentinel = {
-  /** The server is no candidate, and does not reveal its disk. */
+  /** The server is not a candidate, and does not report its last zxid. */
   abstains: -1,
   /**
    * The disk has lost transactions. All releases rank this vote below a new disk's; this release also infers that the ensemble has data.
@@ -32,7 +32,7 @@ export const VoteZxidSentinel = {
 export const AckEpochZxidSentinel = {
   /** The leader must not count this ACKEPOCH towards its quorum. */
   uncounted: -1,
-  /** Requests a snapshot for its root ACL: the learner has no transactions, and the leader might not compare root ACLs. */
+  /** Requests a snapshot to get the leader's root ACL: the learner has no transactions, and the leader might not compare root ACLs. */
   wantsRoot: -2,
   /** Requests a snapshot to replace the transactions that the learner has. */
   wantsReplacement: -3,
@@ -43,7 +43,7 @@ export function diskTrustOf(isCounted: boolean, hasLostData: boolean): DiskTrust
   return hasLostData ? 'awaiting' : 'untrusted'
 }
 
-/** The trust level after an operator's approval, or after being outvoted. */
+/** The new trust level. `isCounted` is true after an operator approves the disk, and false after the member is outvoted. */
 export function updatedDiskTrust(trust: DiskTrust, isCounted: boolean): DiskTrust {
   return diskTrustOf(isCounted, trust === 'emptied' || trust === 'awaiting')
 }
@@ -87,8 +87,9 @@ export function votedZxidAndEpoch(disk: DiskStatus, held: ZxidAndEpoch): ZxidAnd
 }
 
 /**
- * The current epoch for a disk that has lost logs (rule lost-logs-forget-epoch). Keeping the old epoch would claim that leader's whole
- * history, and could beat disks that have more. It is at least 1, or such disks could start a new ensemble.
+ * The current epoch for a disk that has lost logs (rule lost-logs-forget-epoch). The old epoch would imply that the disk has the full
+ * history of that epoch's leader, so it could win an election over disks with more data. The result is at least 1, because disks with epoch
+ * 0 could start a new ensemble.
  */
 export function epochAfterLogLoss(lastZxid: number): number {
   return Math.max(epochOf(lastZxid), 1)
@@ -128,7 +129,7 @@ export function ackEpochFieldsOf(disk: DiskStatus, greeting: LeaderInfoContext):
     lastZxid: !isCounted ? AckEpochZxidSentinel.uncounted : wantsRoot ? AckEpochZxidSentinel.wantsRoot : heldZxid,
     // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
     currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : votedZxidAndEpoch(disk, greeting).currentEpoch,
-    // Earlier releases recognise a new disk only by the zxid 0, and treat a disk with this flag in the same way.
+    // Earlier releases recognise a new disk only by zxid 0. This flag makes them treat this disk as new, too.
     isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
     claim: positionBeforeDataLoss(disk) ?? undefined,
   }

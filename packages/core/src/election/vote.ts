@@ -15,14 +15,14 @@ export interface Vote {
 
 /** The vote of a server after its last election. */
 export interface CurrentVote extends Vote {
-  /** The round that decided it; -1 before the first. */
+  /** The election round that decided this vote; -1 before the first election. */
   readonly round: number
 }
 
 /** A vote as servers count it: with the round and the state of its sender. */
 export interface CastVote extends CurrentVote {
   readonly state: PeerState
-  /** The version of the notification that contained it, if it matters; else 0. */
+  /** The format version of the notification that carried this vote, for `votesAgree`; 0 where it is irrelevant. */
   readonly version: number
 }
 
@@ -38,9 +38,9 @@ export function isBetterVote(challenger: Vote, vote: Vote, weightOf: (id: number
 }
 
 /**
- * Whether two votes count as one. If one of the two voters looks for a leader, the votes must agree in everything. If both have a leader,
- * only the leader and its epoch must be the same, because their zxids and rounds may come from different elections. Old servers send no
- * epoch, so the epoch does not count if exactly one of the notifications has version 0.
+ * Whether two votes count towards the same result. If either voter is LOOKING, leader, zxid, round and epoch must match. Otherwise only the
+ * leader and its epoch must match, because zxids and rounds may come from different elections. Old servers send no epoch, so the epoch is
+ * ignored if exactly one of the notifications has version 0.
  */
 export function votesAgree(a: CastVote, b: CastVote): boolean {
   if (a.leader !== b.leader) return false

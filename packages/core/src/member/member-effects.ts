@@ -59,8 +59,9 @@ export interface RunningElection {
 export type ServingStartTask = 'snapshot' | 'end sessions' | null
 
 /**
- * What a member asks of its shell, in the order of the calls. An effect that WAITS is the last of its input, so the shell may answer
- * it at once or in a later turn. If an effect fails, the shell calls `stop`.
+ * The I/O that the member state machine asks its shell to perform, in call order. "WAITS for `x`" means that the shell must respond by
+ * calling `x`. Such an effect is the last one for the current input, so the shell may respond synchronously or later. If an effect fails,
+ * the shell calls `stop`.
  */
 export interface MemberEffects {
   /** Opens the ports. WAITS for `startElection`. */
@@ -69,9 +70,9 @@ export interface MemberEffects {
   scheduleElection(delayMs: number): void
   /** Durably lowers the current epoch. WAITS for `epochStored`. */
   storeCurrentEpoch(epoch: number): void
-  /** WAITS for `reloaded`: load the tree from the disk. */
+  /** Reloads the tree from disk. WAITS for `reloaded`. */
   reload(): void
-  /** WAITS for `reloaded`: quarantine all data, with the current epoch and the cluster ID. */
+  /** Quarantines all data, including the current epoch and the cluster ID. WAITS for `reloaded`. */
   quarantine(reason: string): void
   /** Schedules a role for a later turn of the event loop. WAITS for `beginRole`. */
   beginRoleSoon(state: PeerState, leaderId: number): void

@@ -28,6 +28,6 @@ export interface TreeChangeListener {
   nodeRenumbered?(node: number, successor: number): void
   /** Called before a node's data, ACL or Stat changes, and before a delete transaction removes it. */
   nodeChanging?(node: number): void
-  /** Called before the end of a session removes the node, for at least one child of each parent. */
+  /** Called before an ending session's ephemeral node is removed. Only guaranteed for one such node per parent. */
   ownerEnding?(node: number, zxid: number): void
 }

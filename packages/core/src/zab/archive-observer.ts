@@ -1,7 +1,7 @@
-// The decisions about an archive: an observer that serves no clients, and keeps the history for a restore.
+// Decides which leaders an archive may follow. An archive is an observer that serves no clients, and keeps the history for a restore.
 //
-// An archive may have the last copy of the data, so unlike other learners it does not take a leader's history on trust. It joins only
-// a leader that already serves, and therefore holds only committed transactions. No leader of its own history can lack one of them.
+// An archive may have the last copy of the data, so unlike other learners it verifies a leader's history. It joins only a leader that
+// already serves, so the archive holds only committed transactions. Every leader of the same cluster must have all of them.
 
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import type { Database } from '../database/database.ts'
@@ -9,9 +9,9 @@ import { CTIME, CZXID, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts
 
 /**
  * - `follow`: the leader has the archive's history, or the archive has none yet;
- * - `compare`: there are no ids to compare, so the archive asks for a snapshot and judges that;
+ * - `compare`: there are no cluster IDs to compare, so the archive requests a snapshot and compares that with its own tree;
  * - `wait`: the leader does not serve yet;
- * - `refuse`: the leader has another history.
+ * - `refuse`: the leader's log has diverged, or belongs to another cluster.
  */
 export type ArchiveLeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
 
@@ -26,7 +26,7 @@ export function judgeLeaderForArchive(
   return leadersId === local.id ? 'follow' : 'refuse'
 }
 
-/** The facts about a tree that show whether a later tree continues it. */
+/** The properties of a tree that are compared to decide whether a later tree descends from it. */
 export interface TreeHistoryMarkers {
   readonly lastZxid: number
   readonly restoredAt: number
@@ -42,7 +42,7 @@ export function treeHistoryMarkersOf({ tree, lastZxid, restoredAt }: Database): 
   return { lastZxid, restoredAt, rootChildren }
 }
 
-/** Judges a leader's snapshot. A restore counts only with equal cluster IDs, because a new ensemble may have got the same backup. */
+/** Classifies a leader's snapshot. `restored` requires equal cluster IDs, because a new ensemble may have loaded the same backup. */
 export function judgeSnapshotForArchive(
   local: TreeHistoryMarkers,
   next: TreeHistoryMarkers,
@@ -59,9 +59,9 @@ export function judgeSnapshotForArchive(
 export class ArchiveLag {
   /** The last transaction that the archive has synced; null until it has reported to this leader. */
   private zxid: number | null = null
-  /** The archive has all that was committed by this time, unless it has not reported yet. */
+  /** The archive has every transaction committed up to this time. Not guaranteed before its first progress report. */
   private completeAtMs: number
-  /** The leader's last zxid at an earlier report. Reports are compared with it, because under load each lags the current zxid. */
+  /** The leader's last zxid at an earlier progress report. Lag is measured against it, as under load the archive always trails. */
   private goal: { readonly zxid: number; readonly atMs: number } | null = null
 
   constructor(nowMs: number) {

@@ -27,8 +27,8 @@ export type HistoryRelation = 'same' | 'other' | 'unknown'
 export type FingerprintLookupResult = number | 'absent' | 'unknown'
 
 /**
- * The last transaction up to `zxid` that a server must have had, given some that it has held; 0 if none is known. An epoch has no
- * gaps, so a later transaction of the same epoch proves `zxid` itself.
+ * The highest zxid up to `zxid` that a server must have had, given that it had `heldZxids`; 0 if none is known. Zxids within an epoch are
+ * consecutive, so having a later one of the same epoch implies having `zxid`.
  */
 export function lastHeldZxidUpTo(zxid: number, heldZxids: readonly number[]): number {
   if (!isEpochStart(zxid) && heldZxids.some((held) => held >= zxid && epochOf(held) === epochOf(zxid))) return zxid
@@ -45,7 +45,7 @@ export interface LocalHistoryView {
 
 /** What a leader or observer master must know about a learner's history in order to synchronise it. */
 export interface LearnerHistory {
-  /** The learner's last transaction; -1 if its data does not count. */
+  /** The learner's last zxid; -1 if its disk must not count towards the quorum. */
   readonly zxid: number
   readonly relation: HistoryRelation
   /** The learner understands the fingerprint in TRUNC, and checks its own transaction against it before truncating. */
@@ -63,18 +63,18 @@ export interface LeaderJoinAttempt {
 }
 
 /**
- * Whether the learner has already refused this leader's TRUNC. It then requests a snapshot, and keeps its files until that arrives. The
- * request hides whether the learner is ahead, so it is safe only with the leader that rejected the end of its history.
+ * Whether the learner has already refused this leader's TRUNC. If so, it requests a snapshot and keeps its files until the snapshot
+ * arrives. That request hides whether the learner is ahead, so it is safe only with the leader that sent the TRUNC.
  */
 export function hasRefusedTruncation(now: LeaderJoinAttempt, refused: LeaderJoinAttempt | null): boolean {
   return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
 }
 
-/** Whether transactions alone may leave a learner with another root ACL than that of this server, whose history ends at `lastZxid`. */
+/** Whether a sync without a snapshot could leave the learner's root ACL different from this server's. `lastZxid` is this server's. */
 export function mayDifferInRootAcl(learner: LearnerHistory, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
   if (localRoot === undefined) return false
   if (learner.firstRoot === undefined) return lastZxid === 0
-  // The tree of `tskeeper init` and one whose root ACL a leader has restricted differ in the Stat of `/zookeeper/config`.
+  // Even two restricted trees can differ in the Stat of `/zookeeper/config`, if `tskeeper init` made one and a leader the other.
   return learner.firstRoot !== localRoot || (localRoot === 'closed' && lastZxid === 0)
 }
 
@@ -137,7 +137,7 @@ export function readLearnerHistory(reportedZxid: number, data: ByteReader, local
     clusterId: info.historyId,
     firstRoot: info.firstRoot,
     claim: info.claim,
-    // With a request for a snapshot or a claim, this flag only tells earlier releases that the disk is new.
+    // Ignore the learner's flag if it requests a snapshot or sends a `claim`. It then only tells earlier releases that the disk is new.
     isFromElsewhere: (info.isFromElsewhere && zxid === reportedZxid && info.claim === undefined) || hasNothingInCommon,
     isNewDiskApproved: info.isNewDiskApproved,
   }

@@ -31,12 +31,12 @@ export class LearnerState {
   /** Null while `greeting`. Negative for observers without an id. */
   sid: number | null = null
   isObserver = false
-  /** When its FOLLOWERINFO arrived, and when its LEADERINFO was sent. The logical clock is the leader's count of greetings. */
+  /** Logical times at which FOLLOWERINFO arrived and LEADERINFO was sent. The clock is the leader's count of learner handshakes. */
   greetedAt = 0
   leaderInfoSentAt = 0
   /** Heartbeats since the last packet from the learner, or since the last progress of its synchronisation. */
   silentBeats = 0
-  /** The round of the last heartbeat. The learner's answer, which reports its active sessions, is due at the next one. */
+  /** The confirmation round of the last heartbeat. The learner's reply, listing its active sessions, is due by the next heartbeat. */
   private dueRound = 0
   /** Heartbeats since the learner's PING reply was last overdue. */
   beatsSinceGap: number = Number.POSITIVE_INFINITY
@@ -103,7 +103,7 @@ export class LearnerState {
     if (this.nextZxid > zxid) this.nextBeats = -graceBeats
   }
 
-  /** One heartbeat passes. It asks for an answer to `round`; an observer master has no rounds. */
+  /** Advances the counters by one heartbeat. `round` is the confirmation round that the learner must answer; 0 on an observer master. */
   beat(round = 0): void {
     this.silentBeats++
     this.beatsSinceGap = this.ackedRound >= this.dueRound ? this.beatsSinceGap + 1 : 0

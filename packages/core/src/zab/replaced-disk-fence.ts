@@ -1,16 +1,15 @@
-// Rule commit-before-sync: a leader synchronises a replaced disk only after it has committed, without that member, a transaction that it
-// proposed after the member connected.
+// Rule commit-before-sync: a leader synchronises a member whose disk was replaced only after committing, without that member, a transaction
+// proposed after the member connected. Until then the member is "fenced".
 //
-// The member's old disk may have accepted the epoch of another winner, which still counts that ACKEPOCH. With the new disk, this leader
-// could commit writes that the other winner later overwrites. But that winner lacks the new transaction, and each of its quorums has a
-// server that committed it. Such a server is ahead, and is refused. If it has already accepted that winner's epoch, the transaction
-// never commits.
+// The member's old disk may have accepted the epoch of a rival election winner, which still counts that ACKEPOCH. With the new disk, this
+// leader could commit writes that the rival later overwrites. The new transaction prevents that: the rival lacks it, and each of the
+// rival's quorums has a server that committed it. That server is ahead of the rival, which refuses it. If that server has already accepted
+// the rival's epoch, the transaction never commits.
 //
-// A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
+// A quorum of the committed configuration is enough. A pending reconfiguration neither waives the rule nor delays the new disk.
 //
-// If no commit comes, it is enough that every other voter answers a later heartbeat or LEADERINFO. The other winner has then given up, and
-// its epoch was no later than this leader's. `EpochAckDiskTracker.isCovered` has ruled out commits in an equal or earlier one that this
-// leader lacks.
+// If nothing commits, it is enough that every other voter answers a later heartbeat or LEADERINFO. The rival has then given up, and its
+// epoch was no later than this leader's. `EpochAckDiskTracker.isCovered` has ruled out that this leader lacks commits of such an epoch.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { AckEpochZxidSentinel } from '../election/disk-status.ts'
@@ -18,8 +17,8 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { AckEpochHistory } from './history-comparison.ts'
 
 /**
- * How long a winner delays its epoch for an empty disk that has voted, so that the first ACKEPOCHs of the others count as answers.
- * It covers the wait at the end of an election, and is well below the time after which followers abandon a silent winner.
+ * How long an elected leader delays its new epoch for a voter with an empty disk to connect, so that the others' first ACKEPOCHs count in
+ * `repliedSince`. It covers the wait at the end of an election, and is well below the followers' timeout for a silent new leader.
  */
 export const EMPTY_DISK_WAIT_MS = 300
 
@@ -32,11 +31,11 @@ export interface BroadcastCheckpoint {
 export class ReplacedDiskFence {
   /** For each follower that must wait, the checkpoint at which its ACKEPOCH arrived. */
   readonly waiting: Map<number, BroadcastCheckpoint> = new Map()
-  /** Empty disks that need not wait again if their synchronisation breaks off. */
+  /** Servers with empty disks that have passed the fence. They are not fenced again if their synchronisation is interrupted. */
   private readonly empty = new Set<number>()
-  /** Servers whose ACKEPOCHs have shown a replaced or incomplete disk. A repeated ACKEPOCH at the zxid 0 may come from an intact one. */
+  /** Servers whose ACKEPOCH proved a replaced or incomplete disk. A repeated ACKEPOCH with zxid 0 is no proof: the disk may be intact. */
   private readonly lost = new Set<number>()
-  /** For each server, the `leaderInfoSentAt` of its last accepted answer. An answer outlives its connection. */
+  /** For each server, the `leaderInfoSentAt` of its last accepted ACKEPOCH. Entries remain after the server disconnects. */
   private readonly replies = new Map<number, number>()
   /** Like `replies`, but without the ACKEPOCHs of servers that were themselves waiting at the fence. */
   private readonly unfencedReplies = new Map<number, number>()
@@ -60,18 +59,20 @@ export class ReplacedDiskFence {
     else this.waiting.delete(sid)
   }
 
-  /** The leader has accepted an ACKEPOCH, first or repeated. Call after `promised`. See `LearnerState` for the times. */
+  /** Records an accepted ACKEPOCH, first or repeated. Call after `promised`. `leaderInfoSentAt` is a logical time: see `LearnerState`. */
   ackEpochReceived(sid: number, leaderInfoSentAt: number): void {
     this.replies.set(sid, leaderInfoSentAt)
     if (!this.waiting.has(sid)) this.unfencedReplies.set(sid, leaderInfoSentAt)
   }
 
   /**
-   * The servers that have answered a LEADERINFO which was sent after a replaced disk connected. This is the only proof that needs no
-   * serving leader. Rule answers-are-fresh: after an earlier answer, even one that arrives late, a voter may have won with the old disk.
+   * The servers that answered a LEADERINFO sent after `diskSid` connected with its replaced disk. Only this proof can lift the fence before
+   * the leader serves. Rule answers-are-fresh: an answer to an earlier LEADERINFO does not count, even if it arrives late, because its
+   * sender may since have won an election with the old disk's support.
    *
-   * Rule fenced-disk-cannot-vouch: a server that waits too may be the other winner, and have forgotten an epoch that a follower has adopted.
-   * Its answer counts only if the loss of both disks would leave no quorum, as with three voters: then one is intact, or nothing is guaranteed.
+   * Rule fenced-disk-cannot-vouch: another fenced server may itself be the rival winner, and have forgotten an epoch that a follower
+   * adopted. Its answer counts only if losing both disks would leave no quorum, as with three voters: then one disk is intact, or no
+   * guarantee applies.
    */
   repliedSince(diskSid: number, greetedAt: number, verifiers: readonly QuorumVerifier[]): number[] {
     return [...this.replies.keys()].filter((sid) => {
@@ -81,7 +82,7 @@ export class ReplacedDiskFence {
   }
 
   /**
-   * Rule waiver-needs-evidence: returns the servers, among the waiting ones and `others`, whose disks count as lost for `isReplacedDiskFenceWaived`.
+   * The fenced servers and `others` with proven disk loss. Only these count for `isReplacedDiskFenceWaived` (rule waiver-needs-evidence).
    */
   lostDisks(others: Iterable<number> = []): number[] {
     return [...this.waiting.keys(), ...others].filter((sid) => this.lost.has(sid))
@@ -95,11 +96,11 @@ export class ReplacedDiskFence {
 }
 
 /**
- * Whether the leader cannot commit without the waiting disks, and may go on with them:
+ * Whether the fence is skipped, because the leader cannot commit without the fenced servers. There are two cases:
  *
- * - The voters that have kept their disks are no quorum, as with two voters, or when one server grows into three.
- * - The `synced` voters are no quorum, but overlap every quorum, as two of four do. Two majorities of an even number share two voters,
- *   so it is harmless if one forgets its accepted epoch.
+ * - The voters that have kept their disks do not form a quorum, as with two voters, or when one server grows into three.
+ * - The `synced` voters do not form a quorum, but overlap every quorum, as two of four do. With an even number of voters, any two
+ *   majorities share two voters, so it is harmless if one forgets its accepted epoch.
  */
 export function isReplacedDiskFenceWaived(
   verifiers: readonly QuorumVerifier[],

@@ -26,7 +26,7 @@ export type TimedSandboxAction = readonly [atMs: number, ...SandboxAction]
 export interface SandboxSetup {
   readonly voters: number
   readonly observers: number
-  /** The first server of each client. */
+  /** For each client, the server that it connects to first. */
   readonly homes: readonly number[]
   /** The run begins before the first election, and its clients are not started. */
   readonly isCold?: boolean
@@ -125,7 +125,7 @@ export class Sandbox extends PlaygroundRun {
 
   async advance(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
     const limitMs = Math.min(untilMs, VIRTUAL_TIME_MAX_MS)
-    // An action follows all events of its millisecond, wherever the page has stopped in between. So a replay has the same order.
+    // Run each action after all events of its millisecond, regardless of where playback paused, so that a replay has the same order.
     for (let next = this.plan[this.performedCount]; next && next[0] <= limitMs; next = this.plan[this.performedCount]) {
       const [atMs, ...action] = next
       if (await this.world.runUntil(atMs, isDone)) return
@@ -174,7 +174,7 @@ export class Sandbox extends PlaygroundRun {
     this.playing = this.play(step, progress)
   }
 
-  /** Yields to wait for the next event, and returns the step's finding, or false if the script cannot do what it says. */
+  /** Runs a step's script, yielding to wait for events. Returns the text from `check`, or false if a scripted action cannot run. */
   private *play({ script = [], check }: LessonStep, progress: LessonProgress): Iterator<void, string | false> {
     for (const item of script) {
       while (progress.call?.endedMs === null || (typeof item === 'function' && !item(this))) yield

@@ -129,7 +129,7 @@ export class ServiceRegistry {
 class NodeRegistration<P> implements Registration<P> {
   readonly node: MaintainedNode
   readonly #zk: ZooKeeper
-  /** The descriptions by their encoded form. The node knows which one is in force, since the servers may refuse an update. */
+  /** Maps encoded node data to its instance description. The node's data selects the current one, as servers may refuse an update. */
   readonly #updates = new WeakMap<object, ServiceInstance<P>>()
   readonly #first: ServiceInstance<P>
 

@@ -33,9 +33,9 @@ export interface ProtectedNodeSpec {
   readonly data: DataInput
   readonly acl: readonly Acl[]
   readonly mode: ProtectedCreateMode
-  /** Records the create, if the caller's error must report it. */
+  /** Tracks the create's outcome, for callers whose errors must say whether a write may have been applied. */
   readonly changes?: WriteOutcomeTracker
-  /** Called directly after each attempt, so that a request of the caller shares its round trip. */
+  /** Called right after each create request is sent, so that the caller can pipeline a request of its own in the same round trip. */
   readonly onSent?: (() => void) | undefined
 }
 

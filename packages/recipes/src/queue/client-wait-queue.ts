@@ -1,8 +1,8 @@
 // The wait queue in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
 //
-// Its nodes are those of a `Lock`, as in earlier releases. But the wait queue only saves requests: claims and versions keep the queue
-// correct whoever acts when. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
-// waits for too long, it skips all waiters that are in the wait queue at that moment, and does not wait for them again.
+// It uses the node layout of `Lock`, as in earlier releases, but is only an optimisation that saves requests: claims and version checks
+// keep the queue correct in any order. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
+// stays pending for too long, the waiter permanently skips all waiters that are queued at that moment.
 
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../argument-rules.ts'
@@ -14,9 +14,9 @@ import type { SequentialName } from '../wait-queue/sequence.ts'
 
 /** How often a waiter checks whether work is waiting. */
 const POLL_MS = 1_000
-/** The time that the first waiter gets for work that a poll has found, because that work may be brand new. */
+/** After a poll finds pending work, the first waiter gets this long to take it before being skipped. The work may have just arrived. */
 const GRACE_MS = 200
-/** Estimates one waiter's turn after a lost race, as a multiple of the time that joining took. The round trips are about equal. */
+/** The estimated duration of one waiter's turn under contention, as a multiple of the time to join. Both take similar round trips. */
 const TURN_FACTOR = 3
 /** The lower bound of time estimates. Shorter measurements reflect event loop delays rather than network latency. */
 const ESTIMATE_MS_MIN = 8
@@ -25,8 +25,9 @@ const ESTIMATE_MS_MIN = 8
 export interface WaiterTask {
   readonly acl: readonly Acl[]
   /**
-   * How many round trips the waiter stays in a contended wait queue once it is woken. It may leave almost a round trip before its write:
-   * its successor needs a whole one to learn that and to read. Without this overlap, turns on long links take twice as long as races.
+   * How many round trips a woken waiter stays in a contended wait queue. It may leave almost one round trip before its write, because its
+   * successor needs a full round trip to be notified and read. Without this overlap, taking turns on high-latency links is twice as slow as
+   * racing.
    */
   readonly stayRoundTrips: number
   /** Whether the waiter would find something to do. Never rejects. */
@@ -35,10 +36,7 @@ export interface WaiterTask {
 
 /** A client's view of one wait queue. */
 export class ClientWaitQueue {
-  /**
-   * Whether this client should join the wait queue before it tries. Its owner sets this after a lost race, and an empty wait queue clears
-   * it.
-   */
+  /** Whether to join the wait queue before attempting an operation. The caller sets it after losing a race; an empty queue clears it. */
   isContended = false
   /** Whether the servers have refused to delete a waiter's node, which then stays until the session ends. */
   hasLeftovers = false
@@ -56,7 +54,7 @@ export class ClientWaitQueue {
   async join(waiterTask: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
     const contendedSinceMs = this.isContended ? this.#zk.runtime.clock.monotonicMs() : null
     this.isContended = false
-    // Consumers that start together on a backlog find no directory. Creating it first costs each one failed write instead of two.
+    // Create the directory first. Consumers that start together on a backlog all find it missing, and then each fail one write, not two.
     if (contendedSinceMs !== null && !this.#hasJoined)
       await ensureDirectory(this.#zk, this.#directory, waiterTask.acl, signal).catch(() => undefined)
     this.#hasJoined = true
@@ -142,7 +140,7 @@ export class Waiter implements Disposable {
     for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
       const present = new Set(await listDirectory(this.#contender.zk, this.#contender.options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
-      // Keep waiting while the wait queue advances. Skipping a merely long or slow one would make all its waiters race.
+      // Keep waiting while the queue advances. If waiters skipped a queue that is only long or slow, they would all race for the work.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       const isMoving =
         this.#contendedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
@@ -151,7 +149,7 @@ export class Waiter implements Disposable {
     }
   }
 
-  /** Resolves with false when the predecessor has left, or with true when work has waited too long for that. */
+  /** Resolves with false when the predecessor leaves, or with true if work is still pending after the grace period. */
   async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
     let graceMs = this.#contendedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
     while (!(await settlesWithin(this.#contender.zk, graceMs ?? POLL_MS, [left], signal))) {

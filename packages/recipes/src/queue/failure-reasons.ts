@@ -1,5 +1,5 @@
-// The reasons of failed entries. Each is a node `<queue>/failed/reasons/<name before the failure>`, because an entry's data belongs to
-// the program, and a child would keep earlier releases and kazoo from deleting the entry.
+// Stores why queue entries failed, in nodes `<queue>/failed/reasons/<name before the failure>`. The entry cannot hold the reason: its data
+// belongs to the application, and a child node would keep earlier releases and kazoo from deleting it.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { layouts, loggerOf } from '../argument-rules.ts'
@@ -14,10 +14,10 @@ export interface Failure {
   readonly failedAtMs: number
 }
 
-/** A sweep lists all failed entries. So it follows at most one failure in this many, on average. */
+/** On average, orphaned reasons are swept at most once per this many failures, because a sweep lists all failed entries. */
 const FAILURES_PER_SWEEP = 16
 
-/** The node with the reason of an entry. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
+/** The path of the node that stores an entry's failure reason. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
 export function failureReasonPath(queuePath: string, entry: EntryName): string | null {
   const name = queuePath.endsWith('/failed') ? entryNameBeforeFailure(entry) : null
   return name === null ? null : `${queuePath}/reasons/${name}`

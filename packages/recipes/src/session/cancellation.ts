@@ -51,7 +51,7 @@ const bySignal = new WeakMap<AbortSignal, Cancellation>()
 export class Cancellation implements Disposable {
   /** The last seen state of the wait queue, for the timeout error. */
   lastSeenWaitQueue: WaitQueueSummary | null = null
-  /** Whether the head of an inner call's wait queue waits, too, as in a semaphore. */
+  /** Whether the first node in the nested call's wait queue also counts as a waiter. In a semaphore, it still waits for permits. */
   isHeadWaiting = false
   /** The latest nested call that was given this signal. Its wait queue summary is used if this call has none. */
   inner: Cancellation | null = null
@@ -141,7 +141,7 @@ export function promiseWaiterCount(promise: Promise<unknown>): number | null {
   return waitersByPromise.get(promise)?.size ?? null
 }
 
-/** As `Promise.race`, but rejects with the signal's reason as soon as that is aborted, and leaves nothing on pending promises. */
+/** Like `Promise.race`, but rejects with the signal's reason on abort, and does not leak callbacks on promises that stay pending. */
 export function raceWithSignal<T>(signal: AbortSignal | null, promises: readonly Promise<T>[]): Promise<T> {
   return new Promise((resolve, reject) => {
     const leaving =
@@ -206,7 +206,7 @@ export async function withCancellation<T>(
 /** The signals given to job handlers. Calls with one get no default deadline, so that a short outage does not cost a job its attempt. */
 export const jobHandlerSignals: WeakSet<AbortSignal> = new WeakSet()
 
-/** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless it belongs to another recipe's call or a job. */
+/** Defaults the deadline to `recipeTimeoutMs`, for calls that wait only for servers. Calls nested in a recipe call or job are exempt. */
 export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefined): WaitOptions | undefined {
   const recipeTimeoutMs = internalChecks.hooksOf(zk)?.recipeTimeoutMs
   if (!recipeTimeoutMs || options?.deadlineMs !== undefined) return options
@@ -221,8 +221,9 @@ export const withRecipeTimeout: typeof withCancellation = (zk, what, options, ta
   withCancellation(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
- * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLEANUP_METHOD_SIGNATURE`. If they
- * end the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
+ * Waits for a `release`, `unregister` or `close` that has already started. `options` must have been validated with
+ * `CLEANUP_METHOD_SIGNATURE`. If the wait is aborted or times out, a later cleanup failure causes no unhandled rejection. `what` is for
+ * example "the release of /lock".
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
   if (!isLimited(options)) return cleanup

@@ -47,7 +47,7 @@ export interface ThreadData extends HistoryOrder {
 }
 
 type Query = { readonly acl: readonly Acl[] } | { readonly path: string; readonly top: string }
-/** Lines of the answer, and the paths that they reveal. */
+/** Output lines of a history query, and the paths of the nodes whose names or data they contain. */
 type Batch = { text: string; readonly paths: string[] }
 type FromThread = Batch | (Query & { readonly number: number })
 type ToHistoryWorker = { readonly isTaken: true } | { readonly number: number; readonly reply: boolean | Present }
@@ -206,7 +206,7 @@ function failureOf(error: unknown): AnswerItem {
 
 const own = parentChannel()
 
-/** Resolves when this worker has answered its query. In any other thread it is already resolved. */
+/** In a history worker, resolves when the query has been answered. In any other thread, it is already resolved. */
 export const answered: Promise<void> =
   (own?.data as ThreadData | null | undefined)?.kind === ORDER && own !== null
     ? answerInThread(own, own.data as ThreadData)

@@ -1,6 +1,6 @@
-// Stops the start if the server would ignore a line or flag that asks for TLS or logins, and so admit more clients than intended.
-// All other unknown keys only cause a warning, because existing files contain them. So does a known protection that has no effect,
-// because earlier releases started with it.
+// Aborts startup if the server would ignore a TLS or authentication setting, and so admit more clients than intended. Other unknown keys
+// only cause a warning, because existing files contain them. A known security setting that has no effect also only causes a warning,
+// because earlier releases accepted it.
 
 import { ConfigError } from '@tskeeper/core'
 import { editDistance, type Logger, nearestName } from '@tskeeper/protocol/basics'

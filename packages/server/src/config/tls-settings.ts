@@ -102,8 +102,8 @@ export function readAdminTls(settings: Settings): HttpTlsSettings | null {
   refuseOcsp(settings, 'ssl.quorum.')
   const ofPeers = readTlsSettings(settings, 'ssl.quorum.')
   const { trustStore } = outgoingTls(ofPeers)
-  // Apache's admin server verifies its clients with `trustStore`, even if `server.trustStore` is set. So members present the
-  // certificate of `keyStore` to it, which that store accepts.
+  // Apache's admin server verifies its clients with `trustStore`, even if `server.trustStore` is set. So members connect to an admin port
+  // with the certificate from `keyStore`, which `trustStore` accepts.
   const hasTwoTrustStores = trustStore.path !== null && trustStore.key !== ofPeers.trustStore.key
   return {
     ...ofPeers,
@@ -207,7 +207,7 @@ function readStore(settings: Settings, key: string): StoreSettings {
 
 function readVersions(settings: Settings, key: string): Pick<TlsSettings, 'versionMin' | 'versionMax'> {
   const words = settings.list(key)
-  // The runtime takes a range, which must not include a version that the list omits. So the range ends at the first gap.
+  // The runtime accepts only a version range. Extend it down from the newest listed version, and stop at the first unlisted one.
   const newest = VERSIONS.findLastIndex((version) => words.includes(version))
   const wanted = VERSIONS.slice(
     VERSIONS.findLastIndex((version, index) => index < newest && !words.includes(version)) + 1,

@@ -92,7 +92,7 @@ export async function replayDirectory(
     const finishedAt = Math.max(snapshot?.digest?.zxid ?? 0, snapshot?.lastProcessedZxid ?? 0)
     const lacksLogs = Math.max(finishedAt, record?.floor ?? 0) > lastZxid
     const truncatedLogs = findTruncatedLogs(disk, selectLogFiles(listStoredFiles(disk, logDirectory, LOG_PREFIX), lastZxid))
-    // Only the digests show a log that is missing at the end of an epoch, or logs that have diverged.
+    // `isExact` relies on the digests, because nothing else detects diverged logs or a missing log at the end of an epoch.
     return { database, replayedCount, lacksLogs, truncatedLogs, lastTransactionMs, isExact: !database.isDigestDifferent }
   } catch (error) {
     if (!(error instanceof LogGapError)) throw error

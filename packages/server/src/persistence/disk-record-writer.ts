@@ -1,5 +1,5 @@
-// Keeps the disk record, from which a start detects lost files, up to date. No client write waits for it: the record follows the log's
-// syncs about once a second. It is written first, and durably, only where a record that lags would claim too much.
+// Updates the disk record, which startup uses to detect lost files. Client writes never wait for it: it catches up with the synced log
+// about once a second. It is synced ahead of a change only if a stale record would overstate what the disk holds.
 
 import {
   applyDiskRecordChange,
@@ -24,7 +24,7 @@ import { type DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-que
 import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 
-/** On a slow disk the record is synced less often, so that it takes at most this share of the time from the log. */
+/** The maximum fraction of time spent syncing the disk record. On a slow disk it is synced less often, to leave time for the log. */
 const SYNC_SHARE = 0.05
 
 export interface DiskRecordWriterDeps {
@@ -56,7 +56,7 @@ export class DiskRecordWriter {
   /** The record, apart from the log's progress since the last write. */
   private record: DiskIntegrityRecord | null
   private syncedZxid = 0
-  /** The accepted epoch in the last synced write of the copy in the epoch files' directory. */
+  /** The accepted epoch that is durable in the disk record's copy next to the epoch files. */
   private securedEpoch: number
   /** Whether the disk record tracks the log. False while the disk is incomplete, so that the record still shows the loss. */
   private isFollowing = false
@@ -72,7 +72,7 @@ export class DiskRecordWriter {
     this.securedEpoch = record?.acceptedEpoch ?? 0
   }
 
-  /** The up-to-date disk record. Null if the disk had none at startup, and has not been intact since. */
+  /** The up-to-date disk record. Null if there was no record at startup and the data has not been intact at any time since. */
   get current(): DiskIntegrityRecord | null {
     const { record, syncedZxid: floor } = this
     if (record === null || !this.isFollowing) return record
@@ -123,7 +123,7 @@ export class DiskRecordWriter {
     if (zxid > this.syncedZxid) this.syncedZxid = zxid
   }
 
-  /** Call when a history switch has already applied this change to the record on disk. */
+  /** Updates the in-memory record with a change that a history switch has already written to the record on disk. */
   changed(change: RecordChange): void {
     this.change(applyDiskRecordChange(this.current ?? EMPTY_DISK_INTEGRITY_RECORD, change), 'sync')
     this.syncedZxid = this.record?.floor ?? 0
@@ -145,8 +145,8 @@ export class DiskRecordWriter {
   }
 
   /**
-   * Run it before the member serves in a new epoch, because a crash invalidates a record that lacks the accepted epoch. It has work
-   * only if the write of `epochsChanged` still waits in its queue, for example behind the sync of a snapshot.
+   * Makes the record's accepted epoch durable. Run it before serving in a new epoch: after a crash, a record without that epoch is invalid.
+   * It does nothing unless the write from `epochsChanged` is still queued, for example behind a snapshot's fsync.
    */
   *syncAcceptedEpoch(): DiskJob {
     const [copy] = this.copies
@@ -180,7 +180,7 @@ export class DiskRecordWriter {
     if (this.record !== null) this.change({}, 'sync')
   }
 
-  /** Creates the missing files, while the server may still block. */
+  /** Creates any missing copies of the disk record. Runs at startup, when blocking I/O is still allowed. */
   start(): void {
     if (this.record !== null) this.tryEach(({ path }) => openDiskRecord(this.deps.runtime.disk, path).close())
     this.tick()

@@ -28,7 +28,7 @@ export interface SnapshotServiceDeps extends PurgeDeps {
   readonly log: () => TxnLog
   /** Renames the snapshot from `writeNow` to its final name. */
   readonly publish: PublishSnapshot
-  /** Called before and after a snapshot gets its final name. */
+  /** `vacateSnapshotPath` is called before a snapshot gets its final name, and `onStored` afterwards. */
   readonly vacateSnapshotPath: (path: string) => void
   readonly onStored: (path: string, zxid: number) => void
   readonly memory: RequestMemory
@@ -91,7 +91,7 @@ export class SnapshotService {
   private applyTimer: TimerHandle | null = null
   private retryTimer: TimerHandle | null = null
   private retryMs = RETRY_MS_MIN
-  /** True if the server itself wants the snapshot that is about to begin or in progress, and not only a backup. */
+  /** True if the server itself needs the pending or running snapshot; false if only a backup request does. */
   private isWanted = false
   /** The monotonic time before which log growth alone does not start a snapshot. */
   private pausedUntilMs = Number.NEGATIVE_INFINITY
@@ -204,7 +204,7 @@ export class SnapshotService {
     this.deps.queue.run(check, checked, () => this.check !== check)
   }
 
-  /** Waits for the tree to reach the end of the previous log, so that the newest snapshot and the newest log suffice. */
+  /** Writes a snapshot once `zxid`, the end of the previous log, is applied. Recovery then needs only that snapshot and the newest log. */
   private writeAfter(zxid: number, timeoutMs: number): void {
     this.applyTimer?.cancel()
     this.applyTimer = null

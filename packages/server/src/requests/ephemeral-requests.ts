@@ -27,7 +27,7 @@ export function createsEphemeral(op: number, input: ByteReader): boolean {
   }
 }
 
-/** Writes the reply body that refuses such a request, and returns the error code for the reply header. */
+/** Writes the reply body that rejects a local session's ephemeral create, and returns the error code for the reply header. */
 export function refuseEphemeral(op: number, input: ByteReader, out: ByteWriter): number {
   if (op !== Op.multi) return ErrorCode.EPHEMERAL_ON_LOCAL_SESSION
   const refused = firstEphemeralOpIndex(input)

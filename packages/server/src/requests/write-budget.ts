@@ -1,27 +1,27 @@
-// How many bytes of writes a server may have in flight. They can form two queues, and each has its own window, as in TCP:
+// Limits the bytes of writes that a server has in flight. Writes can queue in two places, and each has a congestion window, as in TCP:
 //
 //   window    a write leaves it when                        the queue would delay
-//   links     a later echo returns, or it is answered       the confirmations of leases, and so all reads
+//   links     a later echo returns, or it is answered       lease confirmations, and so all reads
 //   commits   it is answered                                other clients' writes
 //
-// An echo is a confirmation of leases. It crosses the same links as the writes, but touches no disk. So a slow sync is never mistaken
-// for a narrow link.
+// An echo is the round trip of a lease confirmation. It crosses the same links as the writes, but touches no disk. So a slow fsync is never
+// mistaken for low bandwidth.
 //
-// A window is the measured rate times a target latency. The target follows the base: the latency that no load has caused. Each
-// measurement bounds the base from both sides. It is at most the latency, and at least the part that the traffic cannot explain. So
-// it follows a longer round trip or a slower sync, but not a backlog.
+// A window's size is the measured throughput times a target latency. The target derives from the base latency: the latency without load.
+// The base latency is at most each measured latency, and at least the part of it that the traffic cannot explain. So the estimate rises
+// with a longer round trip or a slower fsync, but not with a backlog.
 
 import { Ring } from '@tskeeper/core'
 import { LargestWriteTracker, type WritePipelineStats } from '../telemetry/metrics/write-pipeline-stats.ts'
 
-/** What a write costs apart from its frame: the headers of its proposal and of its commit. */
+/** The bytes charged for a write in addition to its request frame: the headers of its proposal and commit packets. */
 const WRITE_OVERHEAD_BYTES = 128
 
 /** A position in the stream of writes, whose latency is measured. */
 interface Mark {
   readonly end: number
   readonly sentMs: number
-  /** The last position known to have left the window when this mark was sent, with that position's send time and `loggedBytes`. */
+  /** The start of the measured range: the window's `passed` when this mark was sent, with that position's send time and `loggedBytes`. */
   readonly from: number
   readonly fromMs: number
   readonly fromLoggedBytes: number
@@ -44,7 +44,7 @@ abstract class Window {
   private fromMs = 0
   private fromLoggedBytes = 0
   private markedEnd = 0
-  /** 0 without a valid measurement. */
+  /** The window size derived from latency measurements, in bytes; 0 without a valid measurement. */
   protected measuredLimit = 0
   private measuredMs = 0
 
@@ -61,7 +61,7 @@ abstract class Window {
     return this.sent - this.passed
   }
 
-  /** Above 0 if the window is empty, or another write like the last one fits. Overshooting would add up across members. */
+  /** Positive if the window is empty or fits another write of the last size. No overshoot is allowed, as it would add up across members. */
   get available(): number {
     return this.limit - this.used - Math.min(this.used, this.lastCost)
   }
@@ -131,13 +131,13 @@ const QUEUE_MS = 500
 const SLOWEST_BYTES_PER_MS = 256
 /** The minimum window, which a member keeps even while other members fill a queue. */
 const WINDOW_BYTES_MIN = SLOWEST_BYTES_PER_MS * QUEUE_MS
-/** A shaped link lets a short burst pass at full speed, so a measurement is trusted only for this many times its bytes. */
+/** The maximum window, as a multiple of the bytes measured. A rate-limited link passes short bursts at full speed, inflating the rate. */
 const GROWTH_MAX = 8
-/** Refused writes cross only the link to the leader, which may be the fastest. They raise the window to at most this size. */
+/** The largest window that rejected writes can justify. They cross only the link to the leader, which may be faster than the others. */
 const REFUSED_BYTES_MAX = 1536 * 1024
 
 class LinkWindow extends Window {
-  /** The proposals up to this value of `loggedBytes` were ahead of an echo that has returned. */
+  /** The value of `loggedBytes` when the last completed echo was sent. The proposals up to there preceded that echo. */
   private echoedBytes = 0
 
   /** The window size in bytes. Its minimum is small, because all members' windows add up. It is larger until the first measurement. */
@@ -152,9 +152,9 @@ class LinkWindow extends Window {
   }
 
   protected measure({ sentMs, fromMs, fromLoggedBytes }: Mark, bytes: number, nowMs: number): number {
-    // Bytes that were sent slowly may have crossed long before an echo showed it.
+    // Use the sending duration if it exceeds the latency: slowly sent bytes may have crossed the links long before the echo.
     const growth = Math.min(GROWTH_MAX, this.targetMs / Math.max(nowMs - sentMs, sentMs - fromMs, 1))
-    // Writes behind the echo may be logged here already, while they still wait for the links to other members.
+    // Subtract `used`: writes sent after the echo may already be logged here while still queued on the links to other members.
     const provenBytes = Math.max(growth * (this.flow.loggedBytes - fromLoggedBytes - this.used), REFUSED_BYTES_MAX)
     return Math.min(growth * bytes, provenBytes) + this.rounding(growth, bytes)
   }
@@ -174,35 +174,36 @@ class LinkWindow extends Window {
   }
 }
 
-/** An efficient batch has this many writes, or this many bytes. With 1,000 writes, 64 pipelining connections lose a quarter of their rate. */
+/** The size of an efficient batch, in writes and in bytes. With only 1,000 writes, 64 pipelining connections lose 25% of throughput. */
 const BATCH_WRITES = 2500
 const BATCH_BYTES = 3 * 1024 * 1024
-/** A member keeps a copy of each unanswered write. */
+/** The maximum commit window. It bounds memory use, because a member keeps a copy of each unanswered write. */
 const UNANSWERED_BYTES_MAX = 32 * 1024 * 1024
-/** Even a server without free memory admits this much. The copies of all members' writes must fit into the leader's reserve. */
+/** The write bytes admitted even without free memory. The total for all members must fit into the leader's memory reserve. */
 const MEMORY_BYTES_MIN = 1024 * 1024
-/** The target latency as a multiple of the base latency. Without queueing, it triples the window with each measurement. */
+/** The target latency as a multiple of the base latency. With this value, each measurement without queueing triples the window. */
 const TARGET_BASES = 4
-/** An efficient batch is expected to add at most this to the base latency. */
+/** The most latency that processing one full batch is expected to add to the base latency. */
 const BATCH_MS = 200
-/** Up to this latency, the minimum window allows 60 MB a second. A larger window would only follow noise. */
+/** Lower latencies are rounded up to this, so that noise does not grow the window. The minimum window already allows 60 MB/s here. */
 const QUICK_MS = 50
 /** The assumed commit rate of other members' writes. Their size is unknown, so this is the rate of small writes, the slowest. */
 const OTHER_BYTES_PER_MS = 4000
-/** The longest queue for a throttled disk. It is well below `syncLimit`, and lets the window double at syncs of 600 ms. */
+/** The maximum queueing delay on a throttled disk. It is well below `syncLimit`, and still lets the window double with 600 ms fsyncs. */
 const DISK_QUEUE_MS = 2500
 
 /**
- * Only a write with little ahead of it shows the base latency. If a flood leaves no such write for long, the window is drained to get one.
+ * The window of unanswered writes. The base latency can only be measured while the queue is nearly empty, so under sustained load the
+ * window is occasionally drained.
  */
 class CommitWindow extends Window {
-  /** The base latency of the links. It stays measurable while other members' writes hide the base latency of commits. */
+  /** The base latency of the links. Unlike that of commits, it can be measured even under write load from other members. */
   distanceMs = 0
   private meanCost = 0
   private baseMeasuredMs = 0
-  /** The position at which the draining began, or -1. */
+  /** The value of `sent` when the window began to drain; -1 if it is not draining. */
   private drainedEnd = -1
-  /** An upper limit with its own base latency. It holds even on a throttled disk, where the minimum window and the base are wrong. */
+  /** A cap on the window, derived from `certainBaseMs`. It stays valid on a throttled disk, where `floor` and `baseMs` are wrong. */
   private ceiling: number
   private certainBaseMs = 0
   private readonly firstCeiling: number
@@ -247,7 +248,7 @@ class CommitWindow extends Window {
 
   protected measure(mark: Mark, bytes: number, nowMs: number): number {
     const isDraining = this.drainedEnd >= 0
-    // A light load justifies no more than the minimum window, however much it has added to the base latency.
+    // A light load can be used to measure the base latency: even if it inflates the result, it yields at most the minimum window.
     const isLight = bytes <= Math.max(this.floor / TARGET_BASES, this.lastCost)
     if (isLight || (isDraining && mark.from >= this.drainedEnd)) {
       if (isDraining) this.baseMs = 0
@@ -277,7 +278,7 @@ class CommitWindow extends Window {
     this.ceiling = Math.max(WINDOW_BYTES_MIN, growth * bytes + this.rounding(growth, bytes), growth < 1 ? 0 : this.ceiling)
   }
 
-  /** The mark's latency, without the time in which this thread took later writes, and without that of other members' writes. */
+  /** The mark's latency, minus the time this thread spent admitting later writes and the estimated time for other members' writes. */
   private unexplainedMs({ appliedBytes }: Mark, ownBytes: number, nowMs: number): number {
     const otherBytes = Math.max(0, this.flow.appliedBytes - appliedBytes - ownBytes)
     return nowMs - this.marks.at(this.marks.size - 1).sentMs - otherBytes / OTHER_BYTES_PER_MS
@@ -289,10 +290,10 @@ export class WriteBudget {
   private readonly commits: CommitWindow
   /** Null on a server without other members. */
   private readonly links: LinkWindow | null
-  /** The cost of all writes so far whose connections closed before the reply, and the part of it that has left the queues. */
+  /** The cumulative cost of writes whose connections closed before the reply, and the part that `settle` has released. */
   private abandonedCost = 0
   private settledCost = 0
-  /** A round lasts until a write that was admitted during it is answered. */
+  /** The value of `commits.sent` when the current round began. The round ends when a write admitted after that is answered. */
   private roundEnd = 0
 
   /** `writeCapacity` returns the bytes of writes for which the server has memory. */
@@ -321,7 +322,7 @@ export class WriteBudget {
     this.unanswered.entered(cost, this.commits.sent)
   }
 
-  /** This part of an admitted write's cost has to cross the links. Returns true if an echo should follow it. */
+  /** Charges `cost` bytes of an admitted write to the link window. Returns true if the caller should send an echo to measure latency. */
   sent(cost: number, nowMs: number): boolean {
     return this.links?.add(cost, nowMs) === true
   }
@@ -336,7 +337,7 @@ export class WriteBudget {
     this.unanswered.left(this.commits.passed)
   }
 
-  /** A connection with unanswered writes has closed. They count against the budget until `settle`. */
+  /** Records the unanswered writes of a closed connection. They count against the budget until `settle` releases them. */
   abandoned(cost: number): void {
     this.abandonedCost += cost
   }
@@ -351,7 +352,7 @@ export class WriteBudget {
     })
   }
 
-  /** Call after a batch of answers. Returns true if a round has ended. */
+  /** Resizes both windows. Call after each batch of replies. Returns true if a round has ended: see `roundEnd`. */
   update(nowMs: number): boolean {
     const { commits, links } = this
     if (links !== null) {

@@ -23,10 +23,7 @@ export interface ObservedReplica {
 
 /** The server calls each method just before the step takes effect. An observer must not throw or change the server's state. */
 export interface StateObserver extends DatabaseObserver {
-  /**
-   * A condition on which the caller relies. Unlike an assertion, it is not even evaluated in production, where a faulty peer could
-   * make it false.
-   */
+  /** An assertion for the simulator only. Production does not evaluate the condition, because a faulty peer could make it false. */
   assume(holds: boolean, assumption: string): void
   /** A server has loaded its files up to `lastZxid`. `loss` says why they are incomplete, or is null. */
   judged(lastZxid: number, loss: string | null): void

@@ -51,7 +51,7 @@ export interface CommitStageDeps {
   /** Null if the server keeps no audit log. */
   readonly audit: AuditTrail | null
   readonly scheduler: Scheduler
-  /** Begins and ends a change of the tree. */
+  /** The hooks that run before and after the tree is changed. */
   readonly frame: TaskSliceHooks
   /** Called when a transaction has left background work for `Database.cleanUp`. */
   readonly onCleanupDue: () => void
@@ -111,7 +111,7 @@ export class CommitStage {
     return true
   }
 
-  /** Begins a tree change before `apply` would. Requests that are answered in between need `nowMs` for their latency. */
+  /** Begins a tree change ahead of `apply`. `nowMs` is used to compute the latency of requests that are answered in between. */
   begin(nowMs: number): void {
     this.deps.frame.before(nowMs)
   }
@@ -168,7 +168,7 @@ export class CommitStage {
     this.finishAudited(connection, transaction, clock.monotonicMs())
   }
 
-  /** Audits and answers the transaction that was just applied at once. */
+  /** Writes the audit entry and the reply for a transaction. Call after `apply` has returned true. */
   finish(transaction: CommittedTransaction, nowMs: number): void {
     const { audit } = this.deps
     const { connection } = transaction

@@ -5,7 +5,7 @@ import { DISK_TAMPERING_FAULTS } from '../scenario/fault-features.ts'
 import { FEATURE_EXCLUSIONS } from '../scenario/feature-exclusions.ts'
 import { type FeatureOverrides, SCENARIO_FEATURE_NAMES } from '../scenario/generator.ts'
 
-/** The features that `--extras` decides on. */
+/** The scenario features that `--extras` switches on or off. */
 export const EXTRA_FEATURES: readonly string[] =
   'masters window limits logins audit closing idle-leader snapshots stranded handovers memory abandoned budget narrow'.split(' ')
 const EXTRA_RATE = 0.25

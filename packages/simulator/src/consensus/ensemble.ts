@@ -1,4 +1,4 @@
-// The machines of a schedule, the load on them, and the checks that compare their votes.
+// The ensemble of one consensus simulation run (a schedule): its machines, their write load, and the checks that compare their votes.
 
 import type { QuorumVerifier, Replacement } from '@tskeeper/core'
 import { hexText, type Logger, type SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
@@ -31,7 +31,7 @@ export interface MachineReplacementInProgress {
   /** Whether the member list has the new machine, which may then start. */
   readonly isListed: boolean
   recordIn(tree: Transaction, id: number): Replacement
-  /** Called at each event of a present member. */
+  /** Called for each event of a current ensemble member. */
   memberActs(server: ConsensusServer): void
 }
 
@@ -50,7 +50,7 @@ export class ConsensusEnsemble implements ScheduleContext {
   /** A schedule replaces at most one machine. */
   replacement: MachineReplacementInProgress | null = null
   onEvent: (event: ConsensusEventName, server: ConsensusServer) => void = () => {}
-  /** Once true, a leader drops any reconfiguration that its pause has delayed: the healthy servers may be no quorum of the new members. */
+  /** Once true, a leader drops reconfigs delayed while it was paused: the healthy servers may not be a quorum of the new members. */
   isQuorumChosen = false
   /** Whether `mislead` injects stale votes. */
   hasStaleVotes: boolean
@@ -148,8 +148,8 @@ export class ConsensusEnsemble implements ScheduleContext {
   }
 
   /**
-   * Tells a member with a replaced disk that all voters follow a leader whose epoch is outdated. Real votes can say so in several
-   * ways, each of which needs too many steps for a random schedule.
+   * Injects stale votes that tell a member with a replaced disk that all voters follow a leader with an outdated epoch. This can happen in
+   * several ways in a real ensemble, but each needs too many steps to occur in a random run.
    */
   private mislead(server: ConsensusServer): void {
     const newest = Math.max(...this.servers.map(({ disk }) => disk.acceptedEpoch))

@@ -18,7 +18,7 @@ export class MachineReplacement implements MachineReplacementInProgress {
   private readonly formerAddresses: readonly string[]
   /** The writes to the znode that records the replacement, oldest first. A failover may have dropped some. */
   private readonly records: (Replacement & { readonly transaction: Transaction })[] = []
-  /** Whether a member has had the new member list without the replacement's znode, and so may have sent the list to the old machine. */
+  /** Whether the old machine may have been sent the new member list, by a member that had the list but not the replacement's znode. */
   private isListLeaked = false
 
   constructor(ensemble: ConsensusEnsemble, server: ConsensusServer) {
@@ -53,7 +53,7 @@ export class MachineReplacement implements MachineReplacementInProgress {
     if (this.recordIn(ensemble.ledger.committed, this.successor.id).zxid === 0) ensemble.world.after(POLL_MS, () => this.poll())
   }
 
-  /** Performs the first step of the replacement that the leader's state does not show yet. */
+  /** Performs the next step of the replacement. The leader's state shows which steps are already done. */
   private step(leading: SimulatedLeaderRole, tree: Transaction): void {
     const { successor, formerAddresses } = this
     const { leader } = leading
@@ -96,8 +96,8 @@ export class MachineReplacement implements MachineReplacementInProgress {
     if (this.hasNewList(old)) {
       ensemble.reached.add('old machine learns the list')
       ledger.guarantee(this.isListLeaked, 'replaced', 'a member that knows of a replacement must not answer the old machine')
-      // A known limit: until the replacement is complete, such a machine looks like one that has moved with its disk. And a disk without
-      // any transaction looks like a new one.
+      // Known limitation: until the replacement is complete, an old machine with the new member list looks like a member that has moved
+      // with its disk. Also, a disk without transactions looks like a new disk.
       if (event === 'promises')
         ledger.isVoid ||=
           old.disk.last === EMPTY_HISTORY ||

@@ -30,7 +30,7 @@ export interface ReadZxidRange {
 
 export class NodeHistory {
   readonly model: TreeModel = new TreeModel()
-  /** The transaction that wrote a value. Each value is written only once. */
+  /** Maps each data value to the zxid that wrote it. Each value is written only once. */
   private readonly writers = new Map<string, number>()
   /** The sessions of the ensemble with the transactions that closed them; 0 for open ones. */
   private readonly sessions = new Map<bigint, number>()
@@ -86,7 +86,7 @@ export class NodeHistory {
     return this.sessions.get(sessionId) === 0
   }
 
-  /** The committed transaction that has expired the session; 0 for none. */
+  /** The zxid of the committed transaction that expired the session; 0 for none. */
   expiryOf(sessionId: bigint): number {
     return this.expiries.get(sessionId) ?? 0
   }

@@ -135,7 +135,7 @@ export class FaultInjector {
     return this.lasting.size > 0
   }
 
-  /** Whether a lasting fault names this server. */
+  /** Whether an active lasting fault affects this server. */
   isAfflicted(node: ServerNode): boolean {
     return [...this.lasting.keys()].some((fault) => afflicts(fault, node))
   }
@@ -515,7 +515,7 @@ const BACKGROUND_TASK_FAILURE = /the reserve for its log|EROFS/
 function failConfig(node: ServerNode, { file, step }: Extract<Fault, { readonly kind: 'failing-config' }>): () => void {
   let lastFile = ''
   const listener = (operation: string, path: string): void => {
-    // An operator's writes succeed.
+    // Fail only the server's own writes to the configuration directory. The simulated operator writes while no process is active.
     if (!path.startsWith(CONFIG_DIRECTORY) || node.machine.world.active === null) return
     // The sync of the directory belongs to the file that has just changed.
     if (path !== CONFIG_DIRECTORY) lastFile = path

@@ -72,7 +72,7 @@ export interface SimulationOutcome {
   /** The number of reads that servers without a quorum answered. */
   readonly readsWithoutQuorum: number
   readonly epochCount: number
-  /** The calls of the counting clients. */
+  /** Statistics on the interrupted calls of the counter workload's clients. */
   readonly calls: InterruptedCallCounts
   /** The numbers of checked replies to clients of Keeper's extensions, by opcode. */
   readonly keeperReplies: ReadonlyMap<number, number>
@@ -292,7 +292,7 @@ class Simulation {
     }
   }
 
-  /** Starts checking the files with the member lists. Returns a function that stops the checks. */
+  /** Starts checking each server's membership files. Returns a stop function. */
   watchMemberLists(): () => void {
     const { ensemble, invariants, lists } = this
     const check = (server: string, action: (node: ServerNode) => void): void => {
@@ -558,7 +558,7 @@ class Simulation {
     const { lastEpoch } = history
     const local = clients.filter(({ zk }) => scenario.traits.areSessionsLocal && !nodes.isAlive(zk.sessionId))
     await world.runUntil(world.nowMs + scenario.idleMs)
-    // A tiny epoch can run out at any time, and a failover ends local sessions.
+    // With a small `counterMax`, the zxid counter can run out at any time. That causes a failover, which ends local sessions.
     const hasEpochRunOut = scenario.traits.counterMax !== null && history.lastEpoch > lastEpoch
     for (const [index, client] of clients.entries()) {
       if (client.sessionsBegun === before[index] || (hasEpochRunOut && local.includes(client))) continue

@@ -102,7 +102,7 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
     ],
   ),
 
-  // Combinations that do not exist.
+  // Combinations that are impossible.
   [
     ['standalone'],
     [
@@ -147,7 +147,7 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
     'a restore undoes writes whose effects these checks remember',
   ],
 
-  // Known bugs of the servers. One more does not depend on features: see `portBlock`.
+  // Combinations that trigger known server bugs. See `portBlock` for another known bug, which does not depend on features.
   [FOREIGN, ['lasting'], 'a foreign disk keeps winning if it reaches too few voters to be outvoted'],
   [['standalone', 'growth'], ['longer-timeouts'], "a standalone server returns to a session's first timeout when it restarts"],
   [['hierarchy'], ['lasting'], 'a healthy quorum keeps electing a voter that cannot reach a quorum itself'],

@@ -13,7 +13,7 @@ const LEASE_KEYS = [0, 1, 2]
 
 type Maker = (draft: ScenarioDraft, waitMs: number, client: number) => Operation | Operation[]
 
-/** A workload with `clientCount` clients or one more. `traits` are the settings that they need. */
+/** Defines a workload with `clientCount` or `clientCount + 1` clients. `traits` are the settings that the workload needs. */
 function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     Object.assign(d.traits, traits)
@@ -127,7 +127,7 @@ function churn(d: ScenarioDraft): void {
     d.add({ kind: d.pick(['kill', 'crash']), atMs: atMs + d.below(300), durationMs: 20 + d.below(100), server: d.server() })
 }
 
-/** A small `jute.maxbuffer` makes a few paths too long for the transaction that ends their session. */
+/** Uses a small `jute.maxbuffer`, so that a few ephemeral paths no longer fit into their session's closeSession transaction. */
 function largeSession(d: ScenarioDraft): void {
   const { scenario, settings, traits } = d
   traits.requestBytesMax ??= d.servers.map(() => SMALLEST_REQUEST_LIMIT_BYTES)
@@ -221,8 +221,8 @@ function mortals(d: ScenarioDraft): void {
 }
 
 /**
- * A member falls out of touch for about as long as its sessions last, but keeps its role. One of its clients reads all the time, and
- * the others send one request in each lease.
+ * A member is partitioned, congested or stalled for about one session timeout, but keeps its role. One of its clients reads continuously,
+ * and the others send one request per lease period.
  */
 function staleMember(d: ScenarioDraft): void {
   const { tickMs } = d.traits

@@ -40,7 +40,7 @@ export class KeeperWorkload {
     this.newValue = newValue
   }
 
-  /** Sends several requests at once, and sometimes closes the session behind them. */
+  /** Pipelines several requests, sometimes followed by a closeSession. */
   async burst(choice: number): Promise<string> {
     const random = new SeededRandom(choice)
     const server = random.pick(this.deps.connectString.split(','))
@@ -75,7 +75,7 @@ export class KeeperWorkload {
     return path
   }
 
-  /** Guesses the tree and the zxid that the next write will meet, so that conditions on uncommitted state often hold. */
+  /** Predicts the next write's zxid and the tree after all pending proposals, so that conditions on uncommitted state often hold. */
   private foresee(sessionId: bigint): { model: TreeModel; stamp: TransactionStamp } {
     const { history, nodes } = this.deps
     const model = nodes.model.copy()

@@ -9,7 +9,7 @@ import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
 const NO_CONNECTION = 'has no connection'
 
-/** Each connection has its own view, because the replies on an abandoned one guarantee nothing about the next one. */
+/** A connection with its own `SessionView`, because replies on an abandoned connection guarantee nothing about the next connection. */
 interface Visit {
   readonly connection: RawConnection
   readonly view: SessionView
@@ -118,7 +118,7 @@ export class RoamingWorkload {
     return `${path} ${data} with xid ${xid} ${outcome}`
   }
 
-  /** Sends the read right behind any sync, so that the server answers it at the moment at which it releases the sync. */
+  /** Reads a node. With `isSynced`, pipelines the read after a sync, so that the server answers it as soon as the sync completes. */
   async get(path: string, isSynced: boolean): Promise<string> {
     if (this.current?.connection.isOpen !== true) return NO_CONNECTION
     const { connection, view } = this.current

@@ -38,7 +38,7 @@ export interface LogLocationCheck {
   confirm(): void
 }
 
-/** Throws a `StartupError` if the configuration misses a directory that has the data. Changes nothing. */
+/** Throws a `StartupError` if data is in a directory that the configuration no longer points to. Modifies no files. */
 export function checkLogLocation(options: LogLocationOptions): LogLocationCheck {
   const { disk, directories } = options
   const { snapshotDirectory, logDirectory } = directories
@@ -79,14 +79,14 @@ function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): v
   )
 }
 
-/** The directories that the two pointer files name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
+/** The directories named by the two pointer files; null unless both exist and agree. For a copied directory, returns the original paths. */
 export function readDirectoryPointers(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
   const logs = readPointerFile(disk, `${snapshotDirectory}/${LOGS_POINTER_FILE}`)
   const data = logs && readPointerFile(disk, `${logs.directory}/${DATA_POINTER_FILE}`)
   return logs !== null && data?.id === logs.id ? { snapshots: data.directory, logs: logs.directory } : null
 }
 
-/** Whether the directory in the pointer file still exists, and belongs to the same snapshots. */
+/** Whether the log directory named in a pointer file still exists, and has a pointer file with the same id. */
 function isLogDirectoryOf(disk: Disk, { directory, id }: PointerFile): boolean {
   return readPointerFile(disk, `${directory}/${DATA_POINTER_FILE}`)?.id === id
 }

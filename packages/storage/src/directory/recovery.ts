@@ -270,8 +270,8 @@ function replayLogs<T>(
 }
 
 /**
- * Syncs the logs after a zxid. A killed process, or one with `forceSync=no`, may have left entries only in the page cache. They must
- * survive a power failure before the server tells its peers or its record that it has them.
+ * Fsyncs the logs after a zxid. A killed process, or one with `forceSync=no`, may have left entries only in the page cache. They must be
+ * durable before the server reports them to its peers or notes them in its disk record.
  */
 export function syncLogs(disk: Disk, { logDirectory, snapshotDirectory }: DataDirectories, afterZxid: number): void {
   for (const { path } of selectLogFiles(listStoredFiles(disk, logDirectory, LOG_PREFIX), afterZxid + 1)) {

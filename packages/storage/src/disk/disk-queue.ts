@@ -1,12 +1,12 @@
-// Node's pool has four threads by default, and a call to a hung disk keeps one. So a directory's background jobs share a queue,
-// which makes one call at a time and leaves the other threads to the log and the epochs.
+// Node's thread pool has four threads by default, and each call to a hung disk blocks one. So a directory's background jobs share a queue,
+// which makes one call at a time and leaves the other threads for writing the log and the epoch files.
 
 import { Ring } from '@tskeeper/protocol/basics'
 import type { Done } from './disk.ts'
 import { type DiskCall, type DiskJob, performDiskCall, runBlocking, runNonBlocking } from './disk-job.ts'
 
 export class DiskQueue {
-  /** At most one call of each job. To bound the queue, start a periodic job only when its previous run has ended. */
+  /** The queued disk calls, at most one per job. To bound the queue, start a periodic job only when its previous run has ended. */
   private readonly waiting = new Ring<() => void>()
   private isBusy = false
 

@@ -31,7 +31,7 @@ async function watch(call: CommandInvocation, context: SessionCommandContext): P
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
-      // A closed stdout pipe ends a one-shot watch. In a script the watch continues, because later lines rely on its wait.
+      // A closed stdout pipe ends `watch` if it is the only command. In a script it continues, because later lines expect it to block.
       const { environment, isSingleCommand } = context
       if (view.isOver || (isSingleCommand ? environment.isOutClosed?.() : environment.outFailure?.())) break
     }

@@ -41,7 +41,7 @@ export interface IdentityView {
 
 /** A short-lived token for signing in to another member's console. */
 export interface PassReply {
-  /** Used instead of the password; null if the members have no shared password. */
+  /** The sign-in token, which replaces the password; null if the members have no shared password. */
   readonly pass: string | null
 }
 

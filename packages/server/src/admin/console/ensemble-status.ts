@@ -1,8 +1,8 @@
-// Collects the status of all members. Other members are sent `srvr` at their client ports, which Apache's servers also answer
-// unless their whitelist excludes it. Only addresses from the active configuration are contacted.
+// Collects the status of all members. Other members are sent `srvr` at their client ports, which Apache's servers also answer unless their
+// whitelist excludes it. Only addresses from the active configuration are contacted.
 //
-// The commands share `parseSrvrAnswer` and `quorumStatus`, but have a survey of their own (cli/src/survey): from outside, they must
-// first discover the membership and the admin ports.
+// The CLI reuses `parseSrvrAnswer` and `quorumStatus`, but queries the members with its own code (cli/src/survey), because it must first
+// discover the membership and the admin ports.
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { isAnyAddress, isArchive, type Member, makeQuorumVerifier } from '@tskeeper/core'

@@ -156,8 +156,8 @@ export class ClientListener {
   }
 
   /**
-   * Closes a connection that its client has abandoned, from this address or from any. Returns false if there is none. During a stall, the
-   * abandoned attempts of clients would otherwise lock out their next ones, and their sessions would expire.
+   * Closes one half-closed connection from `address`, or from any address if null. Returns false if there is none. During a server stall,
+   * abandoned connections would otherwise fill the connection limits, so clients could not reconnect and their sessions would expire.
    */
   private closeAbandoned(address: string | null): boolean {
     for (const connection of this.left) {

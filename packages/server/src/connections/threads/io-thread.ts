@@ -149,7 +149,7 @@ export class IoThread {
     else if (kind === ToThreadRecordKind.DESTROY) connection.destroy()
   }
 
-  /** Revokes all permits, because the next tree has other watches and other ACL ids. */
+  /** Releases the tree and revokes every connection's read permit, because the next tree has different watches and ACL ids. */
   private dropTree(): void {
     for (const { permit } of this.connections.values()) permit.revoke()
     this.reads.replaceTree(0)

@@ -42,7 +42,7 @@ export interface RoleDeps extends MemberDeps {
   readonly onPortProblem: (problem: string) => void
   /** Tells the other voters that this server has lost its leader. */
   readonly reportLeaderMissed: () => void
-  /** Called when the role stops serving clients. `onEnded` follows. See `FastLeaderElection.beginLooking` for the time. */
+  /** Called when the role stops serving clients, before `onEnded`. See `FastLeaderElection.beginLooking` for `stalledUntilMs`. */
   readonly onEnding: (stalledUntilMs: number) => void
   /** Called when the role has ended and all its pending work is complete. */
   readonly onEnded: () => void
@@ -114,12 +114,12 @@ export function runOrFailServer<T>(deps: Pick<RoleDeps, 'onFailure'>, action: ()
   }
 }
 
-/** Like `runOrFailServer`, for a write without a result. Returns false if it has failed, which has ended the role. */
+/** Like `runOrFailServer`, for a disk write without a result. Returns false if the write failed; the role has then ended. */
 export function storeOrFailServer(deps: Pick<RoleDeps, 'onFailure'>, write: () => void): boolean {
   return runOrFailServer(deps, write, null) !== null
 }
 
-/** Stores an epoch without blocking. `stored` follows even if the role has ended, unless the disk has failed. */
+/** Stores an epoch without blocking. Calls `stored` on success, even if the role has ended meanwhile. */
 export function storeEpoch(
   deps: RoleDeps,
   name: keyof Epochs,

@@ -109,7 +109,7 @@ export class ElectionService {
   private localAddresses: readonly ElectionAddress[] = []
   private timer: TimerHandle | null = null
   private oracleTimer: TimerHandle | null = null
-  /** Whether this server may be an empty one that awaits its leader, as from `tskeeper member`. Its first election decides. */
+  /** Whether this server may be empty and awaiting a leader's data, as after `tskeeper member`. Assumed until its first election. */
   private mayBeSuccessor = true
 
   /** Starts listening at once. `lastZxid` and `currentEpoch` come from this server's disk. */
@@ -200,7 +200,7 @@ export class ElectionService {
       if (voter !== this.serverId) this.links.sendExpectingReply(voter, frame)
   }
 
-  /** Applies a configuration with the same members. Links and rounds continue. */
+  /** Applies a configuration with the same members, without closing connections or resetting the election round. */
   configure(configuration: ElectionConfiguration): void {
     this.configuration = configuration
     this.machine.configure(configuration)

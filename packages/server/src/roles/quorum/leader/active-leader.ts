@@ -61,7 +61,7 @@ export class ActiveLeader {
   private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
-  /** True if every member seen by this leader and the previous one carries idle times across a failover: see `SessionIdleTimes`. */
+  /** Whether all members seen by this leader and the previous one preserve session idle times across a failover: see `SessionIdleTimes`. */
   private isVouching: boolean
   private isSendScheduled = false
   private isRoundScheduled = false
@@ -129,10 +129,10 @@ export class ActiveLeader {
       confirm: (link, confirmed) => {
         this.joined(link)
         if (leader.committed.member(link.learnerId ?? -1) !== null) this.confirm(link, confirmed)
-        // A removed member answers its reconfig after this confirmation: see `ClientFrontend.awaitActivation`.
+        // Store the membership first: once confirmed, a removed member replies to the reconfig. See `ClientFrontend.awaitActivation`.
         else deps.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
       },
-      // A learner without leases has closed all its client connections before joining.
+      // A learner without leases counts as joined at its first session report, because it closed all client connections beforehand.
       onReport: (link) => {
         if (!deps.limits.of(link).hasLeases) this.joined(link)
       },
@@ -163,8 +163,8 @@ export class ActiveLeader {
   }
 
   /**
-   * From the record of a resumption, every member learns that the session has left its earlier connection. The record also has the
-   * longest timeout so far: the client relies on it, and the next leader would otherwise find only the first one in the log.
+   * Logs a session's resumption, which tells every member that the session has left its previous connection. The entry also stores the
+   * longest timeout granted so far. The client relies on that timeout, and the next leader would otherwise know only the original one.
    */
   private logResumption(session: Session<ClientConnection>): boolean {
     if (!this.pipeline.mayPrepare()) return false
@@ -182,7 +182,7 @@ export class ActiveLeader {
     if (this.pipeline.isOpen) this.leader.syncRequested(link, this.pipeline.lastZxid)
   }
 
-  /** The oldest sync of this server's clients may be answered. */
+  /** Allows the reply to the oldest pending sync request of this server's own clients. */
   releaseSync(): void {
     this.stack.writes.unanswered.releaseSync()
     if (this.isSendScheduled) return
@@ -217,7 +217,7 @@ export class ActiveLeader {
     if (link.learnerId !== null) this.joins.joined(link.learnerId, link, this.deps.runtime.clock.monotonicMs())
   }
 
-  /** The servers that have created one of the sessions, but are not members that may serve clients. */
+  /** The ids of servers that created an existing session, but are now archives or missing from the membership. */
   private unlistedCreatorIds(): Set<number> {
     const ids = new Set<number>()
     for (const sessionId of this.deps.replica.database.sessions.keys()) ids.add(creatorOf(sessionId))
@@ -227,8 +227,8 @@ export class ActiveLeader {
   }
 
   /**
-   * See `SessionTracker`. A session has no owner until a member shows in this epoch that it has the client. Until then, any server
-   * from the previous epoch may still be serving it.
+   * Until when a session may have been active without this leader hearing of it: see `SessionTracker`. `owner` is null until a member
+   * reports the session in this epoch. Until then, any server from the previous epoch may still be serving it.
    */
   private unheardUntilMs(owner: SessionOwner | null): number {
     if (owner === null) return this.joins.lastJoinMs(null)
@@ -290,11 +290,11 @@ export class ActiveLeader {
     this.reaper.start()
     this.diskCheck.start()
     const { replica } = this.deps
-    // A learner gets the zxid of a new epoch only with a transaction, and would refuse the returning clients until then.
+    // After a restore, propose a no-op. Learners reach the new epoch's zxid only by a transaction, and until then refuse returning clients.
     if (replica.lastTransactionZxid < replica.database.restoredAt) this.proposeNoOp()
   }
 
-  /** Proposes a delete that fails, which members of every release and Apache's can log. */
+  /** Proposes a failing delete as a no-op, because every tskeeper release and Apache's server can log that transaction. */
   proposeNoOp(): void {
     const { runtime } = this.deps
     this.pipeline.submitDeleteContainer(utf8Bytes(ReservedPath.config), 0, runtime.clock.nowMs(), runtime.clock.monotonicMs())
@@ -341,7 +341,7 @@ export class ActiveLeader {
         return session.owner === LOCAL_SESSION_OWNER ? ErrorCode.OK : ErrorCode.SESSION_MOVED
       },
       propose: (batch) => {
-        // The window makes a copy, because the batch's buffer is reused after the commit.
+        // `window.append` copies each transaction, because the batch's buffer is reused after the commit.
         const { firstZxid, count, entries, starts, ends } = batch
         for (let i = 0; i < count; i++) window.append(firstZxid + i, entries.bytes, starts[i] as number, ends[i] as number)
         propose(batch)
@@ -371,7 +371,7 @@ export class ActiveLeader {
     return false
   }
 
-  /** Whether the requested members have no quorum without this server. If its disk hung, their proposal would stop all writes. */
+  /** Whether a reconfig's new membership needs this server for a quorum. If so, proposing it with a hung local disk blocks all writes. */
   private needsLocalDisk({ record }: RequestCursor): boolean {
     const { position } = record
     try {
@@ -385,13 +385,13 @@ export class ActiveLeader {
     }
   }
 
-  /** Transfers leadership if a reconfig needs a later epoch, and returns true. The sender retries it with the next leader. */
+  /** If a reconfig needs a later epoch, transfers leadership and returns true. The sender retries the reconfig with the next leader. */
   private skipsEpochs(): boolean {
     const { epochs, logger } = this.deps
     const epoch = epochToExceedForReconfig(this.leader.lastSeen, this.pipeline.lastZxid + 1)
     if (epoch === null) return false
     try {
-      // If this blocks for long, the followers elect the next leader themselves.
+      // A blocking write is acceptable: if it takes too long, the followers elect the next leader themselves.
       epochs.storeNow('acceptedEpoch', Math.max(epoch, epochs.accepted))
     } catch (error) {
       if (!(error instanceof DiskError)) throw error

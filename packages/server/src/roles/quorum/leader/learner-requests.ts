@@ -24,7 +24,7 @@ import { QuorumLink } from '../link/quorum-link.ts'
 const TOUCH_SIZE = 12
 /** Size of an entry for a silent session: long id, long milliseconds. */
 const SILENCE_SIZE = 16
-/** Size of a confirmation without its waiting sessions, and of each of those. */
+/** The fixed size of a lease confirmation, and the size of each waiting session's id in it (see `announceWait`), in bytes. */
 const CONFIRMATION_SIZE = 17
 const WAIT_SIZE = 8
 const NO_IDENTITIES: readonly Identity[] = []
@@ -58,7 +58,7 @@ export class LearnerRequestHandler {
   /** Caches the last decoded identities, because consecutive requests often have the same ones. */
   private lastIdentityBytes: Uint8Array = new Uint8Array(0)
   private lastIdentities: readonly Identity[] = NO_IDENTITIES
-  /** For each learner that asks for leases: the waiting sessions that it has not been told of. */
+  /** For each learner that requests leases, the session ids from `announceWait` that have not been sent to it yet. */
   private readonly untoldWaits = new Map<QuorumLink, Set<bigint>>()
 
   constructor(deps: LearnerRequestHandlerDeps) {
@@ -107,7 +107,8 @@ export class LearnerRequestHandler {
       const session = tracker.get(sessionId)
       if (session !== null) claim(session, owner)
       const check = session === null ? SessionCheckResult.UNKNOWN : tracker.check(session, owner)
-      // Touch the session now: the reply needs no lease but restarts the client's timeout, and the next report may come too late.
+      // Touch the session now, because the learner's next session report may come too late. The write's reply is sent even without a lease,
+      // and restarts the timeout on the client.
       if (session !== null && check === SessionCheckResult.OK) tracker.touch(session, arrivedMs)
       const isLocalElsewhere = check === SessionCheckResult.UNKNOWN && this.mayBeFromLocalSession(request)
       pipeline.submitChecked(null, request, isLocalElsewhere ? ErrorCode.OK : codeOfCheck(check))
@@ -175,8 +176,8 @@ export class LearnerRequestHandler {
   }
 
   /**
-   * Tells the learners that a session's client waits to reconnect. No transaction shows that, so its previous server would count the
-   * wait as idle time.
+   * Tells the learners that a session's client is waiting to reconnect. No transaction records the wait, so the client's previous server
+   * would otherwise count it as idle time.
    */
   announceWait(sessionId: bigint): void {
     for (const [link, ids] of this.untoldWaits) if (link.isOpen) ids.add(sessionId)
@@ -222,8 +223,8 @@ export class LearnerRequestHandler {
 }
 
 /**
- * Gives the session to a learner that may have kept its connection from an earlier leader or link. No other member can have such a
- * connection, because each one closes those whose sessions have moved before it sends anything.
+ * Makes a learner the session's owner, if it may have kept the client's connection from an earlier leader or link. No other member can
+ * still have one, because each member closes the connections of moved sessions before it sends anything.
  */
 function claim(session: Session<ClientConnection>, link: SessionOwner): void {
   const { owner } = session

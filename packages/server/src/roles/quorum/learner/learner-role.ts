@@ -29,17 +29,17 @@ import { ProposedConfigs } from './proposed-configs.ts'
 import { installSnapshot, syncAndReloadData } from './tree-replacement.ts'
 import { findUnknownTxnType, unknownTxnTypeError } from './unknown-transaction-check.ts'
 
-/** The phases of the role, in their order. `serving` exists from the first transaction of the synchronisation. */
+/** The phases of the role, in order. The `serving` field is set from the first transaction of the synchronisation on. */
 type Phase =
   /** Until LEADERINFO. If the connection closes, the learner connects again. */
   | { readonly name: 'connecting'; readonly serving: null }
-  /** Until the data is ready for the leader's transactions. SNAP and TRUNC lead through the next two phases, and back. */
+  /** From LEADERINFO until transactions can be applied. SNAP switches to `loading` and TRUNC to `truncating`; both return here. */
   | { readonly name: 'greeted'; readonly serving: null }
   | { readonly name: 'loading'; readonly serving: null; readonly receiver: SnapshotReceiver }
   | { readonly name: 'truncating'; readonly serving: null }
   /** The phase from the start of the synchronisation until UPTODATE. */
   | { readonly name: 'syncing'; readonly serving: ActiveLearner; hasWrittenSnapshot: boolean }
-  /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
+  /** Clients are held back until the leader answers a sync request: see `UnansweredRequests.hasWritesAt`. */
   | { readonly name: 'awaitingWrites'; readonly serving: ActiveLearner }
   /** `observers` is set if this follower is an observer master, which syncs observers on the leader's behalf. */
   | { readonly name: 'serving'; readonly serving: ActiveLearner; observers: ObserverMasterService | null }
@@ -209,7 +209,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.deps.journal?.record({ event: 'looking', why: reason })
     const { name } = this.phase
     this.closeAll()
-    // During a truncation, `cut` finishes the role later.
+    // During a truncation, the `cut` method makes this call once the truncation has finished.
     if (name !== 'truncating') syncAndReloadData(this.deps, this.serving, this.isDatabaseBroken)
   }
 
@@ -268,7 +268,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     return true
   }
 
-  /** `input` has the protocol version. A tskeeper leader appends its extension. Returns false if this server leaves. */
+  /** Handles LEADERINFO: the protocol version, then a tskeeper leader's extension. Returns false if this server refuses the leader. */
   private leaderGreeted(input: ByteReader): boolean {
     if (this.phase.name === 'connecting') this.enter({ name: 'greeted', serving: null })
     if (input.remaining() >= 4) input.readInt()
@@ -288,7 +288,8 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   linkChunkDone(): void {
-    // While UPTODATE is due, only fast heartbeats and commits count. A leader that cannot hear this server still pings and proposes.
+    // While awaiting UPTODATE, only fast heartbeats and commits show that the leader is working, because a leader that receives nothing
+    // from this server still sends pings and proposals.
     if (this.learner.stage !== 'adopted') this.liveness.heard()
     this.serving?.pipeline.chunkDone()
   }
@@ -330,7 +331,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     return this.link
   }
 
-  /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
+  /** Checks an invariant that protects stored data. On a violation, stops the state machine, leaves the leader and returns false. */
   private checkInvariant(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
     reportInvariantViolation(this.deps, invariant)
@@ -356,7 +357,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
     const { localHistory, clients } = this.deps
-    // UPTODATE brings the cluster ID, but may never come. The ID of a replaced history must not stay with the leader's data.
+    // Adopt the leader's cluster ID now. UPTODATE also carries it, but may never arrive, leaving the old ID with the leader's data.
     if (
       localHistory.id !== 0 &&
       this.leaderClusterId !== 0 &&
@@ -481,7 +482,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.deps.member.joinFailed()
   }
 
-  /** Leaves the leader, and drops its tree, which could not be stored. If most members fail like this, they elect one of their own. */
+  /** Leaves the leader and discards its snapshot, which could not be stored. If a majority fails this way, it elects its own leader. */
   private snapshotFailed(): void {
     if (this.phase.name === 'over') return
     this.deps.member.joinFailed()
@@ -518,7 +519,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
 
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (!this.deps.isObserver) this.deps.metrics.quorum.learnerProposalsReceived++
-    // A long DIFF uses too many buffers to reuse them, so they become garbage.
+    // Count these bytes as garbage, because a long DIFF allocates more buffers than can be reused.
     if (!this.hasJoined) this.deps.replica.memory.dropped(end - start)
     const unknownType = findUnknownTxnType(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)
