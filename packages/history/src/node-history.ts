@@ -38,7 +38,7 @@ export interface LogGap {
 export class NodeHistory {
   /** The gaps found so far, newest first. Each gap is added before any older change is yielded. */
   readonly gaps: LogGap[] = []
-  /** The oldest transaction that was seen; null before the first one. */
+  /** The oldest transaction that the search has read so far; null until it has read one. */
   reach: HistoryPoint | null = null
   private readonly options: Required<NodeHistoryOptions>
   private readonly wanted: EncodedPathMatcher

@@ -61,9 +61,9 @@ export class RestorableRangeSearch {
   }
 
   /**
-   * Only its entries tell where a log ends, so `findsGaps` reads all logs but the open one, and their first snapshot.
-   * `loggedZxids` are transactions that the server is known to have had. Returns null while it waits for a gzip
-   * snapshot. Throws a `DiskError`.
+   * Finds the restorable range. With `findsGaps`, reads all logs except the open one, and their first snapshot, because only a log's
+   * entries show where it ends. `loggedZxids` are transactions that the server is known to have had. Returns null while a gzip snapshot is
+   * still being read. Throws a `DiskError`.
    */
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<RestorableRange | null> {
     const { disk } = this.source
@@ -82,7 +82,7 @@ export class RestorableRangeSearch {
     let end: { readonly zxid: number; readonly timeMs: number | null } | null = null
     for (const segment of segments) {
       let previousZxid: number | null = null
-      /** The end of the first snapshot that the present run of consecutive logs can be replayed onto. */
+      /** The end zxid of the first snapshot onto which the current gap-free sequence of logs can be replayed. */
       let baseZxid = ZXID_MAX
       for (const [index, log] of segment.logs.entries()) {
         if (oldestMs !== null && !findsGaps) break
@@ -103,7 +103,7 @@ export class RestorableRangeSearch {
         const unread = { zxid: (segment.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
         const last = isRead ? ((yield* this.readUpTo(log, segment.lastZxid)) ?? first) : unread
         previousZxid = last.zxid
-        // A snapshot at the end of a log is used only from the next log on, which saves reading this log.
+        // If the snapshot reaches the end of this log, start the restorable range at the next log, to avoid reading this one.
         if (baseZxid > first.zxid && baseZxid >= last.zxid && !isRead) continue
         const start =
           baseZxid <= first.zxid
@@ -175,13 +175,13 @@ export class RestorableRangeSearch {
     }
   }
 
-  /** The first transaction of the log from `zxid` on, or else its last intact one. */
+  /** Returns the log's first transaction at or after `zxid`, or its last intact transaction if there is none. */
   private *readUpTo({ path }: StoredFile, zxid: number, mayGrow = false): DiskJob<HistoryPoint | null> {
     const { disk } = this.source
     const size = yield* io(disk, 'size', path)
     const key = `${path} ${size} ${zxid}`
     let found = this.known.get(key) ?? null
-    /** Gives the offset of the next step, or null at the end. */
+    /** Reads about `STEP_BYTES` of the log. Returns the offset at which to continue, or null when the search is over. */
     function* step(cursor: LogCursor, from: number): DiskJob<number | null> {
       if (from > LOG_HEADER_SIZE) cursor.seek(from, cursor.fileSize)
       while (cursor.nextOffset - from < STEP_BYTES) {

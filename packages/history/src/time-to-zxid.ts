@@ -127,7 +127,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
     return { ...found, missing: isEpochStart(moment.zxid) ? null : 'gap' }
   }
   const isConfirmed = heartbeat !== null && moment.timeMs <= heartbeat.timeMs && heartbeat.timeMs <= nowMs + SKEW_MAX_MS
-  // Another leader may have committed transactions before a deposed one made its next proposal.
+  // An uncommitted `after` proves nothing: a deposed leader may have proposed it after a new leader committed other transactions.
   if (after !== null) return isConfirmed || after.zxid <= committedZxid ? reached : unconfirmed
   // In a copied directory, the heartbeat may be newer than the logs.
   return { ...found, missing: isConfirmed && (heartbeat.zxid <= before.zxid || isEpochStart(heartbeat.zxid)) ? null : 'end' }
@@ -141,8 +141,8 @@ class MomentSearch {
   /** Log corruption between `before` and `after`. */
   corruption: CorruptLogError | null = null
   /**
-   * The transactions with the latest time up to `before`, and with the earliest time from `after` on. Times in the future are
-   * ignored.
+   * `peak` is the transaction with the latest timestamp up to `before`, and `trough` the one with the earliest timestamp from `after` on.
+   * Timestamps in the future are ignored.
    */
   peak: HistoryPoint | null = null
   trough: HistoryPoint | null = null

@@ -1,4 +1,4 @@
-// The part of the address after `#`. It holds all that a replay needs. Anybody can write a link, so each value is checked.
+// Encodes everything needed to replay a run in the URL fragment. Links are untrusted input, so each value is validated.
 
 import { masterWorkerLesson, sessionsLesson, watchesLesson } from './lessons/client-lessons.ts'
 import type { Lesson } from './lessons/lesson.ts'

@@ -17,10 +17,7 @@ import { Session, type SessionHandler } from './session.ts'
 import type { Transport } from './transport.ts'
 import { CONTROL_SESSION_INDEX } from './violation.ts'
 
-/**
- * The number of requests in flight while a run is prepared or removed: enough to be quick, too few for the server to throttle
- * them.
- */
+/** The number of requests in flight during setup and cleanup: enough to be quick, too few for the server to throttle them. */
 const WINDOW = 256
 
 /** The result of a read. */
@@ -181,7 +178,7 @@ export class ControlSession implements SessionHandler {
     await this.delete(path)
   }
 
-  /** Runs `count` tasks, a window of them at a time. */
+  /** Runs `count` tasks, at most `WINDOW` at a time. */
   async all(count: number, task: (index: number) => Promise<void>): Promise<void> {
     let next = 0
     const lane = async (): Promise<void> => {

@@ -93,9 +93,9 @@ export async function tlsOnlyReason(servers: string): Promise<string | null> {
 }
 
 /**
- * Tries TLS before a session does, because a client would repeat a hopeless handshake until its deadline. Throws a `CommandError`
- * with the causes if servers run, but none accepts it. With `mayBePlain` the session goes on without TLS instead: only at ports on
- * loopback that have no TLS and answer `srvr`, and never after a refused certificate.
+ * Tests TLS before opening a session, because a client would retry a failing handshake until its deadline. Throws a `CommandError` with the
+ * causes if servers are running but none accepts TLS. With `mayBePlain`, falls back to plain text instead, but only for loopback ports that
+ * have no TLS and answer `srvr`, and never after a refused certificate.
  */
 export async function preflightTls(settings: ConnectSettings, target: SessionTarget): Promise<SessionTarget> {
   const { tls, ...options } = target.options
@@ -115,7 +115,7 @@ export async function preflightTls(settings: ConnectSettings, target: SessionTar
     const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
     if (reply.kind !== 'no TLS') return reply.kind === 'refused' ? fail(reply.message) : Promise.reject<void>(null)
     const { text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr')
-    // Unless `mayBePlain`, a port that ignores `srvr` counts as down, so the client retries: it may be a proxy to a restarting server.
+    // A port that ignores `srvr` may be a proxy to a restarting server. Unless `mayBePlain`, treat it as down, so the client retries.
     if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))
       return settings.mayBePlain ? fail('it answers neither TLS nor srvr') : Promise.reject<void>(null)
     const isAllowed = settings.mayBePlain && (await isOnLoopback(address.host))

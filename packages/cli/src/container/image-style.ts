@@ -7,7 +7,7 @@ export interface DataAndLogDirectories {
   readonly dataLogDir: string
 }
 
-/** The configuration that the variables request. A style fills it in. */
+/** The configuration that the container's environment variables request. An `ImageStyle` fills it in. */
 export interface ContainerSetup {
   /** Keys of zoo.cfg. */
   readonly settings: Map<string, string>
@@ -31,9 +31,9 @@ export interface ContainerSetup {
 
 export interface ImageStyle {
   readonly name: 'official' | 'bitnami' | 'confluent'
-  /** The variables that only this image has. */
+  /** Matches the names of environment variables that only this image uses. */
   readonly signs: RegExp
-  /** Security variables, which must never be ignored silently. */
+  /** Matches the names of security-related environment variables, which must never be ignored silently. */
   readonly protections: RegExp
   /** The image's own data directories, and the mount points of volumes that contain them. */
   readonly volume?: DataAndLogDirectories & { readonly mountPoints: RegExp }

@@ -33,13 +33,13 @@ export interface RevertSource {
   /** The target moment's zxid and time, for messages. */
   readonly momentText: string
   /**
-   * If a restore replaced this history, the history that follows the restore; otherwise null. It is needed because no transaction
-   * records which nodes a restore removes.
+   * The location of the newer history if a restore replaced this one; otherwise null. It is needed because no transaction records which
+   * nodes a restore removes.
    */
   readonly successor: HistoryLocation | null
   /** The servers are known to have transactions after the end of the history. */
   readonly isBehind: boolean
-  /** The counter of the subtree's parent at the target moment, if the root may be a sequential node. */
+  /** The sequence counter of the subtree's parent at the target moment, if the subtree's root may be a sequential node. */
   readonly parentCounter: number | null
   /** The live containers and TTL nodes; null if the history was not compared with the servers. */
   readonly reapablePaths: ReadonlySet<string> | null
@@ -50,7 +50,7 @@ interface HistoryEnd {
   readonly zxid: number
   /** The servers' zxid just before the tree was read. */
   readonly serversZxid: number
-  /** The history is up to date. */
+  /** Whether the history has caught up with the live servers. */
   readonly isLevel: boolean
   /** The newest transaction that a live node proves to be in both histories; 0 if there is none. */
   readonly commonZxid: number
@@ -102,8 +102,8 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
         'Use the history of a running member, or an earlier moment',
     )
   }
-  // If the moment is a time, the servers must also share the first transaction after it. Otherwise they may have transactions
-  // before that time that the history lacks.
+  // If the target is a time, the history must also match the servers in the first transaction after that time. Otherwise the servers may
+  // have earlier transactions that the history lacks.
   if (end?.isLevel === false) refuseFork(end, 'zxid' in moment ? moment.zxid : tree.zxid + 1)
   if (!tree.isExact && !isTrusted)
     throw new CommandError(`${INEXACT_TREE_WARNING}Choose a later moment or another member. ${TRUST_HISTORY_HINT}`)

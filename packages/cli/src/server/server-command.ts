@@ -11,7 +11,7 @@ type Verb = (settings: LaunchSettings, environment: Environment, args: ParsedArg
 
 interface ParsedArguments {
   readonly configDirectory: string | null
-  /** The verb, or null for none. */
+  /** The subcommand, such as `start`; null if none was given. */
   readonly verb: string | null
   readonly configFile: string | null
   /** Everything after the verb, for verbs with options. */

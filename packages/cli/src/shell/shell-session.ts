@@ -51,7 +51,7 @@ const promptStates: Readonly<Record<ClientState, string>> = {
   closed: 'CLOSED',
 }
 
-/** The names of states in events. `connecting` produces no event. */
+/** The name printed in an event for each client state. `connecting` produces no event. */
 const eventStates: Readonly<Record<ClientState, string | null>> = {
   connecting: null,
   connected: 'SyncConnected',
@@ -70,7 +70,7 @@ const eventTypes: Readonly<Record<WatchEvent['type'], string | null>> = {
   'data-watch-removed': 'DataWatchRemoved',
   'child-watch-removed': 'ChildWatchRemoved',
   'persistent-watch-removed': 'PersistentWatchRemoved',
-  // These are not printed, because the session's state events cover them.
+  // These event types are not printed, because the session's state events cover them.
   gap: null,
   none: null,
 }

@@ -3,8 +3,8 @@ import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 
 /**
- * The ACL of the nearest existing node, so that a restricted parent also protects a recipe's nodes. Without the admin permission there, the
- * server masks or withholds the ACL, and the recipe's open one applies.
+ * Returns the ACL of `path` or its nearest existing ancestor, so that a restricted parent also protects a recipe's nodes. Without the admin
+ * permission on that node, the server masks or withholds the ACL, and the recipe uses its default open ACL.
  */
 export async function inheritedAcl(
   client: ZooKeeper,

@@ -12,15 +12,15 @@ const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
 /** The timeout for restoring an ACL after a failure, when the server may be unreachable. */
 export const ACL_RESTORE_TIMEOUT_MS = 5_000
 
-/** A node that has the temporary entry. */
+/** A node whose ACL has the temporary entry for this session. */
 interface OpenedNode {
   readonly wanted: readonly Acl[]
-  /** The previous ACL of an existing node, and its Stat with the entry. */
+  /** For an existing node: its ACL before the temporary entry was added, and its Stat afterwards. */
   readonly before?: readonly Acl[]
   readonly stat?: Stat
 }
 
-/** Whether a node has the data that its wanted ACL is for; null if that is unknown. */
+/** Whether a node already holds the new data that its new ACL is meant to protect; null if unknown. */
 type IsWritten = (path: string, stat: Stat) => boolean | null
 
 export class TemporaryAclGrants {
@@ -75,17 +75,17 @@ export class TemporaryAclGrants {
     return after?.czxid === stat.czxid
   }
 
-  /** The Stat of an existing node just after it got the entry. */
+  /** The Stat of an existing node just after the temporary ACL entry was added. */
   statOf(path: string): Stat | undefined {
     return this.open.get(path)?.stat
   }
 
-  /** Removes the temporary entries. Written nodes get the new ACL, others the old one. If neither is safe, the entry stays. */
+  /** Removes the temporary ACL entries. Written nodes get the new ACL, others the old one. If neither ACL is safe, the entry stays. */
   async end(isWritten: IsWritten = () => true, operation: OperationOptions = this.operation): Promise<void> {
     const remove = async (path: string, { wanted, before, stat: opened }: OpenedNode): Promise<void> => {
       const { acl, stat } = await this.client.getAcl(path, operation)
       const isNew = isWritten(path, stat)
-      // Another client may have replaced the node or its ACL, and may have kept the entry in that ACL.
+      // Another client may have replaced the node or its ACL, and may have kept the temporary entry in the new ACL.
       const isOwn = stat.aversion === (opened?.aversion ?? 0)
       const last = isOwn ? (isNew === false ? before : wanted) : withoutTemporaryEntries(acl)
       if (acl.some(({ perms }) => (perms & TEMPORARY_ENTRY) !== 0) && last !== undefined) {
@@ -115,13 +115,16 @@ export class TemporaryAclGrants {
     return [...this.open.keys()].sort()
   }
 
-  /** Stops tracking a node that does not have the entry. */
+  /** Stops tracking a node that does not have the temporary ACL entry. */
   forget(path: string): void {
     this.open.delete(path)
   }
 }
 
-/** Strips `read` and `admin` from new readers. Their entries stay, so that the servers reject an invalid one before any write. */
+/**
+ * Strips `read` and `admin` from identities that the old ACL did not allow to read. Their entries stay in the ACL, so that the servers
+ * reject an invalid entry before any data is written.
+ */
 function withoutNewReaders(before: readonly Acl[], wanted: readonly Acl[]): Acl[] {
   return [
     ...wanted.map((entry) => (grantsRead(before, entry) ? entry : { ...entry, perms: entry.perms & ~(Perm.read | Perm.admin) })),

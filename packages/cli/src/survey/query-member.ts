@@ -11,7 +11,7 @@ import { type ClientPortStatus, type MemberInfo, type ServerDiagnosis, TLS_ADVIC
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
-/** The releases that lack the word `admn`. They would log it as a malformed request. */
+/** Matches the releases that lack the four-letter word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const NO_REPLY_PROBLEM = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPPED_CONNECTION_PROBLEM = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
@@ -25,7 +25,7 @@ export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdmi
   }
 type Examination = Pick<MemberInfo, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
 
-/** The answer to the word `admn`. */
+/** The reply to the four-letter word `admn`: the server's instance id and the location of its admin port. */
 interface Announcement {
   readonly instance: string
   readonly admin: AdminPlace | null
@@ -84,7 +84,7 @@ async function queryByClientPort(
     })
   const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: ServerDiagnosis): boolean =>
     id === null ? client.port === plain || client.port === secure : id === serverId
-  // A `server.N` line may name the TLS port, which answers four-letter words only over TLS.
+  // Builds the result for a guessed admin port. The client port in a `server.N` line may be the TLS port, which ignores plain text.
   const byGuess = (examined: Examination, reply: ClientPortStatus): MemberProbeResult => {
     const isSecure = client.port === examined.diagnosis?.secure_client_port
     const isUnasked = isSecure && reply.kind === 'silent'
@@ -96,7 +96,8 @@ async function queryByClientPort(
       isAdminVerified: isConfigured(endpoint, examined),
     }
   }
-  // Try the default admin port first, to avoid sending plain text to a TLS client port. Other guesses may hit any service, so go last.
+  // Query the default admin port before the client port, to avoid sending plain text to a TLS client port. Any other guessed admin port may
+  // belong to an unrelated service, so it is queried last.
   const usual = guess?.port === USUAL_ADMIN_PORT ? await query(guess, isPlausible) : null
   const isSecure = client.port === usual?.diagnosis?.secure_client_port
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })

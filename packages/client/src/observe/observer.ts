@@ -11,14 +11,14 @@ import { sessionEndedError } from './stream.ts'
 /** Delay before a failed read is retried. */
 const READ_AGAIN_MS = 100
 
-/** The object of an observation, such as the data of a node. */
+/** The state that an `Observer` watches and rereads, such as the data of a node. */
 export interface ObservedSubject<T> {
   readonly path: string
   readonly serverPath: string
   readonly mode: PersistentWatchMode
   /** Handles a watch event. Returns whether the subject must be read again. */
   onEvent(event: WatchEvent): boolean
-  /** Set by subjects that deliver the values missed while disconnected. */
+  /** Receives the values missed while disconnected. Undefined if this subject does not deliver them. */
   readonly onMissedValue?: MissedValueFn
   /** Whether the last `refresh` returned a missed value. Newer values may then follow without an event. */
   readonly isBehind?: boolean

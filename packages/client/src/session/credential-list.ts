@@ -19,7 +19,7 @@ export class CredentialList {
   readonly #entries: Entry[] = []
   /** Sent on the current connection and awaiting a reply. Replies arrive in order. */
   #unanswered: Entry[] = []
-  /** The unanswered credentials that `present` sent. `accepted` waits only for these, so that it precedes all request results. */
+  /** How many credentials sent by `present` await a reply. `accepted` waits only for these, so it runs before any request completes. */
   #presentedCount = 0
   #accepted: (() => void) | null = null
 
@@ -40,7 +40,7 @@ export class CredentialList {
     this.#notifyIfAccepted()
   }
 
-  /** Adds a credential and sends it when `inTurn` calls back, or on the next connection. Settles with the server's reply. */
+  /** Adds a credential and settles with the server's reply. It is sent when `inTurn` calls `send`, or on the next connection. */
   add(credentials: AuthCredentials, inTurn: (send: (connection: Connection) => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const entry = entryOf(credentials)

@@ -9,7 +9,7 @@ import { noOpWriteOperation, syncFenceOperation } from '../operations/session-op
 import type { Connection } from './connection.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
-/** The fences of one connection. */
+/** Sends a fence request before the linearizable reads of one connection. */
 export class ReadFence {
   readonly #connection: Connection
   readonly #onProbed: () => void

@@ -27,7 +27,7 @@ export class WriteGuards {
     this.#onChecked = onChecked
   }
 
-  /** Lets a write use this connection without a further check. */
+  /** Marks the write's guard as checked, so that the write may be sent on this connection. */
   pass(request: AnyRequest): void {
     request.passedGuards = this
   }
@@ -40,7 +40,7 @@ export class WriteGuards {
       if (!isDue) return true
       this.#changing = new Set()
     }
-    // Checks share a round trip, but none overtakes a request that may change its result.
+    // Batch guard checks into one round trip, but never send a check ahead of an earlier request that may change its result.
     const { operation } = request
     if (operation.op === Op.auth || (isDue && this.#mayChange(guard.serverPath))) this.#changing = null
     if (this.#changing === null || !operation.isWrite) return false
@@ -60,7 +60,7 @@ export class WriteGuards {
     const connection = this.#connection
     const read = <T>(operation: Operation<undefined, T>, done: (result: T) => void, failed: typeof refuse): void =>
       connection.send(new Request(operation, path, serverPath, undefined, null, done, failed) as unknown as AnyRequest)
-    // After a lost connection the write still waits, and the next connection checks it.
+    // Fail the write only while the connection is open. Otherwise it stays queued, and is checked again on the next connection.
     const refuse = (error: ZooKeeperError): void => {
       if (connection.isOpen && request.status !== RequestStatus.settled) request.fail(error)
     }

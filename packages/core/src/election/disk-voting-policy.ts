@@ -12,23 +12,23 @@ export function isNewDiskVote({ zxid, peerEpoch }: Vote): boolean {
 }
 
 /**
- * Whether `best` rules out `vote`. A leader whose epoch has no transaction votes with the epoch's first zxid, but after a restart
- * with its last transaction. So every server that has adopted that epoch is as good as such a leader.
+ * Whether `best` rules out `vote`. Only epochs are compared if `best` has the first zxid of its epoch. A leader whose epoch has no
+ * transaction votes with that zxid, but after a restart with its last transaction, so any server in that epoch is equally up to date.
  */
 function isAhead(best: Vote, vote: Vote): boolean {
   return best.zxid === epochStart(best.peerEpoch) ? best.peerEpoch > vote.peerEpoch : isBetterVote(best, vote, () => 1)
 }
 
 /**
- * Decides which candidates and leaders a server's disk lets it support, in one search for a leader.
+ * Decides which candidates and leaders a server's disk lets it support, during one leader election.
  *
  * A server with a new disk votes as usual if the whole ensemble is new. Otherwise it may have lost
  * acknowledged writes with its old disk. Together with a server that missed those writes, it could form a quorum that lacks them.
  * So it supports only the best candidate that it has heard of. It also waits until it has heard from all voters, or from a server
  * with data in every possible quorum.
  *
- * An incomplete disk votes in the same way, but knows what it has lost. A candidate that has all of that needs no other voter, and
- * for one that lacks it, even all voters are not enough.
+ * A server with an incomplete disk votes in the same way, but knows which transactions it has lost. It supports a candidate that has them
+ * all without waiting for other voters. For a candidate that lacks some, hearing from all voters is not enough.
  */
 export class DiskVotingPolicy {
   /**
@@ -64,7 +64,7 @@ export class DiskVotingPolicy {
     this.isEnsembleOld = knowsOfLostData(disk) || !isNewDiskVote(last)
   }
 
-  /** The new disk counts from now on: an operator has approved it, or a leader has synchronised it. */
+  /** Lifts the voting restrictions on a new disk, after an operator has approved it or a leader has synchronised it. */
   trust(): void {
     this.isNew = false
   }
@@ -74,22 +74,22 @@ export class DiskVotingPolicy {
   }
 
   /**
-   * Rule new-disk-follows-quorum. Like `mayLackAcceptedEpoch`, for a new disk and a leader with a history. To have heard from all voters is
-   * not enough: a winner's votes do not show the epoch for which it has collected ACKEPOCHs.
+   * Whether this server, now on a new disk, may have accepted a later epoch than that of a leader with data (rule new-disk-follows-quorum).
+   * Hearing from all voters cannot rule that out: a winner's votes do not show the epoch for which it has collected ACKEPOCHs.
    */
   mayHaveAcceptedEpochAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
-    // A leader that does not list this server yet gets no quorum from it.
+    // If the leader's member list lacks this server, following is safe: this server does not count towards that leader's quorum.
     return this.isNew && !isNewDiskVote(leader) && isListedByLeader()
   }
 
-  /** Whether the vote makes this server withdraw its proposal. A new round must then make all voters vote again. */
+  /** Whether this server must withdraw `proposal` after receiving `vote`. If so, a new election round must make all voters vote again. */
   withdraws(proposal: Vote, from: number, vote: CastVote): boolean {
-    // The proposed server has led since it sent its vote. A new link repeats the last vote, however old it is.
+    // Detect that the candidate has led since the vote that `proposal` is based on. A new link resends the last vote, however stale.
     const hasLed = vote.state === PeerState.leading && vote.leader === from && vote.peerEpoch > proposal.peerEpoch
     return this.forgetsBest(from, vote) || (this.mayLackAcceptedEpoch && from === proposal.leader && hasLed)
   }
 
-  /** Returns true if the vote may let this server support a candidate that it had to refuse before. */
+  /** Records a peer's vote. Returns true if it may let this server support a candidate that it had to refuse before. */
   heard(from: number, vote: CastVote, verifier: QuorumVerifier): boolean {
     const isRelevant =
       this.isNew && from !== this.serverId && verifier.voters.has(from) && vote.zxid !== VoteZxidSentinel.abstains
@@ -104,7 +104,7 @@ export class DiskVotingPolicy {
     if (vote.zxid === VoteZxidSentinel.incomplete) this.isEnsembleOld = true
     if (isNewDiskVote(vote) || verifier.weightOf(vote.leader) === 0) return
     if (vote.leader === this.serverId) {
-      // The vote is from before this server lost its disk.
+      // The vote proposes this server with data, so it predates the loss of this server's disk: the ensemble is not new.
       this.isEnsembleOld = true
       return
     }
@@ -113,8 +113,8 @@ export class DiskVotingPolicy {
   }
 
   /**
-   * Forgets all votes, as a restart would, and returns true if the best candidate now votes for a worse history, as after an operator has
-   * emptied its foreign disk. Otherwise this server would wait forever for a history that is gone.
+   * If the best candidate now votes with an older history, forgets all votes, as a restart would, and returns true. This happens when an
+   * operator wipes that candidate's foreign disk. Without the reset, this server would wait forever for data that no longer exists.
    */
   private forgetsBest(from: number, vote: CastVote): boolean {
     if (!this.isNew || vote.zxid === VoteZxidSentinel.abstains) return false
@@ -128,12 +128,12 @@ export class DiskVotingPolicy {
     return true
   }
 
-  /** Whether a vote for this candidate counts. */
+  /** Whether the state of this server's disk allows it to vote for the candidate in `vote`. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (!this.isNew) return true
     if (this.best === null && isNewDiskVote(vote)) return !this.isEnsembleOld
     const { best, claim } = this
-    // Rule new-disk-supports-best. A former voter cannot win, so its id must not rule out a candidate with the same history.
+    // Rule new-disk-supports-best. If `best` is no longer a voter, it cannot win, so skip the tie-break by server id.
     if (best !== null && isAhead(verifier.voters.has(best.leader) ? best : { ...best, leader: vote.leader }, vote)) return false
     // Rule claim-is-met: the candidate must have everything that this incomplete disk once had.
     const isMet = claim === null || coversLostTransactions(vote.peerEpoch, vote.zxid, claim)
@@ -150,7 +150,7 @@ export class DiskVotingPolicy {
     return [...verifier.voters].filter((id) => id !== this.serverId && !this.heardIds.has(id))
   }
 
-  /** The voters that this server waits for, since it knows that the ensemble has a history. Null if it does not wait. */
+  /** The voters that a server with a new disk must hear from, once it knows that the ensemble has data. Null if it is not waiting. */
   awaited(verifier: QuorumVerifier, proposal: Vote | null): readonly number[] | null {
     if (!this.isNew) return null
     if (this.best === null) return this.isEnsembleOld ? this.missing(verifier) : null

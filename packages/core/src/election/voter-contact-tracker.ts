@@ -2,9 +2,9 @@ import type { Vote } from './vote.ts'
 
 /** What this server has heard from the other voters, both in the present search for a leader and since its start. */
 export class VoterContactTracker {
-  /** The state of the voters' own disks, which they send when they propose themselves. */
+  /** Each voter's vote for itself, which shows the state of that voter's disk. */
   readonly selfVotes: Map<number, Vote> = new Map()
-  /** Voters whose last own vote showed a new disk. It is kept until this server serves, because a search can miss that vote. */
+  /** Voters whose last vote for themselves showed a new disk. Kept until this server serves, because an election can miss that vote. */
   readonly newDisks: Set<number> = new Set()
   /** Voters that this server could not reach since the search began, and that have sent nothing since then. */
   readonly absent: Set<number> = new Set()

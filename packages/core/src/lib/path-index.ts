@@ -68,7 +68,7 @@ export class PathIndex {
     return this.probe(hash, hash & SLOT_MASK)
   }
 
-  /** The next node with this hash after the one that the last `first` or `next` returned, 0 if there is none. */
+  /** Continues the lookup begun by `first`. Returns the next node with this hash, or 0 if there is none. */
   next(hash: number): number {
     return this.probe(hash, (this.lastSlot + 1) & SLOT_MASK)
   }

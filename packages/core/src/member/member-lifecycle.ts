@@ -29,7 +29,7 @@ import type { DataConflict, MemberEffects, MemberRuntimeState, ServingStartTask 
 
 /** How long a follower with a slow disk delays its vote. It exceeds the time that a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
-/** The election delay that lets a voter with a new disk connect to the winner first. */
+/** How long to delay this member's election, so that a voter with a new disk can connect to the elected leader first. */
 const NEW_DISK_DELAY_MS = 500
 
 export interface MemberOptions {
@@ -82,7 +82,7 @@ export class MemberLifecycle {
   private duty: ServingStartTask
   /** This server has observed without a log, so its tree may have transactions that its disk lacks. */
   private isAheadOfDisk = false
-  /** The members have changed, and the election has yet to be restarted. */
+  /** The member list has changed, and the election has yet to be restarted. */
   private isElectionOutdated = false
   /** The leader under which this server has last served, and those that it has tried to follow since. */
   private readonly formerLeaderIds = new Set<number>()
@@ -117,7 +117,7 @@ export class MemberLifecycle {
     return votedZxidAndEpoch(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.info.epochs.current })
   }
 
-  /** Whether a learner must replace its files, whatever its leader sends. */
+  /** Whether this server, as a learner, must replace its files with a snapshot, whichever kind of sync the leader chooses. */
   get needsSnapshot(): boolean {
     return !mayLead(this.disk)
   }
@@ -131,13 +131,13 @@ export class MemberLifecycle {
     else this.effects.listen()
   }
 
-  /** Stops all further effects, including those of the current input. The shell ends a running role. */
+  /** Suppresses all further effects, even those of the event being handled. The caller must end any running role. */
   stop(): void {
     this.state = { name: 'stopping' }
     this.effects = createNoOpEffects({})
   }
 
-  /** Returns false if the member stops, which is final. */
+  /** Switches to `phase`. Returns false if the member is already in `stopping`, which it never leaves. */
   private enter(phase: Phase): boolean {
     if (this.state.name !== 'stopping') this.state = phase
     return this.state === phase
@@ -147,16 +147,16 @@ export class MemberLifecycle {
 
   startElection(): void {
     if (this.reloadsToVote(undefined)) return
-    // An observer without a log loses what it has observed when it restarts or reloads. It may become a voter in this election, and
-    // must not outvote a complete disk with the epoch of the lost data.
+    // Lower the epoch of an observer without a log, which loses its in-memory transactions on a restart or reload. It may become a voter in
+    // this election, and must not use the epoch of the lost data to outvote a server with a complete disk.
     const isUnlogged = this.isObserver && !this.options.config.quorum.isObserverLogging
     if (isUnlogged && this.lowerEpoch !== null) return this.forgetEpoch('unlogged vote')
     if (!this.enter({ name: 'looking' })) return
     const { disk, vote, info } = this
-    // On an incomplete disk, the approval is first used to accept the data loss.
+    // On an incomplete disk, the operator's approval does not apply to the election yet: it is first used to accept the data loss.
     const participation = { disk, isElectorOnly: info.isElectorOnly, isApproved: mayLead(disk) && info.isApproved }
     info.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
-    // The election must not wait for the vote of a leader that has been silent for so long.
+    // Mark the leader that a quorum abandoned for its silence as unreachable, so that the election does not wait for its vote.
     if (this.abandonedLeaderId !== null) info.election.machine.unreachable(this.abandonedLeaderId)
     this.abandonedLeaderId = null
     this.effects.looking(mayServeReadOnly(disk))
@@ -168,20 +168,20 @@ export class MemberLifecycle {
   }
 
   /**
-   * Shortens the disk backoff for a voter with a new disk, which may need this member's reply (`replaced-disk-fence.ts`). Does nothing if
-   * the local disk is new too, because the two members would wake each other forever.
+   * Shortens this member's disk backoff if the LOOKING voter has a new disk, since that voter may need our reply
+   * (`replaced-disk-fence.ts`). Does nothing if the local disk is new too, because the two members would wake each other forever.
    */
   voterIsLooking(serverId: number): void {
     if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
     if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.scheduleElection(NEW_DISK_DELAY_MS)
   }
 
-  /** This server has become able to lead. */
+  /** Makes this server a candidate in the election. Call when it has become able to lead. */
   standForElection(): void {
     this.info.election.standForElection(this.vote.lastZxid, this.vote.currentEpoch)
   }
 
-  /** Call regularly while the member is LOOKING. Returns true if its disk needs an operator's approval, and has it. */
+  /** Call regularly while the member is LOOKING. Returns true if its disk needs approval and an operator has given it. */
   pollApproval(): boolean {
     const { disk, info } = this
     const { election } = info
@@ -227,8 +227,8 @@ export class MemberLifecycle {
   }
 
   /**
-   * An observer without a log may have become a voter, in its role or in an election. It must continue from its disk, or its vote
-   * would claim transactions that exist only in memory, and its log would have a gap.
+   * Starts a reload from disk and returns true if an observer without a log has become a voter, while observing or in an election.
+   * Otherwise its vote would claim transactions that exist only in memory, and its log would have a gap.
    */
   private reloadsToVote(term: Term | undefined): boolean {
     if (!this.isAheadOfDisk || this.isObserver) return false
@@ -286,12 +286,15 @@ export class MemberLifecycle {
     if (data.kind !== 'contradicted' || this.backoff.contradicted()) this.effects.reportConflict(data)
   }
 
-  /** The leader could not be reached, or the link ended before this server served. The role ends next. */
+  /** Call just before the role ends if the leader was unreachable, or the link closed before this server began to serve. */
   joinFailed(): void {
     if (this.leaderId !== null) this.backoff.joinFailed(this.leaderId)
   }
 
-  /** Announces this server's win because it needs an absent voter, such as a former leader that still seems to sync a follower. */
+  /**
+   * Tells the voters that this server won the election. Used when it needs a voter that has not joined, such as a former leader that still
+   * seems to be syncing a follower.
+   */
   announceWin(): void {
     this.info.election.announceLeadership(this.info.configuration.committed.voters)
   }
@@ -361,7 +364,7 @@ export class MemberLifecycle {
     else this.scheduleElection(delayMs, !wasObserving && info.pauseMs > NEW_DISK_DELAY_MS)
   }
 
-  /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
+  /** Whether to delay this follower's vote because its disk is slow, so that another follower wins. Only if the others form a quorum. */
   private votesLate(term: Term): boolean {
     if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_FSYNC_MS || !this.backoff.hasJustServed) return false
     const { committed } = this.info.configuration

@@ -34,7 +34,10 @@ export type ReconfigPlan = { readonly next: QuorumVerifier } | { readonly next: 
 export interface ReconfigValidator {
   /** Checks a request without changing any state. `zxid` becomes the version of the new configuration. */
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan
-  /** Whether this disk cannot store the proposal. Other disks are probably as full, and their members would exit. Check the ACL first. */
+  /**
+   * Whether the leader's disk cannot store the proposed configuration. The other members' disks are then probably full too, and the
+   * proposal would make those members exit. Call only after checking the request's ACL.
+   */
   isDiskUnwritable(): boolean
   /** Records that the transaction for `next` is prepared. Further reconfigurations are refused until it is committed. */
   prepared(next: QuorumVerifier): void
@@ -76,11 +79,11 @@ export class LeaderReconfigValidator implements ReconfigValidator {
 export const IMPORTED_EPOCH_MAX: number = 2 ** 20
 
 /**
- * The version of the members is a zxid, and their file can outlive the data and the epochs. Returns the epoch that the ensemble
- * must exceed before a reconfiguration that would now get `zxid`, or null if the request needs no other epoch or cannot have one.
+ * Returns the epoch that the ensemble must exceed before a reconfiguration that would now get `zxid`; null if no skip is needed or allowed.
+ * A configuration's version is a zxid, which can be ahead of `zxid` if the configuration file outlived the data and the epoch files.
  *
- * Only an operator's request may skip epochs. Members that have lost their data must begin with the first epoch, because a disk
- * that has survived stays outside only while its epoch is later than theirs.
+ * Only an operator's request may skip epochs. Members that have lost their data must begin with the first epoch, because a server with a
+ * surviving disk stays out of their ensemble only while its epoch is later than theirs.
  */
 export function epochToExceedForReconfig(lastSeen: QuorumVerifier, zxid: number): number | null {
   const epoch = epochOf(lastSeen.version)
@@ -136,8 +139,8 @@ function requestedMembership(request: ReconfigRequest, present: Membership, isMu
 const UNSTORABLE = /[^\n -[\]-\xff]/
 
 /**
- * Whether members get the same list back from its text, in a proposal and in their files. Otherwise they could neither follow nor
- * start. May throw `ConfigError`.
+ * Whether the member list survives a round trip through its text form, as used in proposals and files. Otherwise members could neither
+ * follow nor start. May throw `ConfigError`.
  */
 function isReadBack(membership: Membership): boolean {
   const text = formatMembership(membership)

@@ -1,8 +1,8 @@
-// A member's proof of how long sessions have been silent. A new leader restarts all timeouts, so frequent elections would keep the
-// session of a dead client alive for ever. Each member therefore carries its proof to each leader (the rule `carry-silence`).
+// Tracks how long sessions have provably been idle. A new leader restarts all timeouts, so frequent elections would keep the session of a
+// dead client alive for ever. Each member therefore reports its idle times to each new leader (the rule `carry-silence`).
 //
-// Only the member with a session's last connection can prove anything, because a quorum may lack the member that hears the client. It
-// measures on a clock that runs only between two confirmations of one leader (the rule `only-served-time`):
+// Only the member with a session's last connection can prove it idle, because a quorum may exclude the member that the client talks to. It
+// measures in "served time", a clock that runs only between two confirmations of one leader (the rule `only-served-time`):
 //
 //     real time     |-- leader 1 ----------|-- election --|-- leader 2 -----
 //     confirmed     x    x    x    x    x                 x    x    x    x
@@ -22,9 +22,9 @@ export class SessionIdleTimes {
   /** For each session last connected here, when its idle time starts, on the `servedMs` clock. The start may be in the future. */
   private readonly silentFrom = new Map<bigint, number>()
   private servedMs = 0
-  /** The real time at which the served time was `servedMs`. Null while the member has no leader. */
+  /** The monotonic time at which the served-time clock read `servedMs`. Null while the member has no leader. */
   private stepMs: number | null = null
-  /** The served time since which every confirmation had `isVouchedFor` set. Infinity if the last one did not. */
+  /** The value of `servedMs` since which every leader confirmation has had `isVouchedFor` set. Infinity if the latest did not. */
   private vouchedFromMs = Number.POSITIVE_INFINITY
   private isCarried = false
 
@@ -70,7 +70,7 @@ export class SessionIdleTimes {
     this.silentFrom.clear()
   }
 
-  /** Starts measuring under a new leader. Drops sessions that are not in its history, since their creation may have been lost. */
+  /** Starts measuring under a new leader. Drops sessions unknown to that leader, since their creation may have been lost. */
   attach(sessions: ReadonlyMap<bigint, unknown>, nowMs: number): void {
     for (const id of this.silentFrom.keys()) if (!sessions.has(id)) this.silentFrom.delete(id)
     this.stepMs = nowMs
@@ -81,7 +81,7 @@ export class SessionIdleTimes {
     this.stepMs = null
   }
 
-  /** The leader has confirmed that it still led at `askedMs`. Returns true once for each leader, when it should get the idle times. */
+  /** Records that the leader still led at `askedMs`. Returns true, once per leader, when the caller should send it the idle times. */
   confirmed(askedMs: number, nowMs: number, isVouchedFor: boolean): boolean {
     const { stepMs } = this
     if (stepMs === null || askedMs < stepMs) return false
@@ -102,7 +102,7 @@ export class SessionIdleTimes {
     return silences
   }
 
-  /** An upper bound for the served time at `nowMs`, whatever confirmations arrive later. */
+  /** An upper bound for the `servedMs` clock at `nowMs`, whichever leader confirmations arrive later. */
   private servedAt(nowMs: number): number {
     return this.servedMs + Math.min(nowMs - (this.stepMs ?? nowMs), STEP_MS_MAX)
   }

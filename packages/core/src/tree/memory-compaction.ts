@@ -45,7 +45,7 @@ export class TreeMemoryCompaction {
     const { nodes } = this
     const { compact } = nodes
     yield* this.eachRecord(nodes.records, (node) => nodes.evacuateBlocks(node))
-    // All paths have moved, so a pending record that is created from now on cannot point into an evacuated chunk.
+    // Now move the paths that pending records borrow. All nodes' paths have moved, so no new record can point into an evacuated chunk.
     yield* this.eachRecord(nodes.records, (node) => nodes.evacuateBorrowedPath(node))
     yield* this.eachRecord(compact.records, (node) => compact.evacuateBlock(node))
     const vacate = (node: number): void => {

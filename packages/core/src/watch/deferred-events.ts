@@ -12,14 +12,14 @@ const WAITING_MAX = 256
 /** An event for one list of watches. */
 export interface DeferredEvent {
   readonly type: number
-  /** See `Watcher.lastEventSerial`. */
+  /** The event's serial number: see `Watcher.lastEventSerial`. */
   readonly serial: number
   readonly frame: Uint8Array
   readonly aclId: number
   /** The record of the watched path. It is freed or reused only after all watchers of the path have received this event. */
   readonly entry: number
   readonly list: WatchListKind
-  /** The one-time mode that the event removes. */
+  /** The mode of the one-shot watches that this event removes. */
   readonly usedUp: number
   readonly audience: number
   notifiedCount: number

@@ -59,7 +59,7 @@ export class Broadcast<Link extends object> {
     return this.rounds.begun
   }
 
-  /** See `CommitTracker.canCommitWith`. */
+  /** Whether past acknowledgements plus future ones from `sids` suffice to commit the next proposal. True if none is pending. */
   canCommitWith(sids: ReadonlySet<number>): boolean {
     return this.tracker.canCommitWith(sids)
   }
@@ -73,7 +73,7 @@ export class Broadcast<Link extends object> {
     )
   }
 
-  /** See `Leader.stop`. */
+  /** Replaces the receiver of this object's effects. See `Leader.stop`. */
   redirect(effects: LeaderEffects<Link>): void {
     this.effects = effects
   }
@@ -131,7 +131,7 @@ export class Broadcast<Link extends object> {
     return round
   }
 
-  /** Returns false if no round is due. */
+  /** Starts the next round of leadership confirmation. Returns false if none is due. */
   beginRound(): boolean {
     if (!this.rounds.isDue) return false
     this.rounds.begin()
@@ -205,8 +205,8 @@ export class Broadcast<Link extends object> {
   }
 
   /**
-   * Whether a quorum has confirmed the leadership since the sync arrived. Acknowledging a later proposal confirms it as well as a
-   * round does, so a sync never delays a commit.
+   * Whether a quorum has confirmed the leadership since the sync arrived. A quorum's ACKs of a later proposal count as confirmation, just
+   * like a PING round, so a sync never delays a commit.
    */
   private isConfirmed({ zxid, round }: PendingSync<Link>): boolean {
     return round <= this.rounds.confirmed || this.tracker.committable() > zxid

@@ -6,8 +6,9 @@ import type { LearnerHistory, LocalHistoryView } from './history-comparison.ts'
 import type { LearnerSyncKind } from './learner-sync.ts'
 
 /**
- * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
- * `stop`, `epochStored`, `beginSync` and `syncQueued` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
+ * The I/O that the leader state machine requests from the code that hosts it (its "shell"), to be performed in call order. During these
+ * calls, the shell must not call the leader, except for `stop`, `epochStored`, `beginSync` and `syncQueued` during `synchronise`, and
+ * `syncRequested` and `requestRound` for its own clients.
  *
  * - "Durable on return" means: on disk when the call returns. So "persist, then send" is the order of two calls.
  * - Packets to one link leave in the order of the calls, and after all packets that the shell queued for that link before.
@@ -15,7 +16,7 @@ import type { LearnerSyncKind } from './learner-sync.ts'
  */
 export interface LeaderEffects<Link extends object> {
   readonly localHistory: LocalHistoryView
-  /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
+  /** Stores the newly chosen epoch as `acceptedEpoch`. The shell calls `epochStored` once it is durable, synchronously or later. */
   persistAcceptedEpoch(epoch: number): void
   /** Stores the epoch that a quorum has accepted. The shell calls `epochStored` when it is durable. */
   persistCurrentEpoch(epoch: number): void
@@ -24,22 +25,19 @@ export interface LeaderEffects<Link extends object> {
    * notifications.
    */
   adoptLastSeen(config: QuorumVerifier): void
-  /** LEADERINFO with the protocol version as data. */
+  /** Sends LEADERINFO with the protocol version as data. */
   sendLeaderInfo(link: Link, zxid: number): void
   /**
-   * Synchronises the learner, now or over many turns. The shell plans with `LearnerSync`, asks `leader.beginSync` for a slot, and sends the
-   * missing transactions. Then it calls `LearnerSync.sendRemaining` and `leader.syncQueued` in one turn. `learner` is the history at the time
-   * when the learner connected.
+   * Synchronises the learner, now or over many event loop turns. The shell plans with `LearnerSync`, asks `leader.beginSync` for a slot,
+   * and sends the missing transactions. Then it calls `LearnerSync.sendRemaining` and `leader.syncQueued` in one turn. `learner` describes
+   * the learner's history when it connected.
    */
   synchronise(link: Link, learner: LearnerHistory): void
   /** Proposes a transaction that changes nothing, in a later turn. */
   proposeNoOp(): void
   /** The epoch on a voter's disk when it last looked for a leader, from its vote; -1 if it is unknown. */
   adoptedEpochOf(sid: number): number
-  /**
-   * Reports a voter whose disk has another history, which reached `adoptedEpoch`. This leader continues in `epoch` without the
-   * voter.
-   */
+  /** Reports a voter whose log has diverged and reached `adoptedEpoch`. This leader continues in `epoch` without that voter. */
   reportForeignDisk(sid: number, adoptedEpoch: number, epoch: number): void
   /**
    * This server's history contradicts that of the servers `sids`, and no quorum is possible without them. This server must not
@@ -54,9 +52,9 @@ export interface LeaderEffects<Link extends object> {
   sendNewLeader(link: Link, zxid: number, config: QuorumVerifier): void
   /** Sends UPTODATE with the zxid -1. */
   sendUpToDate(link: Link, learner: LearnerHistory): void
-  /** PING with the number of the latest confirmation round in the place of the zxid. */
+  /** Sends PING, with the number of the latest leadership confirmation round in the zxid field. */
   sendPing(link: Link, round: number): void
-  /** The shell must call `beginRound` at the end of this turn, so that all requests of the turn share the round. */
+  /** Asks for a call of `beginRound` at the end of this event loop turn, so that the turn's requests share one confirmation round. */
   roundDue(): void
   /** A quorum has confirmed that this server still led when `round` began. */
   roundConfirmed(round: number): void
@@ -66,18 +64,18 @@ export interface LeaderEffects<Link extends object> {
    */
   activate(config: QuorumVerifier, designatedLeader: number): void
   /**
-   * A quorum has acknowledged NEWLEADER: apply the rest of the log, start the write path with `zxid` as the last one, advance the vote's
-   * epoch, serve clients. The first transaction is `zxid + 1`.
+   * Called when a quorum has acknowledged NEWLEADER. Applies the rest of the log, starts the write path with `zxid` as the last zxid,
+   * advances the vote's epoch, and starts serving clients. The first transaction is `zxid + 1`.
    */
   established(zxid: number): void
   /**
-   * All proposed transactions up to `zxid` are committed: COMMIT to `leader.forwarding`, INFORM to `leader.observing`, apply, answer. None
-   * of these is a reconfiguration.
+   * Commits all proposals up to `zxid`: sends COMMIT to `leader.forwarding` and INFORM to `leader.observing`, applies the transactions, and
+   * replies to the clients. None of the proposals is a reconfiguration.
    */
   commit(zxid: number): void
   /**
-   * The reconfiguration `zxid` alone is committed: processReconfig, then COMMITANDACTIVATE to `leader.forwarding`,
-   * INFORMANDACTIVATE to `leader.observing`, apply, answer.
+   * Commits only the reconfiguration `zxid`: runs processReconfig, sends COMMITANDACTIVATE to `leader.forwarding` and INFORMANDACTIVATE to
+   * `leader.observing`, applies the transaction, and replies to the client.
    */
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void
   /**
@@ -97,8 +95,8 @@ export interface LeaderEffects<Link extends object> {
   /** Ends the connection. `reason` is a sentence for the log. */
   closeLink(link: Link, reason: string): void
   /**
-   * Ends the role: back to LOOKING. The shell closes all links. `reason` is a sentence for the log. If this server leads again, it
-   * must exceed `promisedEpoch`, because the voter that has accepted it may again connect only after the epoch is decided.
+   * Returns to LOOKING; the shell closes all links. `reason` is a sentence for the log. If this server leads again, its epoch must exceed
+   * `promisedEpoch`, because the voter that accepted that epoch may again connect only after the new epoch is chosen.
    */
   resign(reason: string, promisedEpoch: number): void
 }

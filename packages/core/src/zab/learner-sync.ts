@@ -11,13 +11,13 @@ export type LearnerSyncKind = 'diff' | 'trunc' | 'snap'
 
 /** The receiver of a synchronisation's packets, in the order of the calls. */
 export interface LearnerSyncSink {
-  /** DIFF, TRUNC or SNAP with this zxid. After SNAP the bytes of the present snapshot follow. */
+  /** Sends DIFF, TRUNC or SNAP with this zxid. SNAP is followed by a snapshot of the current tree. */
   begin(kind: LearnerSyncKind, zxid: number): void
-  /** The plan includes a transaction of this length. It is sent later, with `committed`. */
+  /** Announces a transaction of `length` bytes that a later call of `committed` will send. */
   planned(length: number): void
-  /** PROPOSAL of `bytes[start, end)` and its COMMIT. Bytes that come from the log on disk are valid only during the call. */
+  /** Sends a PROPOSAL of `bytes[start, end)` and its COMMIT. Bytes read from the log on disk are valid only during the call. */
   committed(zxid: number, bytes: Uint8Array, start: number, end: number): void
-  /** PROPOSAL without COMMIT. */
+  /** Sends a PROPOSAL without a COMMIT. */
   proposed(zxid: number, bytes: Uint8Array, start: number, end: number): void
   /** Drops the plan and its first packet, because a snapshot replaces them. */
   discard(): void
@@ -64,7 +64,7 @@ export class LearnerSync {
   private queued: number
   /** Last zxid that the learner has or will get according to the plan. */
   private lastPlanned: number
-  /** For the first planned zxid of each epoch, the one before it. Zxids alone would not show that a log was purged since. */
+  /** Maps the first planned zxid of each epoch to the preceding zxid. Detects a log purged after planning, which zxids alone cannot. */
   private readonly predecessors = new Map<number, number>()
   /** The last entry of the log that was offered, -1 before the first. */
   private lastOffered = -1
@@ -95,8 +95,8 @@ export class LearnerSync {
   }
 
   /**
-   * Plans with the transactions in memory. Returns `'log'` if the caller must offer the entries of the log on disk, beginning with the file
-   * that may contain the learner's last transaction.
+   * Plans the sync from the transactions in memory. Returns `'log'` if the caller must pass the on-disk log entries to `offerLogEntry`,
+   * beginning with the file that may contain the learner's last transaction.
    */
   start(options: LearnerSyncOptions): 'planned' | 'log' {
     const { learnerZxid, window } = this
@@ -127,7 +127,7 @@ export class LearnerSync {
   }
 
   /**
-   * Ends the reading of the log, and continues with the window. `isReadable` is false if the log could not be read.
+   * Finishes planning from the on-disk log, and continues with the in-memory window. `isReadable` is false if the log could not be read.
    * `lastProcessed` is the current end of this server's history.
    */
   endOfLog(isReadable: boolean, lastProcessed: number): void {
@@ -154,8 +154,8 @@ export class LearnerSync {
   get isCaughtUp(): boolean {
     const { window } = this
     // Under heavy load, streaming may never catch up with the commits. So the final send may include as many extra bytes as were proposed
-    // meanwhile, which a live learner would have been sent too. The window limits that amount. Buffered bytes report no progress, so they
-    // are also capped at what the link carried in the current period.
+    // meanwhile, which a live learner would have been sent too. The window limits that amount. No progress is reported while the extra
+    // bytes are buffered, so they are also capped at the bytes sent since `beginPeriod`.
     const isNear = window.indexAfter(this.queued) >= window.extraCount
     const loadBytes = isNear ? Math.min(window.appendedBytes - this.appendedBytesAtStart, this.periodBytes) : 0
     return !this.isBehindWindow && this.endOfChunk(loadBytes) >= window.committedCount
@@ -183,7 +183,7 @@ export class LearnerSync {
   /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */
   offerFollowing(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (zxid <= this.queued) return true
-    // An epoch that began after the plan follows the whole history of that time, which the log may lack after a leader's snapshot.
+    // An epoch that began after planning must follow `lastProcessed`. The log may lack that zxid if it came in a leader's snapshot.
     const predecessor = this.predecessors.get(zxid) ?? (zxid > this.lastProcessed ? this.lastProcessed : 0)
     if (!isSuccessor(this.queued, zxid) || this.queued < predecessor) return false
     this.send(zxid, bytes, start, end)
@@ -229,7 +229,10 @@ export class LearnerSync {
     return this.window.committedCount === 0 ? this.lastProcessed : this.window.zxidAt(this.firstIndex())
   }
 
-  /** The first window entry to plan from. Without clients, extra entries are skipped, so `snapshotSizeFactor` picks DIFF or SNAP. */
+  /**
+   * The index of the first window entry to plan from. For a learner without clients, the window's `extraCount` oldest entries are skipped,
+   * so that `snapshotSizeFactor` decides between DIFF and SNAP.
+   */
   private firstIndex(): number {
     return this.hasClients ? 0 : this.window.extraCount
   }
@@ -256,10 +259,10 @@ export class LearnerSync {
   }
 
   /**
-   * Begins the synchronisation at `zxid`, this server's first transaction at or after the learner's last one. An epoch has no
-   * gaps, so if the two zxids differ, `zxid` belongs to a later epoch and the learner's last transactions were never committed.
-   * Their leader had `lastShared` before it proposed them, so the learner has it too. Only a learner with clients is sure to have no
-   * snapshot after it. Returns false if the learner gets a snapshot instead.
+   * Begins the synchronisation at `zxid`, this server's first transaction at or after the learner's last one. An epoch has no gaps, so if
+   * the two zxids differ, `zxid` belongs to a later epoch and the learner's last transactions were never committed. The leader that
+   * proposed them already had `lastShared`, so the learner has it too. Truncating to `lastShared` is safe only for a learner that kept its
+   * clients, because any other may have a later snapshot. Returns false if the learner gets a snapshot instead.
    */
   private beginAt(zxid: number): boolean {
     if (zxid === this.learnerZxid || isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())

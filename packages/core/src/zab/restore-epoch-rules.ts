@@ -6,9 +6,10 @@
 //     epochs of the lost ensemble      ... b | lost range ...
 //     epochs of the new ensemble     c | u |           skipped            E | E + 1 ...
 //
-// The backup is of epoch b. The leader of c puts it in place, with the mark E. A quorum stores it in u, in which no client is served.
-// Only then may a server accept a later epoch than E (the rule `skip-after-commit`). If accepted earlier, that epoch would outlive a failed
-// restore, and the previous tree would then be served to the lost ensemble's clients as if it were newer than all they have seen.
+// The backup is from epoch b. The leader of epoch c installs it, and records epoch E in the restore mark. A quorum stores the backup during
+// epoch u, in which no client is served. Only then may a server accept a later epoch than E (the rule `skip-after-commit`). If accepted
+// earlier, that epoch would outlive a failed restore, and the previous tree would then be served to the lost ensemble's clients as if it
+// were newer than all they have seen.
 
 import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics'
 import type { Database } from '../database/database.ts'
@@ -26,7 +27,7 @@ const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {
   readonly ending: SessionClosePolicy
-  /** Replaces `SKIPPED_EPOCHS`, and applies even if the present data seems to continue the backup's history. */
+  /** The number of epochs to skip, instead of `SKIPPED_EPOCHS`. Applies even if the current data seems to descend from the backup. */
   readonly skippedEpochs?: number | undefined
 }
 
@@ -48,7 +49,7 @@ export function planRestore(backup: Database, present: Database, { ending, skipp
   const presentEpoch = epochOf(present.lastZxid)
   const backupEpoch = epochOf(Math.max(backup.lastZxid, backup.restoredAt))
   const target = Math.min(Math.max(presentEpoch, backupEpoch) + count, IMPORTED_EPOCH_MAX)
-  // Repeated restores of one backup skip only once.
+  // Restoring the same backup again does not skip further epochs.
   const skipsEpochs = backupEpoch <= target && presentEpoch < Math.min(backupEpoch + count, target)
   return {
     epoch: skipsEpochs ? target : presentEpoch,
@@ -58,7 +59,7 @@ export function planRestore(backup: Database, present: Database, { ending, skipp
   }
 }
 
-/** Whether `present` has been in the backup's state, and knows all that has happened since. */
+/** Whether `present` descends from `backup`: it once had the backup's state, and has applied every transaction since. */
 function continuesBackupHistory(present: Database, backup: Database): boolean {
   if (present.lastZxid < backup.lastZxid) return false
   const mark = restoreMarkOf(present)
@@ -85,8 +86,8 @@ export function isZxidLostByRestore(database: Database, zxid: number): boolean {
 }
 
 /**
- * The epoch that an ensemble in `epoch` must exceed before it serves, or null if it may serve. Epochs that the ensemble has used beyond
- * the backup's are added, so that `epochForForeignDisk` never applies to one of them.
+ * The epoch that an ensemble in `epoch` must exceed before it serves, or null if it may serve. The result is raised by the epochs used
+ * since the backup's epoch, so that `epochForForeignDisk` never applies to an epoch of this ensemble.
  */
 export function lastEpochSkippedByRestore({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoch: number): number | null {
   if (!skipsEpochs || epoch > epochOf(zxid)) return null
@@ -94,8 +95,8 @@ export function lastEpochSkippedByRestore({ zxid, backupZxid, skipsEpochs }: Res
 }
 
 /**
- * A disk of the lost ensemble may have writes that the backup lacks. It stays outside if its epoch is later than the leader's, and
- * skipped epochs must not change that. For such a disk, returns the leader's `epoch` without the skipped ones, and otherwise null.
+ * For a disk from the lost ensemble, returns the leader's `epoch` minus the skipped epochs; otherwise null. Such a disk may have writes
+ * that the backup lacks. Its server must not join if its epoch is later than the leader's, and skipped epochs must not hide that.
  */
 export function epochForForeignDisk(
   { zxid, backupZxid, skipsEpochs }: RestoreMark,

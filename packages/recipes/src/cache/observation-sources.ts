@@ -12,9 +12,9 @@ export interface ObservationSource<O> {
   mayHideRefusal(observation: O, path: string): boolean
   /** The paths of the children of `path` in an observation, or null if the source does not track them. */
   children(observation: O, path: string): ReadonlySet<string> | null
-  /** Called with each observation that readers get. */
+  /** Called with each observation that the cache publishes to its readers. */
   published?(observation: O): void
-  /** Turns the first result of a new `observe` into the successor of `last`. Its `gap` is false if nothing differs. */
+  /** Adapts the first result of a restarted `observe` so that it follows `last`. The result's `gap` is false if nothing changed. */
   resume(last: O, first: O): O
 }
 
@@ -28,7 +28,7 @@ export const NODE_OBSERVATION_SOURCE: ObservationSource<Observation<NodeValue>> 
 
 /** Creates a source that observes a subtree. It is stateful, so each cache needs its own. */
 export function createTreeObservationSource(): ObservationSource<TreeObservation> {
-  // The published mzxid of each node. The last observation cannot tell these, because the observer updates its map in place.
+  // The last published mzxid of each node. Kept separately, because the observer updates the last observation's map in place.
   const mzxids = new Map<string, bigint>()
   return {
     observe: (zk, path, signal) => zk.observeTree(path, { signal }),

@@ -193,7 +193,7 @@ export class Partitioner {
     return member
   }
 
-  /** Warns about other members' shards whose locks are free at two checks in a row. One check could just catch a transfer. */
+  /** Warns about other members' shards whose locks are free at two checks in a row. A lock is briefly free during a transfer. */
   async #warnAboutOrphans(share: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const orphans = new Set(this.shards.filter((shard) => !share.has(shard)))
     for (let check = 0; check < 2 && orphans.size > 0; check++) {
@@ -227,7 +227,7 @@ export class Partitioner {
     }
   }
 
-  /** Runs the work under one lease. `failures` and the result are the shard's consecutive failures before and after. */
+  /** Runs the work under one lease. Takes the shard's count of consecutive failures, and returns the updated count. */
   async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal, failures: number): Promise<number> {
     const { clock } = this.#zk.runtime
     // The lease is disposed of first, so its release aborts the signal and stops the tasks that failed work leaves running.
@@ -235,7 +235,7 @@ export class Partitioner {
     await using _ = lease
     // The member holds the lock during the backoff, so that the others do not report a shard without an owner.
     if (failures > 0) await sleepWhileOpen(this.#zk, handlerBackoffMs(this.#zk, failures), stopController.signal)
-    // The shard may have moved during the grant. Work that waits for the abort event would then never end.
+    // The shard may have been reassigned while its lock was acquired. Work started now would miss the abort event and never end.
     if (stopController.signal.aborted) return failures
     const startMs = clock.monotonicMs()
     try {
@@ -253,7 +253,7 @@ export class Partitioner {
     }
   }
 
-  /** Warns unless the result is disposed of soon after the signal is aborted. */
+  /** Warns if the shard's work still runs `SLOW_TRANSFER_MS` after the abort. Dispose of the result when the work has settled. */
   #warnIfSlow(shard: string, signal: AbortSignal): Disposable {
     const settled = new AbortController()
     const warnLater = async (): Promise<void> => {

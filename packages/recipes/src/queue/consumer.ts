@@ -61,13 +61,13 @@ export interface ProcessOptions {
 export interface ConsumerSlots {
   readonly free: number
   readonly isolation: CrashIsolation | null
-  /** Resolves when a slot is free. A consumer reads the queue before that, pipelined behind its acknowledgements. */
+  /** Resolves when a slot is free. The queue is read without waiting for this, pipelined behind the consumer's acknowledgements. */
   untilFree?(signal: AbortSignal): Promise<void>
 }
 
-/** The queue of a consumer. */
+/** The queue operations and settings that a consumer uses. */
 interface Source<T> extends QueueSettings {
-  /** Waits for entries. Returns none if crash isolation makes them wait for running jobs. */
+  /** Waits for entries and claims them. Returns none if crash isolation requires running jobs to finish first. */
   take(slots: ConsumerSlots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
@@ -223,7 +223,7 @@ export class Consumer<T> implements ConsumerSlots {
     tasks.add(tracked)
   }
 
-  /** Waits for `work` until the session may have expired. It then continues in the background, so that a shutdown cannot hang. */
+  /** Waits for `work`, but only until the session may have expired, so that a shutdown cannot hang. `work` itself is not cancelled. */
   #withinSession(work: Promise<void>): Promise<void> {
     return untilDoneOrExpired(this.#zk, this.#zk.sessionId, work)
   }

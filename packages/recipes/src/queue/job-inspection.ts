@@ -67,7 +67,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
     // A consumer may have finished the job meanwhile.
     return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
   }
-  // Stat the oldest job by sequence number and by due time separately, because a name gives only one and they cannot be compared.
+  // A job's name has either a sequence number or a due time, and the two cannot be compared. So stat the oldest job of each kind.
   const ages = await Promise.all([
     ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
     ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),

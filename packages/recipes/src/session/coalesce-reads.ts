@@ -8,13 +8,13 @@ interface Group {
   servedCount: number
 }
 
-/** The groups whose read has not started. They belong to the client, because a program may make a recipe object for each call. */
+/** Groups of calls whose shared read has not started. Keyed by client, because a program may create a recipe object for each call. */
 const openGroups = new WeakMap<ZooKeeper, Map<string, Group>>()
 
 /**
- * Lets calls with the same key that begin together, as in a `Promise.all`, share the first one's read. It starts after all of them, so
- * none gets older data than it would alone. Each call also gets its position among those that are not cancelled. The read is cancelled
- * when all calls are.
+ * Lets calls with the same key that begin together, as in a `Promise.all`, share the first one's read. The read starts after all the calls
+ * were made, so no call gets older data than it would alone. Each call also gets its position among those that are not cancelled. The read
+ * is cancelled when all calls are.
  */
 export async function coalesceReads<T>(
   zk: ZooKeeper,

@@ -50,7 +50,7 @@ const MARKER_PREFIX = '_u_'
 const MARKERS_MIN = 4
 /** The highest limit on markers per path. The limit grows by one each time that an object recreates a dropped marker. */
 const MARKERS_MAX = 256
-/** The initial limit on the paths at which a client keeps markers. It grows by one each time that a dropped marker is recreated. */
+/** The initial limit on how many paths a client keeps marker nodes under. Grows by one whenever a dropped marker is recreated. */
 const MARKED_PATHS_MIN = 64
 const MARKED_PATHS_MAX = 16_384
 
@@ -148,7 +148,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   readonly #zk: ZooKeeper
   readonly #codec: Codec<T>
   readonly #initial: T
-  /** `initial` as it was at the construction. Null if the codec refused it, which is an error only if the value is needed. */
+  /** `initial`, encoded by the constructor. Null if encoding failed, which is an error only when the initial value is needed. */
   readonly #initialData: Uint8Array | null
   readonly #acl: readonly Acl[]
   readonly #marker: string
@@ -158,7 +158,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   /** The session in which the marker was made. */
   #markerSession: bigint | null = null
   #wasDropped = false
-  /** The czxid of the node under which the marker was made. */
+  /** The czxid of the value's node when the marker node was created under it. */
   #czxid = 0n
   /** Resolves when all earlier writes have settled. */
   #queue: Promise<unknown> = Promise.resolve()
@@ -263,7 +263,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     if (session !== null) await deleteOwnEphemeral(this.#zk, this.#marker, session)
   }
 
-  /** Runs writes one at a time, because the marker records only the last one. */
+  /** Runs writes one at a time, because the marker node records only the latest write. */
   #enqueue<R>(
     options: WaitOptions | undefined,
     task: (signal: AbortSignal, changes: WriteOutcomeTracker) => Promise<R>,
@@ -296,7 +296,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
     } finally {
-      // Pin the container even after an error, because a failed call may have written the value.
+      // Add the pin child that keeps a container from being deleted. Do so even after an error: the value may have been written.
       if (isFirstValue && changes.count > 0 && !this.#pinner.isTypeKnown && (await this.#isDirectory(null)))
         await pinContainer(this.#zk, this.path, this.#acl)
     }
@@ -343,7 +343,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     }
   }
 
-  /** Whether the write with this number took place, according to the marker of that session. */
+  /** Whether the marker node shows that write `number` was applied. Throws if the marker is missing or not owned by `session`. */
   async #hasMarked(number: string, session: bigint, signal: AbortSignal): Promise<boolean> {
     const marker = await readNode(this.#zk, this.#marker, signal)
     if (marker?.stat.ephemeralOwner !== session) throw unknownOutcome(this.path)
@@ -395,7 +395,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {
-    // Encode in any case, because that reports a value which the codec cannot write or read.
+    // Encode even if `#initialData` is set, to report an initial value that the codec cannot encode or decode.
     const encoded = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, this.#initial)
     const data = this.#initialData ?? encoded
     await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)

@@ -9,7 +9,7 @@ import { shownLine } from './secret-redaction.ts'
 export interface DuplicateKey {
   /** The key, with leading zeros removed from a server id: `server.01` equals `server.1`. */
   readonly name: string
-  /** The line that wins, with secrets hidden. */
+  /** The last line with this key, which takes effect. Secrets are redacted. */
   readonly counting: string
   readonly dropped: readonly string[]
 }

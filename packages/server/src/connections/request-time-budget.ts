@@ -16,23 +16,23 @@ import { PauseReason, type SocketPauseState } from './listener/socket-pause-stat
 const BYTES_SHIFT = 8
 /** A shorter chunk means that the socket is empty, so the event loop moves on to other sockets. TLS delivers at most 16 KiB at a time. */
 const FULL_CHUNK_BYTES = 16_000
-/** A chunk counts as this many quick requests, because of its system calls. */
+/** Reading a chunk of input costs as much as this many quick requests (see `isQuick`), because of its system calls. */
 const CHUNK_WORK = 4
 
 export class RequestTimeBudget {
   private readonly scheduler: Scheduler
   private readonly requestsPerClockRead: number
-  /** The connection whose last chunk was full: its next chunk may follow in the same turn. */
+  /** The connection whose last read had at least `FULL_CHUNK_BYTES`, so that more input may follow in the same event loop turn. */
   private streaming: object | null = null
   /** The monotonic time at which the current connection began to use the thread. */
   private sinceMs = 0
   /** The work since the clock was last read, counted in quick requests. */
   private work = 0
-  /** If true, the current connection must handle no request and call `enqueue` or `resumeLater`. */
+  /** If true, this turn admits no more requests: the current connection must call `enqueue` or `resumeLater` instead. */
   isTurnFull = false
   private readonly queue: ActionQueue
   private queuedCount = 0
-  /** The scheduler is continuing a connection, within its own budget. */
+  /** True while the scheduler resumes a connection. The scheduler's time budget then applies instead of the turn's. */
   private isScheduled = false
   /** The monotonic time at which timing of the current event loop turn began; -1 if this turn is not timed. */
   private turnSinceMs = -1
@@ -56,7 +56,7 @@ export class RequestTimeBudget {
       this.work = 0
     }
     this.streaming = chunkBytes >= FULL_CHUNK_BYTES ? connection : null
-    // Only new input must queue. Requests that have already waited would lose their turn under the write budget.
+    // Queue only new input. Requeuing requests that have already waited would cost them their place in the wait for the write budget.
     const mustQueue = chunkBytes > 0 && (this.queuedCount > 0 || this.scheduler.admissionTurns > 0)
     this.isTurnFull = !this.isScheduled && (mustQueue || !this.hasTime(nowMs))
   }
@@ -74,7 +74,7 @@ export class RequestTimeBudget {
 
   /** Continues the connection after those that already wait. */
   enqueue(connection: { continueInput(): void }, pause: SocketPauseState): void {
-    // Pausing a socket takes two system calls, so it is only done to a client that keeps sending.
+    // Pause the socket only if the client sends more while it is already queued, because pausing takes two system calls.
     if (pause.isQueued) {
       pause.add(PauseReason.TURN_FULL)
       return
@@ -128,7 +128,8 @@ export class RequestTimeBudget {
   resumeLater(resume: () => void): void {
     this.streaming = null
     const action = (): void => this.runScheduled({ continueInput: resume })
-    // Queue a connection that still has time. A full turn can stop thousands, and as tasks only one per turn might resume under load.
+    // A connection with time left goes to the queue instead of becoming a scheduler task. Thousands of connections can stop when the turn's
+    // budget runs out, and under load the scheduler might resume only one task per turn.
     if (this.hasUsedShare()) this.scheduler.defer(action, TaskPriority.NORMAL)
     else this.queue.add(action)
   }

@@ -124,7 +124,7 @@ function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void
   const { dataDir, dataLogDir, isDistributed } = config
   const directories = locateDirectories(dataDir, dataLogDir)
   const paths = [directories.snapshotDirectory, directories.logDirectory]
-  // The overlay accepts every change, so ask the real disk first.
+  // Check permissions on the real disk first, because the overlay disk used below accepts every write.
   for (let path of paths) {
     while (!disk.exists(path) && path !== dirname(path)) path = dirname(path)
     disk.list(path)

@@ -1,4 +1,4 @@
-// Checks the ACLs of the built-in nodes for the security checklist, and restricts them after the loss of a first snapshot.
+// Checks the ACLs of the built-in nodes for the security checklist, and restricts them again if the initial snapshot was lost.
 
 import { byteAreaOf, type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { Perm, utf8Bytes } from '@tskeeper/protocol/server'

@@ -50,7 +50,7 @@ export interface SessionHandshakeHandlerDeps extends SessionServiceDeps {
   readonly awaitsRestore: () => boolean
   /** The last applied zxid. */
   readonly lastZxid: () => number
-  /** See the function of this name in `core`. */
+  /** Whether a client that has seen `zxid` may rely on changes that a restore has undone. See `isZxidLostByRestore`. */
   readonly isFromLostRange: (zxid: number) => boolean
 }
 
@@ -68,7 +68,7 @@ export class SessionHandshakeHandler {
   private readonly pendingRevalidations = new Map<bigint, PendingRevalidation[]>()
   /** The connections whose clients have seen writes that a restore has lost. Their sessions end when they are resumed. */
   private readonly outdated = new WeakSet<ClientConnection>()
-  /** A monotonic time. */
+  /** The earliest monotonic time for the next warning about ClickHouse's protocol extensions. */
   private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: SessionHandshakeHandlerDeps, sessions: SessionService) {
@@ -217,8 +217,8 @@ export class SessionHandshakeHandler {
     timeoutMs: number,
   ): void {
     connection.state = ConnectionState.CONNECTING
-    // The revalidation makes the leader accept the session's writes from this server again. An old connection must not add any by
-    // then: its client may have sent them again through another server.
+    // Close the old connection first, because revalidation makes the leader accept the session's writes from this server again. The old
+    // connection must submit no more writes: its client may have resent them through another server.
     const session = this.deps.tracker.get(sessionId)
     if (session !== null) this.closeOldConnection(session, connection)
     const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
@@ -230,8 +230,8 @@ export class SessionHandshakeHandler {
     if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [pendingRevalidation])
     else pendingForSession.push(pendingRevalidation)
     authority.revalidate(sessionId, timeoutMs)
-    // Later requests belong to other sessions, unless the connection of an earlier revalidation opens. On a busy server, waiting for
-    // them would take a second commit.
+    // Wait only for the requests in progress now; waiting for later ones would take a second commit on a busy server. Later requests belong
+    // to other sessions, unless an earlier revalidation of this session is pending and its connection opens.
     if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.deps.writes)
     // Delay the session's earlier connections until this reply closes them, or their writes would be logged after this resumption.
     else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
@@ -325,7 +325,8 @@ export class SessionHandshakeHandler {
   }
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
-    // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
+    // Close the connection if its session moved again during the handshake (rule `close-at-resumption`). Leaders of other releases send no
+    // resumption zxid, so the check is skipped.
     if (connection.localResumptionZxid > 0 && hasSessionMoved(connection)) {
       this.deps.warnings.closed(
         'info',
@@ -374,7 +375,7 @@ export class SessionHandshakeHandler {
   /** Completes the handshake. */
   private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
     connection.state = ConnectionState.OPEN
-    // Without a lease, the response waits in the output.
+    // If the session's lease has expired, hold back the response until the lease is renewed.
     this.deps.leases.blockIfExpired(connection, this.deps.clock.monotonicMs())
     connection.socket.serveReads?.()
     writeResponse(connection, session, this.deps.isReadOnly)
@@ -383,9 +384,9 @@ export class SessionHandshakeHandler {
   }
 
   /**
-   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left.
-   * It must close now (the rule `close-at-resumption`), or the transactions of the new connection could be mistaken for replies to its
-   * requests.
+   * Called when the log shows that the session was resumed, here or elsewhere. Returns the session's previous connection, if open. The
+   * caller must close it now (the rule `close-at-resumption`), or the transactions of the new connection could be mistaken for replies to
+   * its requests.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
     this.deps.silent?.forget(sessionId)
@@ -396,7 +397,7 @@ export class SessionHandshakeHandler {
     return connection.state === ConnectionState.OPEN ? connection : null
   }
 
-  /** Closes the connection of a session that has ended without its client's request. */
+  /** Closes the connection of a session that ended without a closeSession request from its client. */
   dismiss(session: Session<ClientConnection>): void {
     const connection = session.attachment
     if (connection === null) return
@@ -406,14 +407,14 @@ export class SessionHandshakeHandler {
     this.refuse(connection)
   }
 
-  /** Call when the member has lost its leader, whose answers will never come. */
+  /** Drops the pending session revalidations. Call when the member has lost its leader, which will never answer them. */
   dropRevalidations(): void {
     for (const sessionId of this.pendingRevalidations.keys()) this.sessions.waits.dropPlaceholder(sessionId)
     this.pendingRevalidations.clear()
   }
 }
 
-/** The requests that are in process now, without later ones. Only one caller may wait for them. */
+/** Captures the requests now in progress, so that `whenApplied` does not wait for later ones. Supports only one waiter. */
 function requestsSoFar(writes: OlderRequests): OlderRequests {
   let waiter = (): void => {}
   const requests = {

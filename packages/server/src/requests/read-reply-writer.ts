@@ -48,7 +48,7 @@ export class ReadReplyWriter {
       if (!connection.isOpen && !this.reads.long.isDue) return
       start = beginReply(out)
       request.rewind()
-      // Watches that are set in slices can miss events meanwhile, so the client is told that its events have a gap.
+      // Skip the replay if the watches are set over several turns: they can miss events meanwhile, so the client is told of a gap.
       if (code === ErrorCode.OK && !this.reads.long.isDue) {
         if (op === Op.setWatches2) this.resumption.writeEvents(connection, request.record, out, nowMs)
         else this.resumption.writeOutcomes(connection, request.record, out)

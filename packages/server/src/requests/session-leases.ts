@@ -32,20 +32,20 @@ const FIRST_HEARTBEAT_MS = 20
 
 /** The leader's interface for confirming leases. */
 export interface LeaseGrantor {
-  /** True if another server expires the sessions, so that a report may arrive after an expiry. */
+  /** True if session expiry is decided on another server, which may receive an activity report after it has expired the session. */
   readonly isRemote: boolean
-  /** Reports the sessions as active. Calls `confirmed` in a later turn, in the order of the calls, or never if the role ends. */
+  /** Reports the sessions as active. The `confirmed` callbacks run asynchronously and in call order, or never if the role ends. */
   confirm(sessions: readonly ClientSession[], confirmed: (isVouchedFor: boolean) => void): void
-  /** Reports how long these sessions have been idle. Only for a leader that vouches for all members: see `SessionIdleTimes`. */
+  /** Reports how long these sessions have been idle. Call only if `SessionIdleTimes.isVouchedFor` is true. */
   carry(silences: readonly SessionIdleTime[]): void
 }
 
-/** The grantor of a member without a leader. */
+/** Used while the member has no leader. It confirms nothing, so leases expire. */
 export const LEADERLESS_LEASE_GRANTOR: LeaseGrantor = { isRemote: true, confirm: () => {}, carry: () => {} }
 
 /** A request for a confirmation. */
 interface Renewal {
-  /** The interval in which it was sent. */
+  /** The value of `SessionLeases.interval` when this renewal was sent. */
   readonly interval: number
   readonly sessions: readonly ClientSession[]
   readonly waiting: readonly OutputSlot[]
@@ -70,14 +70,14 @@ export interface SessionLeasesDeps {
 }
 
 export class SessionLeases {
-  /** Called for each request for a confirmation. Returns the function to call when it is confirmed. */
+  /** Called whenever the leader is asked for a confirmation. Returns a callback to run when that confirmation arrives. */
   onRequest: (() => () => void) | null = null
   private readonly deps: SessionLeasesDeps
   private grantor: LeaseGrantor | null
-  /** The sessions for the next renewal, and the connections that wait for it. */
+  /** The sessions to report in the next lease renewal, and the output slots that block connections until it is confirmed. */
   private active: ClientSession[] = []
   private waiting: OutputSlot[] = []
-  /** A renewal for waiting connections is scheduled or in flight. Connections that begin to wait meanwhile share the next one. */
+  /** Whether a lease renewal for blocked connections is scheduled or in flight. Connections blocked meanwhile share the next renewal. */
   private isUrgent = false
   /**
    * The number of renewal intervals so far. A pause of this process counts as a single interval, so it is not mistaken for a
@@ -101,19 +101,19 @@ export class SessionLeases {
     return this.grantor !== null
   }
 
-  /** Asks for a confirmation that renews no lease. */
+  /** Asks the leader to confirm that it still leads, without renewing any lease. */
   requestConfirmation(): void {
     this.confirm([], () => {})
   }
 
-  /** The member has lost its leader. The renewals in flight stay unconfirmed. */
+  /** Call when the member has lost its leader. The renewals in flight stay unconfirmed. */
   detach(): void {
     this.grantor = LEADERLESS_LEASE_GRANTOR
     this.deps.silent.detach()
     this.heartbeatTimer?.cancel()
   }
 
-  /** The member has a leader again. One new renewal replaces the unconfirmed ones, which that leader has not seen. */
+  /** Call when the member has a leader again. Merges the unconfirmed renewals, which that leader has not seen, into one new renewal. */
   attach(grantor: LeaseGrantor): void {
     this.grantor = grantor
     this.deps.silent.attach(this.deps.loggedTimeouts, this.deps.clock.monotonicMs())
@@ -175,7 +175,7 @@ export class SessionLeases {
       this.interval++
       this.closeUnconfirmed()
       const { tracker, silent } = this.deps
-      // Skip the renewal without a leader or clients. Idle sessions outlast their connections, so their renewals would pile up.
+      // Skip if there is neither a leader nor a client. Idle sessions stay tracked after a disconnect, so renewals would pile up.
       if (this.grantor === LEADERLESS_LEASE_GRANTOR && tracker.size + this.active.length === 0) return
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is partitioned.
       if (tracker.size + silent.size > 0) this.renew([], false)
@@ -183,9 +183,9 @@ export class SessionLeases {
   }
 
   /**
-   * Periodically calls `onCurrent` with a time up to which this server has all commits. The time of a confirmation request
-   * qualifies: the confirmation proves that the leader still led then, and it arrives after all earlier commits. These
-   * confirmations also tell a member without sessions whether its leader vouches for all members.
+   * Periodically calls `onCurrent` with a time up to which this server has all commits. The time of a confirmation request qualifies: the
+   * confirmation proves that the leader still led then, and it arrives after all earlier commits. These confirmations also tell a member
+   * without sessions whether idle times are reliable (`SessionIdleTimes.isVouchedFor`).
    */
   private scheduleHeartbeat(delayMs: number): void {
     const { clock, timers, onCurrent } = this.deps
@@ -253,7 +253,7 @@ export class SessionLeases {
 
   private extend(session: ClientSession, sentMs: number, nowMs: number): void {
     if (sentMs <= session.confirmedMs) return
-    // If the report arrived too late, the leader has expired the session and ignored the report. So close the connection: the
+    // If the activity report arrived too late, the leader has expired the session and ignored the report. So close the connection: the
     // client learns the state of its session when it reconnects.
     const mayBeExpired = nowMs >= session.confirmedMs + session.timeoutMs * (1 - CLOCK_DRIFT_MAX)
     if (mayBeExpired && this.grantor?.isRemote === true) close(session)

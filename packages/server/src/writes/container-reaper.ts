@@ -4,9 +4,9 @@
 // The deletes go out in batches, each when the one before is applied. A batch is small, because clients' writes wait behind it. It
 // grows with the number of such nodes that clients have created meanwhile, so that they cannot outrun the reaper.
 //
-// A quorum applies a batch without the slowest member, whose clients would lose their leases behind a burst of deletes. So
-// the smallest batches keep to the highest rate at which clients have created such nodes. While clients continue, the larger
-// batches reach about three times their rate, and a lock itself takes three writes.
+// Commits do not wait for the slowest member, so a burst of deletes could make it lag until its clients lose their leases. Minimum-size
+// batches are therefore limited to the highest rate at which clients have created such nodes. While clients keep creating them, larger
+// batches reach about three times that rate. For comparison, using a lock also takes three writes.
 
 import { type Database, type DataTree, NodeField, NodeSet } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -50,12 +50,12 @@ const NODES_PER_STEP = 5000
 const STEPS_PER_BATCH = 4
 /** The deletes per batch while clients create no containers or TTL nodes. */
 const BATCH_MIN = 128
-/** The reaper exceeds the clients' rate by this many deletes per millisecond, about 2 Mbit/s, to clear a backlog from before it started. */
+/** Extra deletes per millisecond (about 2 Mbit/s) beyond the clients' creation rate, to clear a backlog that predates the reaper. */
 const SPARE_PER_MS = 2
 const BATCH_MAX = 16_384
 /** Limits the paths of a batch, because thousands of long ones could fill the heap. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024
-/** Timers are too coarse for shorter sleeps, so under a high `maxPerMinute` several deletes share one. */
+/** The shortest sleep between deletes, since timers are coarse. With a high `maxPerMinute`, several deletes share one sleep. */
 const SLEEP_MS_MIN = 5
 /** The shortest time between two counts of the backlog during a pass. */
 const RECOUNT_MS_MIN = 1_000
@@ -124,7 +124,7 @@ export class ContainerReaper {
       if (batch.count >= batch.countMax || batch.bytes >= BATCH_BYTES_MAX) batch = yield* this.batchAfter(batch)
       const nowMs = clock.monotonicMs()
       if (nowMs < recountMs) continue
-      // This search only counts the backlog. A pass that started over might never reach its last nodes.
+      // Search again only to update the backlog count. Restarting the pass with the result might never reach the last nodes.
       yield* this.search(beganMs)
       recountMs = this.recountTime(nowMs)
     }
@@ -188,7 +188,7 @@ export class ContainerReaper {
     return due
   }
 
-  /** Rechecks a node: clients may have used, changed or deleted it since the search, and another node may have its number. */
+  /** Rechecks a node: clients may have used, changed or deleted it since the search, and its record may have been reused. */
   private isStillDue(node: number, searchedZxid: number): boolean {
     const { tree } = this.deps.database
     const isKnown = tree.containers.has(node) || tree.ttlNodes.has(node)

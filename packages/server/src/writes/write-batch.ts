@@ -82,7 +82,7 @@ export class WriteBatch {
     transaction.view = this.entries.view
     transaction.start = this.starts[index] as number
     transaction.end = this.ends[index] as number
-    // A write that was prepared in steps has no hints.
+    // A write that was prepared in steps has no hints (node lookups cached by the preparer).
     transaction.hints = this.isExclusive ? null : this.hints
     transaction.firstHint = index === 0 ? 0 : (this.hintEnds[index - 1] as number)
     transaction.hintEnd = this.hintEnds[index] as number

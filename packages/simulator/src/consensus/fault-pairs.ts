@@ -1,5 +1,5 @@
-// Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A random series of faults rarely hits this
-// case, and the ensemble may take minutes to recover from one.
+// Injects two faults into a healthy ensemble so that only a minimal quorum remains, which must commit quickly. Random fault sequences
+// rarely hit this case, and the ensemble may take minutes to recover from such a sequence.
 
 import type { ConsensusEnsemble, ConsensusServer } from './ensemble.ts'
 import { expectCommit, fastCommitLimitMs, LIVENESS_TIMEOUT_MS } from './healing-phase.ts'
@@ -10,7 +10,7 @@ import { QUORUM_PORT, type ScheduleFeature } from './settings.ts'
 const EXCLUDED: readonly ScheduleFeature[] = ['groups', 'reconfiguration', 'replacement']
 const SETTLE_MS = 5000
 
-/** `follower` is one of `followers`. Without `follower` or `leader`, the running voters are a bare quorum. */
+/** The servers that a fault pair acts on. `follower` is in `followers`. Losing either it or `leader` leaves a minimal quorum. */
 interface Targets {
   readonly ensemble: ConsensusEnsemble
   readonly leader: ConsensusServer
@@ -32,8 +32,8 @@ export function injectFaultPair(ensemble: ConsensusEnsemble): void {
   const follower = random.pick(followers)
   ensemble.trace?.(`PAIR ${pair.name}, with leader ${leader.id} and follower ${follower.id}`)
   pair({ ensemble, leader, follower, followers })
-  // Two documented limits. A short `syncLimit` ends before the followers agree to exclude the mute leader, which then wins again. And with
-  // a copied disk and a crashed voter, several winners may fail in turn.
+  // Allow more time for two documented limitations. A short `syncLimit` expires before the followers agree to exclude the mute leader,
+  // which is then re-elected. With a copied disk and a crashed voter, several elected leaders may fail in turn.
   const hasShortLimit = settings.config.syncLimit * settings.config.tickTimeMs < SETTLE_MS
   const isSlow =
     pair === restartUnderMuteLeader ? hasShortLimit : pair === isolateLeaderOfCopiedDisk && settings.members.voters.size > 4
@@ -66,8 +66,8 @@ function restartUnderMuteLeader({ ensemble, leader, follower }: Targets): void {
 }
 
 /**
- * The member with the copied disk helps to elect a winner, but cannot count towards its quorum. The old leader then regains all voters but
- * that one.
+ * The member with the copied disk helps to elect a new leader, but cannot count towards that leader's quorum. The old leader then regains
+ * all voters but that one.
  */
 function isolateLeaderOfCopiedDisk({ ensemble, leader, follower, followers }: Targets): void {
   const setLinks = (change: 'cut' | 'mend', others: readonly ConsensusServer[]): void => {

@@ -42,7 +42,7 @@ export interface MemberMachine {
   /** The committed configuration. It is stored apart from the data disk. */
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
-  /** The disk answers nothing until this time. */
+  /** Disk operations stall until this time. */
   readonly diskBusyUntilMs: number
   readonly syncFailure: LearnerSyncFailureMode | null
   /** Kills the process, and starts it again after a while. */
@@ -109,7 +109,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     this.lifecycle.start()
   }
 
-  /** Classifies the disk. Another server's disk gives no `claim`, because it cannot show what this server has acknowledged. */
+  /** Classifies the disk. `claim` is null for another server's disk, which cannot show which transactions this server acknowledged. */
   get verdict(): DiskVerdict {
     const { loss, ownerId } = this.disk
     const isOwn = (ownerId ?? this.id) === this.id

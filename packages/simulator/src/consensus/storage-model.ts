@@ -21,7 +21,7 @@ export function encodeToBytes(write: (out: ByteWriter) => void): Uint8Array {
   return scratch.bytes.slice(0, scratch.position)
 }
 
-/** All transactions of a schedule. The session id of each is its index. */
+/** All transactions of one simulated run. Each transaction's session id field holds its index in this registry. */
 export class TransactionRegistry {
   private readonly all: Transaction[] = []
 
@@ -41,7 +41,7 @@ export class TransactionRegistry {
     return transaction
   }
 
-  /** Null unless a leader has proposed exactly these bytes. */
+  /** Returns the transaction encoded in `bytes[start, end)`, or null if no leader has proposed exactly these bytes. */
   find(bytes: Uint8Array, start: number, end: number): Transaction | null {
     let index = 0
     for (let at = start + 4; at < start + 8; at++) index = index * 256 + (bytes[at] ?? 0)
@@ -63,13 +63,13 @@ export class ModelDisk {
   acceptedEpoch = 0
   currentEpoch = 0
   clusterId = 0
-  /** The file `memberId`. */
+  /** The server id in the file `memberId`, which names the disk's owner. */
   ownerId: number | null = null
-  /** The file `initialize`. */
+  /** Whether an operator has approved this disk by creating the file `initialize`. */
   isApproved = false
   /** The server knows that its data is gone. */
   isEmptied = false
-  /** Set while the disk is incomplete. */
+  /** Describes the transactions that this disk has lost; null if it is complete. */
   loss: DiskDataLoss | null = null
   snapshot: Transaction = EMPTY_HISTORY
   /** The transaction log, which begins at or before the end of the snapshot. */
@@ -108,7 +108,7 @@ export class ModelDisk {
     this.isEmptied = true
   }
 
-  /** Loses the last `count` entries of the log. The disk record does not cover the last `unrecordedCount` of them. */
+  /** Drops the last `count` log entries. The server has no record that it ever had the last `unrecordedCount` of them. */
   loseLog(count: number, unrecordedCount: number, isExact: boolean): void {
     const zxid = this.log.at(-1 - unrecordedCount)?.zxid ?? 0
     const claim = { epoch: Math.max(this.currentEpoch, epochOf(zxid)), zxid, isExact }

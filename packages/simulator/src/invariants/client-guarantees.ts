@@ -7,7 +7,7 @@ import { Violation } from './violation.ts'
 /** The client's view of one session. */
 export class SessionView {
   readonly who: string
-  /** The last zxid in an answer. */
+  /** The latest zxid that this session has seen in a reply. */
   lastSeen = 0
   /** The acknowledged writes: the position of each in the session's order, and its zxid. */
   readonly answeredWrites: { readonly number: number; readonly zxid: number }[] = []
@@ -53,9 +53,9 @@ export class ClientGuarantees {
   private newestAcknowledged = 0
   /** The sessions that a server has reported as expired. */
   private readonly ended = new Map<bigint, string>()
-  /** The acknowledged writes, by the values that they wrote. */
+  /** Maps the value of each acknowledged write to its zxid. */
   readonly acknowledged: Map<string, number> = new Map()
-  /** The last acknowledged write of each path that no delete with an unknown outcome can have removed. */
+  /** The last acknowledged write of each path, unless a delete with an unknown outcome may have removed the node. */
   readonly lasting: Map<string, PersistentWrite> = new Map()
 
   constructor(nodes: NodeHistory) {

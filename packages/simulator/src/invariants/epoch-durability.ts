@@ -50,7 +50,7 @@ export class EpochDurabilityChecker {
     this.current.delete(server)
   }
 
-  /** Checks both files: neither epoch decreases, and a server has accepted every epoch that it enters. */
+  /** Checks that neither `acceptedEpoch` nor `currentEpoch` decreases, and that `currentEpoch` never exceeds `acceptedEpoch`. */
   poll(server: string, disk: MemoryDisk): void {
     const accepted = this.read(server, disk, 'acceptedEpoch', this.accepted)
     const current = this.read(server, disk, 'currentEpoch', this.current)

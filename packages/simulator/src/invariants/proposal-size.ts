@@ -11,7 +11,7 @@ export class ProposalSizeChecker {
   /** The epoch in which each server serves. */
   private readonly epochs = new Map<string, number>()
 
-  /** `requestBytesMax` has each server's configured limit for requests. Its limit for transactions is twice as high. */
+  /** `requestBytesMax` maps each server to its request size limit. A server's transaction size limit is twice that. */
   constructor(requestBytesMax: ReadonlyMap<string, number>) {
     this.limits = new Map([...requestBytesMax].map(([server, bytes]) => [server, 2 * bytes]))
   }

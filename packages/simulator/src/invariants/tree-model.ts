@@ -87,7 +87,7 @@ export class TreeModel {
     if (parent === null || (kind !== 'create' && kind !== 'delete')) return
     const { stat } = parent
     const numChildren = stat.numChildren + (kind === 'create' ? 1 : -1)
-    // The sequence counter counts creations, and the cversion also deletions.
+    // `parentCounter` counts only child creations, while the cversion counts both creations and deletions.
     const cversion = change.parentCounter === undefined ? stat.cversion + 1 : 2 * change.parentCounter - numChildren
     this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion, pzxid: zxid } })
   }

@@ -65,7 +65,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
       function (this: object, ...call: [number, number | null, Uint8Array, number, number]): void {
         const [zxid, designatedLeader, bytes, start, end] = call
         const copy = bytes.slice(start, end)
-        // The last byte of the time, which follows session, cxid and zxid.
+        // Flip a bit in byte 27, the last byte of the header's timestamp, which follows the session id, cxid and zxid.
         if (zxid % 16 === 9) copy[27] = (copy[27] ?? 0) ^ 1
         original.call(this, zxid, designatedLeader, copy, 0, copy.length)
       },

@@ -11,8 +11,8 @@ import type { Mutant } from './mutant.ts'
 import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 
 /**
- * For each planted bug: a seed that has found it, and the features that make a find likely. The search skips seeds without those features
- * and changes no scenario, so it stays short when the recorded seed no longer finds the bug.
+ * For each planted bug: a seed that has found it, and the features that make it likely to trigger. The search skips seeds without those
+ * features and changes no scenario, so it stays short when the recorded seed no longer finds the bug.
  */
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
   'wrong-vote-order': [1, 'depose'],
@@ -152,7 +152,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'removal-takes-later-watch': [7, 'pipelines'],
 }
 
-/** The first `count` seeds that can show the bug. With `isQuick`, the recorded one comes first. */
+/** Yields the first `count` seeds that can trigger the bug. With `isQuick`, the seed in `SEED_HINTS` comes first. */
 export function* seedsForMutant({ name, fitsSeed = () => true }: Mutant, count: number, isQuick: boolean): Generator<number> {
   const [recorded, ...features] = SEED_HINTS[name] ?? [1]
   if (isQuick) yield recorded

@@ -32,7 +32,7 @@ export interface DurabilityOracleDeps {
   readonly nodes: readonly ServerNode[]
   /** Whether the disk has content that no server of this ensemble has written. */
   readonly isTampered: (server: string) => boolean
-  /** The last acknowledged write of each path that nobody may have undone. */
+  /** The last acknowledged write of each path, except writes that may have been undone since. */
   readonly writes: () => readonly PersistentWrite[]
 }
 

@@ -7,7 +7,7 @@ import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
 const CHANCE = 0.02
-/** Long enough for some transactions. */
+/** The longest suspension of an I/O thread: enough for several transactions to be applied meanwhile. */
 const DURATION_MAX_MS = 25
 const NODE_ACCESSORS = ['hasPath', 'getInt', 'writeData', 'writeStat', 'writeName']
 

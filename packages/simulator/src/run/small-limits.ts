@@ -5,11 +5,11 @@ import { DEFAULT_SCHEDULER_LIMITS, Replica, WriteBudget } from '@tskeeper/server
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
-/** Enough for a few nodes. */
+/** A snapshot slice size that fits only a few nodes. */
 const SNAPSHOT_SLICE_BYTES = 300
 /** The size of a page in the buffer of recent changes. */
 export const RECENT_CHANGES_PAGE_KIB = 128
-/** Enough for a few records. */
+/** A page size that fits only a few records. */
 const SMALL_PAGE_BYTES = 300
 
 /**
@@ -34,8 +34,8 @@ export function shrinkSchedulerLimits(world: World, sliceIntervalMs = 10, replyI
 }
 
 /**
- * Undoes the limit of three writes in progress. With it, a leader whose commits stay slow cannot keep up with the clients, and each new
- * session expires before its first write.
+ * Lifts the limit of three writes in progress that `shrinkSchedulerLimits` sets. Under that limit, a leader whose commits stay slow cannot
+ * keep up with the clients, and each new session expires before its first write.
  */
 export function restoreInFlightWriteLimit(world: World): void {
   const { loadMax, auditedLoadMax } = DEFAULT_SCHEDULER_LIMITS

@@ -21,7 +21,7 @@ const GROUPS: readonly ScenarioFeatures[] = [
   WORKLOAD_FEATURES,
   CLIENT_FAULTS,
 ]
-/** A seed multiplies the rates of each group by one of these. */
+/** Each seed scales the probabilities of each feature group by one of these factors. */
 const DENSITIES = [0.4, 0.8, 1, 1.6]
 
 export const SCENARIO_FEATURE_NAMES: readonly string[] = GROUPS.flatMap((group) => Object.keys(group))
@@ -30,7 +30,7 @@ export const SCENARIO_FEATURE_NAMES: readonly string[] = GROUPS.flatMap((group) 
 export interface FeatureOverrides {
   /** These features are on, unless they exclude each other. */
   readonly with?: readonly string[]
-  /** These are off, unless `with` names them. */
+  /** These features are off, unless `with` names them. */
   readonly without?: readonly string[]
   /** The number of reconfigurations, each with failures near its steps. */
   readonly changeCount?: number
@@ -43,14 +43,14 @@ export function featuresOfSeed(seed: number, { with: forced = [], without = [] }
   const random = new SeededRandom(seed).fork('features')
   const drawn = GROUPS.flatMap((group) => {
     const density = random.pick(DENSITIES)
-    // Each feature has its own random stream, so that a new one leaves most seeds as they are.
+    // Each feature has its own random stream, so that adding a feature leaves most seeds' scenarios unchanged.
     return Object.entries(group).flatMap(([name, [rate]]) => (random.fork(name).next() < rate * density ? [name] : []))
   })
   const on = new Set([...forced, ...drawn.filter((name) => !without.includes(name) && !excludesAny(name, forced))])
   for (const [kept, dropped] of FEATURE_EXCLUSIONS) {
     if (kept.some((name) => on.has(name))) for (const name of dropped) on.delete(name)
   }
-  // Every run needs clients. `steady` adds none to an ensemble.
+  // Add a workload if there is none, because every run needs clients. `steady` does not count: it adds no clients to an ensemble.
   if (!Object.keys(WORKLOAD_FEATURES).some((name) => on.has(name) && name !== 'steady'))
     on.add(on.has('split-watches') ? 'watches' : 'mixed')
   return on

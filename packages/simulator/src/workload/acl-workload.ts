@@ -7,7 +7,7 @@ import { ACL_PROTECTED_PATH } from '../invariants/model-comparison.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
-/** Gives the node an ACL of addresses, networks and perhaps the client's user. Everyone may change it again. */
+/** Sets a random ACL of IP addresses, subnets and possibly the client's user. Everyone keeps the admin permission. */
 export async function setRandomAcl({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKeeper, choice: number): Promise<string> {
   const random = new SeededRandom(choice)
   const perms = (): number => random.pick([Perm.read, Perm.write, Perm.read | Perm.write])

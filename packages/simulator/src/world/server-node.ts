@@ -33,7 +33,7 @@ export interface ServerNodeOptions {
   readonly properties: ReadonlyMap<string, string>
   /** System properties, by their full names. */
   readonly systemProperties: ReadonlyMap<string, string>
-  /** The properties are in a file on the disk, which the server may change. */
+  /** Whether `properties` are stored in a configuration file on the disk, which the server may rewrite. */
   readonly hasConfigFile: boolean
   /** False for a standalone server, which needs no file `myid`. */
   readonly hasId: boolean
@@ -65,7 +65,7 @@ export class ServerNode {
   onFailure: () => void = () => {}
   /** Called before each change of the disk. */
   readonly changeListeners: Set<(operation: string, path: string) => void> = new Set()
-  /** The `dataLogDir` of a server whose logs are apart; null if its configuration omits the setting. */
+  /** The `dataLogDir` of a server with a separate log directory; null if its configuration omits the setting. */
   logDirectory: string | null = LOG_DIRECTORY
   /** The number of changes of the disk until the power fails; -1 if it does not fail. */
   private changesToCrash = -1
@@ -84,7 +84,7 @@ export class ServerNode {
     this.disk.disk.onChange = (operation, path) => this.changing(operation, path)
   }
 
-  /** What the running server shows to its admin commands. */
+  /** The server state that admin commands read; null if the server is not running. */
   get view(): ServerView | null {
     return (this.server as { readonly endpoints: { readonly view: ServerView } } | null)?.endpoints.view ?? null
   }
@@ -138,14 +138,14 @@ export class ServerNode {
   }
 
   /**
-   * Restores the original configuration, as an operator does to bring back a server that has left. It omits the others that are
-   * `away`, with which this one could form a second quorum. Returns false if the disk refuses that now.
+   * Restores the original configuration, as an operator does to bring back a removed server. Omits the servers in `away`, with which this
+   * server could form a second quorum. Returns false if the disk write fails.
    */
   restoreConfigFile(away: readonly number[] = []): boolean {
     const { disk } = this.disk
     // Clear the active process, so that the write counts as the operator's and not as that of a server.
     this.machine.world.active = null
-    // A planned power failure counts only changes that the server makes.
+    // Suspend the countdown to a planned power failure, which must count only the server's own disk changes.
     const { changesToCrash } = this
     this.changesToCrash = -1
     try {
@@ -242,7 +242,7 @@ export class ServerNode {
     })
   }
 
-  /** Asks for another leader, as an operator does. `done` gets the new leader's id or the refusal. */
+  /** Requests a leader transfer, as an operator does. `done` gets the new leader's id, or the error if it is refused. */
   moveLeader(targetId: number | null, done: (outcome: number | Error) => void): void {
     const { server, machine } = this
     if (server === null || !machine.isUp) return

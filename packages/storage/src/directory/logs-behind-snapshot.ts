@@ -73,7 +73,7 @@ function lastEntry({ disk, directories, entryLengthMax }: LogsBehindSnapshotOpti
 }
 
 function readToEnd(cursor: LogCursor): LastEntry | null {
-  // An error transaction changes nothing and has no digest.
+  // Find the last entry that is not an error transaction, because those change nothing and have no digest.
   let changeAt = 0
   while (cursor.next()) if (cursor.type !== Op.error) changeAt = cursor.offset
   const { zxid } = cursor

@@ -1,5 +1,5 @@
-// Keeps both histories when another directory has taken the place of a running server's own (see pinned-files.ts). A standalone server
-// quarantines its own tree, and a member the operator's files.
+// Preserves both versions of the data when a running server's data directory is replaced (see pinned-files.ts). A standalone server saves
+// its in-memory tree to quarantine. An ensemble member quarantines the files that the operator put in place.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'
@@ -33,7 +33,7 @@ export function formatSwappedDirectoryWarning(foreign: readonly string[]): strin
   return `another directory with data has taken the place of ${foreign.join(' and ')} while the server was running`
 }
 
-/** Moves all files out of the foreign directories. Their epochs and record must go too, because they are as old as their data. */
+/** Quarantines all files of the swapped-in directories, including the epoch files and disk record, which are as stale as the data. */
 export function quarantineForeignFiles(store: HistoryStore, all: readonly string[]): void {
   const { disk, directories, clock, logger } = store
   const foreign = all.filter((directory) => disk.isWritable(directory))

@@ -71,15 +71,15 @@ export interface Disk extends BackgroundIo {
   /** Remembers the identity of the file or directory at the path, so that a replacement can be detected. Never throws. */
   pin?(path: string): Pin
   /**
-   * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the
-   * operation fails with the code `FOREIGN_DIRECTORY_ERROR_CODE`. It is not asked while the directory is that of `pinOf`. Returns a
-   * function that ends the guard.
+   * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the operation
+   * fails with the code `FOREIGN_DIRECTORY_ERROR_CODE`. `mayChange` is skipped while the directory is still the one pinned by `pinOf()`.
+   * Returns a function that ends the guard.
    */
   guard?(directory: string, mayChange: () => boolean, pinOf?: () => Pin | undefined): () => void
 }
 
 export interface Pin extends BackgroundIo {
-  /** Whether the path now leads to another file or directory. False if it leads to none, in doubt, and after `release`. */
+  /** Whether the path now names a different file or directory. False if the path is missing, if that is unknown, or after `release`. */
   isReplaced(): boolean
   release(): void
 }
@@ -137,8 +137,8 @@ export interface DiskFile extends BackgroundIo {
    */
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void
   /**
-   * Like `writeLater`, but the bytes are durable when `done` is called. It syncs no other write. Returns false, and does nothing, if that
-   * takes more than one call at present.
+   * Like `writeLater`, but the bytes are durable when `done` is called. It syncs no other write. Returns false, and does nothing, if a
+   * durable write would currently take more than one call.
    */
   writeDurably?(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): boolean
   truncate(length: number): void

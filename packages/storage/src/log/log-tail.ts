@@ -47,7 +47,7 @@ export class LogTail {
       if (this.laterFiles.length === 0) {
         const files = yield* listStoredFilesJob(disk, directory, LOG_PREFIX)
         this.laterFiles = selectLogFiles(files, this.fromZxid).filter(({ zxid }) => zxid > this.fileZxid)
-        // Read the current file once more, because it could still grow until a later log got its final name.
+        // Read the current file once more, because it may have grown before the next log file appeared under its final name.
         if (yield* this.readOn()) break
       }
       const next = this.laterFiles.shift()

@@ -110,7 +110,7 @@ function compare(bytes: Uint8Array, start: number, end: number, other: Uint8Arra
 /** The size of the length prefix before a name. */
 const LENGTH_BYTES = 4
 const NAME_BYTES = 256
-/** The pass sorts and trims its candidates when it has this many pages of them. */
+/** The scan sorts and trims the candidate names once they would fill this many pages. */
 const RETAINED_FACTOR = 4
 /** The number of children examined between two pauses: about 3 ms of work. */
 const SLICE_CHILDREN = 20_000

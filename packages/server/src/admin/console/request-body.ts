@@ -6,7 +6,7 @@ import { Refused } from './refused-error.ts'
 
 export type RequestBody = Readonly<Record<string, unknown>>
 
-/** Requires the JSON content type, which a cross-origin page cannot send without a CORS preflight. */
+/** Parses the body. Requires the JSON content type, which a cross-origin page cannot send without a CORS preflight. */
 export async function readBody(request: HttpRequest, lengthMax: number): Promise<RequestBody> {
   if (request.header('content-type')?.startsWith('application/json') !== true)
     throw new Refused('bad request', 'JSON is expected.')
@@ -23,7 +23,7 @@ export async function readBody(request: HttpRequest, lengthMax: number): Promise
     const value: unknown = JSON.parse(text)
     if (typeof value === 'object' && value !== null) return value as RequestBody
   } catch {
-    // Reported below.
+    // Invalid JSON falls through to the error below.
   }
   throw new Refused('bad request', 'The body is not a JSON object.')
 }

@@ -13,7 +13,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
   const historyQueryGate = new HistoryQueryGate(context)
   const admission = new HttpAuthorizer(context)
   const routes: Route[] = [
-    // Each command also has its own rule.
+    // The route is public, but each command enforces its own access rule.
     {
       prefix: config.admin.commandUrl,
       rule: 'public',

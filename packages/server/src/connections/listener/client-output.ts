@@ -50,7 +50,7 @@ export class ClientOutput {
     return this.gathered === null && this.sent === null && this.ahead.length === 0 && !this.isSendingAhead
   }
 
-  /** The length of the output that the socket does not have yet, without the contents of slots. */
+  /** The number of bytes not yet passed to the socket, excluding the contents of `OutputSlot`s. */
   get unsentBytes(): number {
     return this.aheadBytes + (this.gathered?.position ?? 0)
   }
@@ -99,7 +99,7 @@ export class ClientOutput {
     return this.ahead[0] === slot && !this.isHeldBySocket
   }
 
-  /** Appends a slot to the output. */
+  /** Reserves the current position in the output for `slot`. */
   keep(slot: OutputSlot): void {
     this.closeGathered()
     this.ahead.push(slot)
@@ -142,7 +142,7 @@ export class ClientOutput {
     this.isSendingAhead = !this.socket.write(chunk, chunk.length)
   }
 
-  /** The socket has sent the buffer that it held. */
+  /** Call when the socket has sent its pending buffer. Returns that buffer to the pool. */
   taken(): void {
     this.isSendingAhead = false
     if (this.sent !== null) this.flusher.buffers.give(this.sent)
@@ -215,7 +215,7 @@ export class OutputSlot {
   /** The slot's content, if any. The chunks must not be modified, because several connections may share them. */
   readonly chunks: Uint8Array[] = []
   isClosed = false
-  /** The sources of the chunks, for memory accounting. Several connections may share one. */
+  /** The objects that the chunks come from, for memory accounting. Several connections may share one such object. */
   parts: readonly { readonly byteCount: number }[] = []
   private readonly owner: OutputSlotOwner
 

@@ -63,7 +63,7 @@ interface ThreadState {
   structure: MemoryLayoutChange[]
   /** The timer that terminates the thread; set when the server stops. */
   stopTimer: TimerHandle | null
-  /** One callback for each `REPORTED` that the thread owes, oldest first. */
+  /** One callback for each `REPORTED` message still expected from the thread, oldest first. */
   readonly onReported: (() => void)[]
 }
 
@@ -120,7 +120,7 @@ export class IoThreads implements Network {
     this.stopServing()
     this.database = database
     this.broadcast({ kind: 'tree', seed: database.options.hashSeed })
-    // The threads have kept the previous tree until now, so it counts as garbage only from here on.
+    // Report the previous tree as garbage only now, because the I/O threads still referenced it.
     if (this.hasServed) this.garbage.treeDropped()
     this.hasServed = true
     database.tree.share((change) => {
@@ -155,8 +155,8 @@ export class IoThreads implements Network {
   }
 
   /**
-   * Sends samples of the threads' reads to `sink`; null ends that. Resolves when the threads have reported all earlier reads. The
-   * next call must wait for that.
+   * Sends samples of the threads' reads to `sink`, or stops sampling if `sink` is null. Resolves when the threads have reported all earlier
+   * reads. Do not call again before then.
    */
   async samplePaths(sink: PathSampleSink | null): Promise<void> {
     this.sampleSink = sink ?? this.sampleSink
@@ -241,7 +241,10 @@ export class IoThreads implements Network {
     this.endIfIdle(from)
   }
 
-  /** Lets the I/O thread serve the node's ACL, if the client may read it. Takes a path, as the ACL may have changed since the request. */
+  /**
+   * Lets the I/O thread answer this client's reads of nodes with this node's ACL, if that ACL allows them. Looks the node up by path,
+   * because its ACL may have changed since the request.
+   */
   private grant(connection: IoConnectionProxy | undefined, path: DataView, start: number, end: number): void {
     if (this.database === null) return
     const { tree } = this.database

@@ -50,7 +50,7 @@ export class ArchiveMemberPolicy {
   private verdict: ArchiveLeaderVerdict = 'wait'
   /** The cluster ID from LEADERINFO; undefined if the leader does not support archives. */
   private leaderClusterId: number | undefined
-  /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
+  /** The history markers of the tree that a snapshot will replace. Saved because the tree may be unloaded before the snapshot arrives. */
   private origin: TreeHistoryMarkers | null = null
 
   constructor(deps: Omit<MemberDeps, 'endpoints'>, localHistory: LocalHistory) {
@@ -62,7 +62,10 @@ export class ArchiveMemberPolicy {
     return this.verdict === 'compare'
   }
 
-  /** Reports zxid and config version 0. A new, empty ensemble would otherwise continue this epoch, and serve the lost one's clients. */
+  /**
+   * Reports 0 to the leader as both zxid and config version. Otherwise a new, empty ensemble would continue from the archive's epoch, and
+   * serve the clients of the lost ensemble.
+   */
   introduce(_zxid: number, _version: number): { readonly zxid: number; readonly version: number } {
     return { zxid: 0, version: 0 }
   }
@@ -108,7 +111,7 @@ export class ArchiveMemberPolicy {
     const localOrigin = this.origin ?? treeHistoryMarkersOf(replica.database)
     const outcome = judgeSnapshotForArchive(localOrigin, treeHistoryMarkersOf(database), this.verdict)
     if (outcome === 'restored' || localOrigin.lastZxid <= 0) return null
-    // The cluster ID stays the same when all voters return to older disks, but then the logs contradict the tree.
+    // Also compare the local logs with the leader's tree: the cluster ID still matches if all voters were rolled back to older disks.
     const isComparable =
       this.verdict === 'follow' && !isEpochStart(localOrigin.lastZxid) && counterOf(localOrigin.lastZxid) !== COUNTER_EXHAUSTED
     if (
@@ -139,7 +142,7 @@ export class ArchiveMemberPolicy {
   }
 
   writeReport(out: ByteWriter): void {
-    // Read it even if the leader accepts no reports, so that the start of the history is recorded before files can be lost.
+    // Read the history's range even if the leader accepts no reports: reading records its start before files can be lost.
     const history = this.deps.replica.history.read() ?? { gaps: [] }
     if (this.leaderClusterId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
   }

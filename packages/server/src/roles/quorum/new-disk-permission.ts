@@ -59,7 +59,7 @@ export class NewDiskPermission {
     for (const path of this.paths) isFound ||= yield* io(this.disk, 'exists', path)
     this.isPresent = isFound && useCount === this.useCount
     if (!isServing()) return
-    // An unused permission expires. A file that was created too late for one data loss must not approve the next.
+    // Delete an unused `initialize` file after a while. If created too late for one data loss, it must not approve a later one.
     this.unusedChecks = this.isPresent ? this.unusedChecks + 1 : 0
     if (this.unusedChecks !== UNUSED_CHECKS_MAX) return
     try {

@@ -50,8 +50,8 @@ export function loadTlsOptions(settings: TlsSettings, disk: Disk): TlsOptions {
 }
 
 /**
- * A list without a suite of TLS 1.3 turns that version off. If TLS 1.2 cannot work either, Java would refuse every client. Such
- * configurations have always worked here through TLS 1.3, so they keep it, and `CertificateExpiryMonitor` warns.
+ * Returns the highest TLS version to offer. A cipher list without a TLS 1.3 suite disables TLS 1.3. If TLS 1.2 cannot work either, Java
+ * would refuse every client. Such configurations have always worked here, so TLS 1.3 stays on, and `CertificateExpiryMonitor` warns.
  */
 function newestVersion(
   { versionMin, versionMax }: TlsSettings,

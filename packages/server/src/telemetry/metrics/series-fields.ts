@@ -10,7 +10,7 @@ export const HistoryField = {
   READ_P99_MS: 4,
   WRITE_P50_MS: 5,
   WRITE_P99_MS: 6,
-  /** Current values. */
+  /** Gauges: the current numbers of outstanding requests and of connections. */
   OUTSTANDING: 7,
   CONNECTIONS: 8,
   /** The duration of log syncs. */

@@ -5,7 +5,7 @@ import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/se
 
 /** Longer paths are truncated to their deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
 export const SAMPLED_PATH_BYTES_MAX = 512
-/** The average distance between samples grows by one after this many requests. */
+/** The average number of requests between two samples grows by one each time this many requests have arrived. */
 const REQUESTS_PER_GAP = 256
 /** An op of a multi begins with int type, boolean done and int error. */
 const OP_HEADER_BYTES = 9

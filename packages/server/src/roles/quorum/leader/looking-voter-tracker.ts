@@ -20,7 +20,7 @@ export class LookingVoterTracker {
   private readonly epochWaitMs: number
   /** The monotonic time at which the leader began to wait. */
   private readonly sinceMs: number
-  /** How long voters may keep looking. It grows with each failed attempt to lead: on slow links, old votes arrive for a round trip. */
+  /** How long voters may stay LOOKING. Grows with each failed attempt to lead, because slow links deliver stale votes for a round trip. */
   private readonly disloyaltyMs: number
   private readonly ids = new Set<number>()
 

@@ -90,7 +90,7 @@ export class CatchUpStream {
 
   private load(): void {
     const { log, sync, timers, link } = this.deps
-    // DIFF or TRUNC need not wait for the disk.
+    // Flush the buffered DIFF or TRUNC packet without waiting for the log to be read.
     link.flushLater()
     this.tail ??= new LogTail(log, sync.lastQueued)
     runNonBlocking(this.tail.load(), (error, entry) => {
@@ -103,7 +103,7 @@ export class CatchUpStream {
   private sendFromLog(): void {
     const { tail } = this
     const { sync } = this.deps
-    // If the window evicts the remaining transactions before they are sent, reading from the log resumes.
+    // Stop once the in-memory window has the remaining transactions. If it evicts them before they are sent, log reading resumes.
     for (let share = 0; tail?.entry && sync.isBehindWindow && share < 1; tail.advance()) {
       const { zxid, buffer, start, end } = tail.entry
       share += (end - start) / (zxid > sync.lastQueued ? CHUNK_BYTES : SKIPPED_BYTES_MAX)
