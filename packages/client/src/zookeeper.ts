@@ -258,7 +258,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Creates a node and returns its path, including the sequence number if it has one. Rejects with `NODE_EXISTS`, `NO_NODE` (no
-   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `EMPTY_CREDENTIALS`, `INVALID_ACL`. Only a protected create recovers from a lost connection.
+   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost connection.
    */
   async create(path: string, data: DataInput = '', options: CreateOptions = {}): Promise<string> {
     const created = await this.#create(path, data, options)
@@ -282,7 +282,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** A node's data and Stat. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`. */
+  /** A node's data and Stat. Rejects with `NO_NODE`, `NO_AUTH`. */
   get(path: string, options?: WatchOptions): Promise<ReadableValue> {
     return this.#requester.read(getData, path, options)
   }
@@ -302,14 +302,14 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#requester.read(exists, path, options)
   }
 
-  /** Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `EMPTY_CREDENTIALS`. */
+  /** Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `NO_AUTH`. */
   set(path: string, data: DataInput, options: VersionOptions = {}): Promise<Stat> {
     return this.#requester.write(setData, path, options, () => ({ data: dataBytes(data), version: options.version ?? -1 }))
   }
 
   /**
    * Sets a node's data, or creates the node with `options` if it does not exist. If several clients do so concurrently, the last
-   * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `EMPTY_CREDENTIALS`, `INVALID_ACL`.
+   * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `NO_AUTH`, `INVALID_ACL`.
    */
   async put(path: string, data: DataInput, options: CreateOptions = {}): Promise<Stat> {
     const plan = prepareCreateRequest(path, data, options, this.#chroot)
@@ -337,7 +337,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Deletes a node, and a recipe's pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
-   * `recursive`), `EMPTY_CREDENTIALS`.
+   * `recursive`), `NO_AUTH`.
    *
    * Removing the pin needs the delete permission on the node itself, and a second request. So await the call: if you write to the
    * same node meanwhile, it rejects with `NOT_EMPTY`.
@@ -359,7 +359,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`. */
+  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `NO_AUTH`. */
   children(path: string, options?: ChildrenOptions): Promise<string[]> {
     return this.#requester.read(options?.withPin === true ? getChildrenWithPin : getChildren, path, options)
   }
@@ -385,7 +385,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Whether a node is a container. Null if the server cannot tell: Apache's servers and earlier releases. Needs the same permission as
-   * `getAcl`. Rejects with `NO_NODE`, `EMPTY_CREDENTIALS`.
+   * `getAcl`. Rejects with `NO_NODE`, `NO_AUTH`.
    */
   isContainer(path: string, options?: ReadOptions): Promise<boolean | null> {
     return this.#requester.read(isContainer, path, options)

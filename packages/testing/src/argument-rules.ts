@@ -68,7 +68,7 @@ export const COMMON_OPTION_HINTS: Readonly<Record<string, string>> = {
   storage: 'disk',
 }
 
-/** Hints for zoo.cfg keys passed as top-level options instead of in `propertiesRule`. */
+/** Hints for zoo.cfg keys passed as top-level options instead of in `properties`. */
 export function misplacedPropertyHints(): Readonly<Record<string, string>> {
   return Object.fromEntries(fileKeys().map((key) => [key, `properties: { ${JSON.stringify(key)}: ... }`]))
 }

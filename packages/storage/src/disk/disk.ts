@@ -72,7 +72,7 @@ export interface Disk extends BackgroundIo {
   pin?(path: string): Pin
   /**
    * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the operation
-   * fails with the code `FOREIGN_DIRECTORY_ERROR_CODE`. `mayChange` is skipped while the directory is still the one pinned by `pinOf()`.
+   * fails with the code `FOREIGN_DIRECTORY`. `mayChange` is skipped while the directory is still the one pinned by `pinOf()`.
    * Returns a function that ends the guard.
    */
   guard?(directory: string, mayChange: () => boolean, pinOf?: () => Pin | undefined): () => void
