@@ -4,7 +4,7 @@
 import { fileURLToPath } from 'node:url'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect } from 'vitest'
-import { decodeNode } from '../../packages/console/src/decode/decode-node.ts'
+import { decodeWellKnownNode } from '../../packages/console/src/decode/decode-node.ts'
 import { runProgram } from '../compat/external-program.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import { RawReplyError, type RawStat } from '../support/raw-client.ts'
@@ -80,7 +80,7 @@ export async function look(ensemble: ProcessEnsemble, path: string): Promise<See
     const { data, stat } = await client.getData(path)
     const bytes = data ?? new Uint8Array()
     const text = new TextDecoder().decode(bytes)
-    const meaning = decodeNode(path, bytes, text)
+    const meaning = decodeWellKnownNode(path, bytes, text)
     return { text, stat, meaning: meaning === null ? null : { what: meaning.what, ...Object.fromEntries(meaning.details) } }
   } catch (error) {
     if (error instanceof RawReplyError && error.code === ErrorCode.NO_NODE) return null

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
   type ExitStatus,
-  endOfLog,
   killProcessesOnExit,
   type LaunchOptions,
   LoggedProcess,
+  tailOfLogText,
 } from '../../packages/bench/src/harness/logged-process.ts'
 import { freePort, freePortPair, isPortFree, releasePort } from '../../packages/bench/src/harness/ports.ts'
 import {
@@ -62,7 +62,7 @@ export class ServerStartError extends Error {
   readonly log: string
 
   constructor(message: string, exit: ExitStatus | null, log: string) {
-    super(`${message}\n${endOfLog(log)}`)
+    super(`${message}\n${tailOfLogText(log)}`)
     this.name = 'ServerStartError'
     this.exit = exit
     this.log = log

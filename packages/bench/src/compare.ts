@@ -5,7 +5,7 @@ import { quoteShellArguments, runWithUsageErrors, UsageError } from './command-l
 import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from './compare/benchmark-target.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
 import { type BenchmarkComparison, comparisonTables, failedLoadLines } from './compare/comparison-report.ts'
-import { compareEnsembleLifeCycle, ensembleLifeCycleRowNames } from './compare/failover-and-memory.ts'
+import { compareFailoverAndMemory, failoverAndMemoryRowNames } from './compare/failover-and-memory.ts'
 import { compareLoads, type PairedLoadResult } from './compare/load-comparison.ts'
 import { ensembleScenarios, type LoadScenario, standaloneScenarios, withoutPerformanceGoals } from './compare/load-scenarios.ts'
 import { fileSystemOf, readMachineInfo } from './compare/machine-info.ts'
@@ -13,7 +13,7 @@ import { ENSEMBLE_RESULTS_BLOCK, replaceMarkdownBlock, STANDALONE_RESULTS_BLOCK 
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer, stopAndDeleteData } from './compare/measured-server.ts'
 import { checkRegressions } from './compare/regression-check.ts'
-import { compareLifeCycle, type LifeCycleRow, lifeCycleRowNames } from './compare/startup-and-memory.ts'
+import { compareStartupAndMemory, type LifeCycleRow, startupAndMemoryRowNames } from './compare/startup-and-memory.ts'
 import { killProcessesOnExit } from './harness/logged-process.ts'
 
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
@@ -30,7 +30,8 @@ async function main(): Promise<void> {
   if (process.platform !== 'linux') throw new UsageError('the comparison reads /proc: it runs on Linux only')
   const options = parseCompareOptions(argv)
   const allRows = options.ensembleSize === null ? standaloneScenarios(options.isQuick) : ensembleScenarios()
-  const lifeNames = options.ensembleSize === null ? lifeCycleRowNames(options.nodes) : ensembleLifeCycleRowNames(options.nodes)
+  const lifeNames =
+    options.ensembleSize === null ? startupAndMemoryRowNames(options.nodes) : failoverAndMemoryRowNames(options.nodes)
   if (options.isList) {
     console.log([...allRows.map((row) => row.name), ...lifeNames].join('\n'))
     return
@@ -116,11 +117,11 @@ async function compare(
   let life: readonly LifeCycleRow[]
   if (ensembleSize === null) {
     if (rows.length > 0) await load(await both((target, directory) => MeasuredServer.create(target, directory)))
-    life = await compareLifeCycle(...named, { ...options, repeats: options.lifeRepeats, log })
+    life = await compareStartupAndMemory(...named, { ...options, repeats: options.lifeRepeats, log })
   } else {
     const ensembles = await both((target, directory) => MeasuredEnsemble.create(target, directory, ensembleSize))
     if (rows.length > 0) await load(ensembles)
-    life = await compareEnsembleLifeCycle(ensembles, { ...options, log })
+    life = await compareFailoverAndMemory(ensembles, { ...options, log })
   }
   const result = made(pairs, life)
   save(result)

@@ -7,7 +7,7 @@ import { ensembleScenarios, type LoadScenario, standaloneScenarios } from './com
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { measureLoad } from './compare/measured-load.ts'
 import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
-import { scratchDirectory } from './compare/scratch-directory.ts'
+import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 
 const USAGE = `usage: bench:cost [options]
@@ -106,7 +106,7 @@ async function start({ target, config }: Side, directory: string): Promise<Measu
   return ensemble
 }
 
-const top = scratchDirectory('bench-cost')
+const top = createScratchDirectory('bench-cost')
 // The load generators inherit this CPU affinity.
 execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', LOAD_PROCESSOR, String(process.pid)])
 

@@ -18,7 +18,7 @@ import { runLoadProcess } from './compare/load-process.ts'
 import { formatMachineInfo, readMachineInfo } from './compare/machine-info.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
-import { scratchDirectory } from './compare/scratch-directory.ts'
+import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { sleep } from './compare/server-probes.ts'
 import { compactNumberText, type MedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 import { ControlSession } from './load/control-session.ts'
@@ -77,7 +77,7 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => {
   const repeats = numberOption(values, 'repeat', 3, integerAtLeast(1))
   return { targets, alone, ensemble, durationS, repeats, primeS: numberOption(values, 'prime', 30, numberAtLeast(0.1)) }
 })
-const directory = scratchDirectory('bench-noise')
+const directory = createScratchDirectory('bench-noise')
 
 interface System {
   readonly servers: MeasuredServer | MeasuredEnsemble

@@ -1,7 +1,7 @@
 /** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
 import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors } from './command-line.ts'
 import { checkTargetInstalled, parseBenchmarkTarget } from './compare/benchmark-target.ts'
-import { scratchDirectory } from './compare/scratch-directory.ts'
+import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { measureReadScaling, type ReadScalingResult } from './scale/measure-read-scaling.ts'
 
 const USAGE = `usage: bench:scale [options]
@@ -39,7 +39,7 @@ async function main(): Promise<void> {
     sizes: (values.servers ?? '1,3,5').split(',').map((servers) => numberOption({ servers }, 'servers', 1, integerAtLeast(1))),
     cores: numberOption(values, 'cores', 0.1, { min: 0.02, max: 1, isInteger: false }),
     durationS: numberOption(values, 'duration', 5, numberAtLeast(0.5)),
-    directory: scratchDirectory('bench-scale'),
+    directory: createScratchDirectory('bench-scale'),
   })
   console.log(values.json === true ? JSON.stringify(rows) : table(rows))
 }

@@ -9,7 +9,7 @@ import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WatchedFiles } from '../../../tests/support/watched-files.ts'
 import { makeWorkDirectory } from '../src/backup/work-directory.ts'
-import { planMember, writeMemberFolder } from '../src/member/new-member.ts'
+import { planNewMember, writeMemberFolder } from '../src/member/new-member.ts'
 import { readOrCreatePassword, writePodConfig } from '../src/pod/pod-files.ts'
 import { readPodSettings } from '../src/pod/pod-settings.ts'
 import { runCommand } from '../src/run-command.ts'
@@ -43,7 +43,7 @@ const WRITERS: Readonly<Record<string, Writer>> = {
     write() {
       const wish = { id: 2, address: 'zk2', role: 'participant', folder: at('member'), dataDir: undefined } as const
       const membership = parseMembershipText('server.1=zk1:2888:3888;2181', true)
-      writeMemberFolder(planMember(wish, membership, new Map([['dataDir', '/nowhere']])))
+      writeMemberFolder(planNewMember(wish, membership, new Map([['dataDir', '/nowhere']])))
     },
     secrets: { 'member/zoo.cfg': 0o600 },
   },
@@ -142,7 +142,7 @@ test.runIf(process.platform !== 'win32')('only the owner can enter the directory
 test("a new member's folder that lacks a flag is kept, unless the flag protects the ensemble", () => {
   const wish = { id: 2, address: 'zk2', role: 'participant', folder: at('member'), dataDir: undefined } as const
   const membership = parseMembershipText('server.1=zk1:2888:3888;2181', true)
-  const plan = (flags: object) => planMember(wish, membership, new Map(Object.entries({ dataDir: '/nowhere', ...flags })))
+  const plan = (flags: object) => planNewMember(wish, membership, new Map(Object.entries({ dataDir: '/nowhere', ...flags })))
   writeMemberFolder(plan({}))
 
   expect(writeMemberFolder(plan({ snapCount: '5' }), ['snapCount'])).toEqual(['snapCount'])

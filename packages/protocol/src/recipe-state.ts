@@ -131,7 +131,7 @@ export async function displayTextOfNodeData(
 }
 
 /** Whether a child belongs to a wait queue, a semaphore or a queue by its name, so that a search need not look below it. */
-export function isRecipeLeaf(name: string): boolean {
+export function isRecipeLeafName(name: string): boolean {
   const entry = layouts.parseEntryName(name)
   return (
     UNIQUE_PREFIX.test(entry?.firstName ?? name) && (entry !== null || layouts.parseSequentialName(name, LEAF_KINDS) !== null)

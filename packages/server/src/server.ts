@@ -7,7 +7,7 @@ import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
-import { RecentLog } from './admin/recent-log-buffer.ts'
+import { RecentLogBuffer } from './admin/recent-log-buffer.ts'
 import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { SERVER_VERSION } from './config/version.ts'
@@ -54,7 +54,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   if (hasClientTls(config))
     (await import('./connections/client-tls.ts')).checkClientTlsKeys(config.clientTls, options.runtime.disk)
   const hasConsole = config.isConsoleEnabled && config.admin.isEnabled && options.runtime.http !== undefined
-  const logger = hasConsole ? new RecentLog(options.logger, options.runtime.clock) : options.logger
+  const logger = hasConsole ? new RecentLogBuffer(options.logger, options.runtime.clock) : options.logger
   const sasl = await startSaslIfConfigured(config, { ...options, logger })
   const { disk, clock, timers } = options.runtime
   let lock: ReturnType<typeof lockDirectories> = null

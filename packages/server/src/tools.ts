@@ -43,7 +43,7 @@ export { EXTRA_AUTHORITIES } from './runtime/node/default-ca-certificates.ts'
 export { isUsedByConnection } from './runtime/node/listen-errors.ts'
 export { directHandle, writeDirectly } from './runtime/node/native-socket-write.ts'
 export { isSameDirectory } from './runtime/node/system-info.ts'
-export { remoteBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from './security/auth/auth-options.ts'
+export { exposedBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from './security/auth/auth-options.ts'
 export { generateDigest } from './security/auth/digest-provider.ts'
 export { isKnownHash } from './security/auth/hash.ts'
 

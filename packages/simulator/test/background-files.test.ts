@@ -3,7 +3,7 @@
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { DiskRecordWriter, FileScrubber, PurgeSchedule, type Replica, SnapshotService } from '@tskeeper/server/internals'
 import { readDiskRecord } from '@tskeeper/storage/directory/disk-record'
-import { simulatedError } from '@tskeeper/storage/disk/disk-faults'
+import { simulatedDiskError } from '@tskeeper/storage/disk/disk-faults'
 import { io } from '@tskeeper/storage/disk/disk-job'
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -105,7 +105,7 @@ test('a member whose snapshot disk fails each close keeps serving, and reports t
     (original) =>
       function (this: MemoryFile) {
         original.call(this)
-        if (isFailing && this.path.startsWith(directory)) throw simulatedError('close', this.path, 'EIO')
+        if (isFailing && this.path.startsWith(directory)) throw simulatedDiskError('close', this.path, 'EIO')
       },
   )
   const failures = () => [...(node.view?.metrics.backgroundTasks.failures.keys() ?? ['ended'])].sort()

@@ -2,7 +2,7 @@
  * Our election code among Apache's servers, with real sockets: links, votes and leaders. Our servers only vote here and do not
  * lead or follow, so a leader of ours loses its role soon. Other suites test the roles.
  */
-import { type CurrentVote, type Membership, makeQuorumVerifier, parseMembership } from '@tskeeper/core'
+import { type DecidedVote, type Membership, makeQuorumVerifier, parseMembership } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { ElectionService } from '../../../packages/server/src/roles/quorum/election/election-service.ts'
@@ -89,7 +89,7 @@ class Voice {
   readonly decision: Promise<Decision>
   /** The versions of the configurations that other members reported. */
   readonly versions: number[] = []
-  currentVote: CurrentVote | null = null
+  currentVote: DecidedVote | null = null
 
   constructor(serverId: number, membership: Membership, lastZxid: number, currentEpoch: number) {
     const { promise, resolve, reject } = withResolvers<Decision>()

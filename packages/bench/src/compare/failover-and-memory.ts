@@ -9,7 +9,7 @@ import { LOOPBACK_HOST, probeWithRequest, sleep } from './server-probes.ts'
 import { BENCH_NODE_DATA_BYTES, createNodes, GC_SETTLE_MS, type LifeCycleRow } from './startup-and-memory.ts'
 
 /** The parameters of the measurement. */
-export interface EnsembleLifeCyclePlan {
+export interface FailoverAndMemoryPlan {
   readonly lifeRepeats: number
   readonly idleKills: number
   readonly loadedKills: number
@@ -44,12 +44,12 @@ function rowNames(nodes: number) {
 }
 
 /** The names that `--only` accepts. */
-export function ensembleLifeCycleRowNames(nodes: number): string[] {
+export function failoverAndMemoryRowNames(nodes: number): string[] {
   return Object.values(rowNames(nodes))
 }
 
 /** Kills members of ensembles and measures their memory. Both ensembles are stopped before and afterwards. */
-export async function compareEnsembleLifeCycle(ensembles: Pair, plan: EnsembleLifeCyclePlan): Promise<LifeCycleRow[]> {
+export async function compareFailoverAndMemory(ensembles: Pair, plan: FailoverAndMemoryPlan): Promise<LifeCycleRow[]> {
   const names = rowNames(plan.nodes)
   const isWanted = (...wanted: readonly string[]): boolean => wanted.some((name) => plan.only === null || plan.only.test(name))
   const rows: LifeCycleRow[] = []
@@ -89,7 +89,7 @@ interface MemoryFigures {
   readonly loadedMb: number
 }
 
-async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<MemoryFigures> {
+async function measureMemory(ensemble: MeasuredEnsemble, plan: FailoverAndMemoryPlan): Promise<MemoryFigures> {
   await ensemble.startEmpty()
   await sleep(GC_SETTLE_MS)
   const idleMb = ensemble.residentMb()
@@ -102,7 +102,7 @@ async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifeCycle
   return { idleMb, idleOnceMb, loadedMb }
 }
 
-async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<number> {
+async function killIdleLeader(ensemble: MeasuredEnsemble, plan: FailoverAndMemoryPlan): Promise<number> {
   const victim = await ensemble.leader()
   const { writtenMs: elapsedMs } = await measureFirstWriteAfterKill(ensemble, victim)
   plan.log(`  leader killed: ${ensemble.name}, first write after ${elapsedMs.toFixed(0)} ms`)
@@ -150,7 +150,7 @@ async function firstWriteMs(member: MeasuredServer, deadlineMs: number, race: { 
 async function killUnderLoad(
   ensemble: MeasuredEnsemble,
   role: 'leader' | 'follower',
-  plan: EnsembleLifeCyclePlan,
+  plan: FailoverAndMemoryPlan,
 ): Promise<number> {
   const leader = await ensemble.leader()
   const victim = role === 'leader' ? leader : (ensemble.members.find((member) => member !== leader) as MeasuredServer)

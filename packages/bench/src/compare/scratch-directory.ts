@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { killProcessesOnExit } from '../harness/logged-process.ts'
 
 /** A directory for servers. When this process ends, also by a signal, the servers are killed and the directory is removed. */
-export function scratchDirectory(name: string): string {
+export function createScratchDirectory(name: string): string {
   const directory = mkdtempSync(join(tmpdir(), `${name}-`))
   killProcessesOnExit()
   process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))

@@ -24,7 +24,7 @@ export interface LifeCycleRow {
 }
 
 /** The parameters of the measurement. */
-export interface LifeCyclePlan {
+export interface StartupAndMemoryPlan {
   readonly repeats: number
   readonly nodes: number
   readonly snapshotLoadS: number
@@ -50,7 +50,11 @@ const COMPLETE_SHARE = 0.9
 type Pair = readonly [MeasuredServer, MeasuredServer]
 
 /** Measures startup time, memory and snapshot pauses. Each server has its own data. */
-export async function compareLifeCycle(a: BenchmarkTarget, b: BenchmarkTarget, plan: LifeCyclePlan): Promise<LifeCycleRow[]> {
+export async function compareStartupAndMemory(
+  a: BenchmarkTarget,
+  b: BenchmarkTarget,
+  plan: StartupAndMemoryPlan,
+): Promise<LifeCycleRow[]> {
   const servers: Pair = [
     await MeasuredServer.create(a, join(plan.directory, 'life-a')),
     await MeasuredServer.create(b, join(plan.directory, 'life-b')),
@@ -96,7 +100,7 @@ export async function compareLifeCycle(a: BenchmarkTarget, b: BenchmarkTarget, p
 }
 
 /** The names that `--only` accepts. */
-export function lifeCycleRowNames(nodes: number): string[] {
+export function startupAndMemoryRowNames(nodes: number): string[] {
   return Object.values(rowNames(nodes))
 }
 
@@ -122,7 +126,7 @@ interface StartFigures {
   readonly rssMb: number
 }
 
-async function measureEmpty(server: MeasuredServer, plan: LifeCyclePlan): Promise<StartFigures> {
+async function measureEmpty(server: MeasuredServer, plan: StartupAndMemoryPlan): Promise<StartFigures> {
   const startMs = await server.startEmpty()
   const rssMb = await settledMb(server)
   await server.stop()
@@ -133,7 +137,7 @@ async function measureEmpty(server: MeasuredServer, plan: LifeCyclePlan): Promis
 /** Creates the nodes and stops the server, keeping its data. */
 async function loadNodes(
   server: MeasuredServer,
-  plan: LifeCyclePlan,
+  plan: StartupAndMemoryPlan,
 ): Promise<{ readonly perS: number; readonly rssMb: number }> {
   await server.startEmpty()
   const perS = await createNodes(server, plan.nodes, ['--root', LOADED_ROOT])
@@ -151,7 +155,7 @@ export async function createNodes(server: ServerUnderLoad, count: number, more: 
   return result.report.throughputPerS
 }
 
-async function measureRestart(server: MeasuredServer, plan: LifeCyclePlan): Promise<StartFigures> {
+async function measureRestart(server: MeasuredServer, plan: StartupAndMemoryPlan): Promise<StartFigures> {
   const startMs = await server.start({}, LOADED_NODE)
   const rssMb = await settledMb(server)
   await server.stop()
@@ -168,7 +172,7 @@ async function settledMb(server: MeasuredServer): Promise<number> {
  * Measures the longest gap between replies during a snapshot. If the server did not finish a snapshot during the run, the
  * measurement is repeated with a longer run.
  */
-async function snapshotGapMs(server: MeasuredServer, plan: LifeCyclePlan): Promise<number | null> {
+async function snapshotGapMs(server: MeasuredServer, plan: StartupAndMemoryPlan): Promise<number | null> {
   for (const durationFactor of [1, 3]) {
     const { gapMs, snapshots } = await measureUnderLoad(server, plan, SNAP_COUNT, durationFactor)
     if (snapshots > 0) return gapMs
@@ -178,7 +182,7 @@ async function snapshotGapMs(server: MeasuredServer, plan: LifeCyclePlan): Promi
 
 async function measureUnderLoad(
   server: MeasuredServer,
-  plan: LifeCyclePlan,
+  plan: StartupAndMemoryPlan,
   snapCount: number,
   durationFactor: number,
 ): Promise<{ gapMs: number; snapshots: number; perS: number; rssMb: number }> {

@@ -108,7 +108,7 @@ function replyWith(body: readonly Buffer[]): Buffer {
  * Listens on loopback, on any free port if `port` is 0. Data replies have `payloadBytes` bytes and pass the checks of a raw load
  * with the same seed.
  */
-export function listenAsEcho(port: number, payloadBytes: number, seed: number): Server {
+export function startEchoServer(port: number, payloadBytes: number, seed: number): Server {
   const replies = makeReplies(payloadBytes, seed)
   const server = createServer({ noDelay: true }, (socket) => new EchoConnection(socket, replies))
   return server.listen(port, '127.0.0.1', BACKLOG)

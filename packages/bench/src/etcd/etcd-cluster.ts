@@ -42,7 +42,7 @@ export class EtcdCluster {
   private readonly launchers: (() => ProcessGroup)[] = []
   private readonly entries = Array.from({ length: KEY_COUNT }, (_, index) => ({
     /** A `RangeRequest` that has only a key is a linearizable read of that key. */
-    key: protobufField(1, Buffer.from(`/load/k${index}`)),
+    key: encodeProtobufBytesField(1, Buffer.from(`/load/k${index}`)),
     value: randomBytes(VALUE_BYTES),
   }))
 
@@ -120,7 +120,7 @@ export class EtcdCluster {
     if (link === null) return false
     try {
       for (const { key, value } of this.entries) {
-        const request = Buffer.concat([key, protobufField(2, value)])
+        const request = Buffer.concat([key, encodeProtobufBytesField(2, value)])
         if (!(await new Promise((resolve) => link.call(request, (reply) => resolve(reply !== null))))) return false
       }
       return true
@@ -131,7 +131,7 @@ export class EtcdCluster {
 }
 
 /** A Protocol Buffers field with fewer than 16,384 bytes. */
-export function protobufField(number: number, bytes: Buffer): Buffer {
+export function encodeProtobufBytesField(number: number, bytes: Buffer): Buffer {
   const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), bytes])
 }

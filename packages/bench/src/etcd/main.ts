@@ -6,7 +6,7 @@ import { untilMachineIdle } from '../compare/idle-machine.ts'
 import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { measureLoad } from '../compare/measured-load.ts'
-import { scratchDirectory } from '../compare/scratch-directory.ts'
+import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { compactNumberText, formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 import { EtcdCluster, etcdVersion, type ReadLoadOptions, type ReadLoadResult, VALUE_BYTES } from './etcd-cluster.ts'
 
@@ -43,7 +43,7 @@ async function main(): Promise<void> {
   const program = values.etcd ?? 'etcd'
   const version = etcdVersion(program)
   if (version === null) throw new UsageError(`--etcd ${program}: the name or path of etcd's server is expected`)
-  const directory = scratchDirectory('bench-etcd')
+  const directory = createScratchDirectory('bench-etcd')
   const ours = await MeasuredEnsemble.create(parseBenchmarkTarget('ours'), directory, MEMBERS)
   const etcd = new EtcdCluster()
   const rows = SHAPES.map((shape) => ({ load: { ...shape, warmupS: WARMUP_S, durationS }, pairs: [] as Pair[] }))

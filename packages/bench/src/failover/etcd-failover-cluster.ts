@@ -1,5 +1,5 @@
 import { LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
-import { ETCD_PUT_METHOD, EtcdCluster, protobufField } from '../etcd/etcd-cluster.ts'
+import { ETCD_PUT_METHOD, EtcdCluster, encodeProtobufBytesField } from '../etcd/etcd-cluster.ts'
 import { GrpcConnection } from '../etcd/grpc-connection.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
 import { FAILOVER_MEMBER_COUNT, type FailoverCluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
@@ -66,7 +66,10 @@ export class EtcdFailoverCluster implements FailoverCluster {
   }
 
   client(index: number): WriteClient {
-    const request = Buffer.concat([protobufField(1, Buffer.from(`/k${index}`)), protobufField(2, Buffer.alloc(PAYLOAD_BYTES))])
+    const request = Buffer.concat([
+      encodeProtobufBytesField(1, Buffer.from(`/k${index}`)),
+      encodeProtobufBytesField(2, Buffer.alloc(PAYLOAD_BYTES)),
+    ])
     let link: GrpcConnection | null = null
     return {
       get isConnected(): boolean {

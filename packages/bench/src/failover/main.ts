@@ -6,7 +6,7 @@ import { checkTargetInstalled, parseBenchmarkTarget } from '../compare/benchmark
 import { tableWithHeading } from '../compare/comparison-report.ts'
 import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
-import { scratchDirectory } from '../compare/scratch-directory.ts'
+import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { type MedianAndRange, medianAndRangeOf } from '../compare/statistics.ts'
 import { etcdVersion } from '../etcd/etcd-cluster.ts'
 import { FAILOVER_MEMBER_COUNT, type FailoverCluster } from './cluster.ts'
@@ -67,7 +67,7 @@ function cell(spread: MedianAndRange | null): string {
   return min === max ? `${median}` : `${median} [${min}..${max}]`
 }
 
-const directory = scratchDirectory('bench-failover')
+const directory = createScratchDirectory('bench-failover')
 const rows = new Map(events.map((event): [FailoverTrigger, string[][]] => [event, []]))
 for (const makeCluster of systems) {
   const cluster = await makeCluster(mkdtempSync(join(directory, 'system-')))

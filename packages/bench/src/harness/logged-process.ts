@@ -65,7 +65,7 @@ export class LoggedProcess {
   }
 
   logTail(): string {
-    return endOfLog(this.log())
+    return tailOfLogText(this.log())
   }
 
   /** Sends SIGTERM, and SIGKILL if the process runs after `graceMs`. */
@@ -112,6 +112,6 @@ export class ProcessGroup extends LoggedProcess {
 }
 
 /** The end of a log, for error messages. */
-export function endOfLog(text: string): string {
+export function tailOfLogText(text: string): string {
   return text.length > LOG_TAIL_CHARACTERS ? `... ${text.slice(-LOG_TAIL_CHARACTERS)}` : text
 }

@@ -2,7 +2,7 @@
 // together would exceed many systems' open file limit. The parent sends steps, and the child replies when all its clients are done.
 
 import type { ReplyFrame } from '../load/reply-frame.ts'
-import { RequestType, readRequestFrame, setWatchFrame } from '../load/request-frames.ts'
+import { encodeReadRequestFrame, RequestType, setWatchFrame } from '../load/request-frames.ts'
 import { Session, type SessionHandler } from '../load/session.ts'
 import { type ServerAddress, SocketTransport } from '../load/socket-transport.ts'
 
@@ -51,7 +51,7 @@ class Crowd implements SessionHandler {
     this.waiting = this.plan.count
     if (step === 'open') for (let count = 0; count < OPENING_MAX; count++) this.openNext()
     else if (step === 'watch') {
-      const frame = readRequestFrame(RequestType.exists, this.plan.path, true)
+      const frame = encodeReadRequestFrame(RequestType.exists, this.plan.path, true)
       for (const session of this.sessions) send(session, frame)
     } else replyToParent()
   }

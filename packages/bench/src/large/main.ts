@@ -6,7 +6,7 @@ import { tableWithHeading } from '../compare/comparison-report.ts'
 import { formatMachineInfo, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { ExtraConfig } from '../compare/measured-server.ts'
-import { scratchDirectory } from '../compare/scratch-directory.ts'
+import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 import { measureLatency, measureMemoryAndRecovery, type NamedMetrics } from './measure-large-tree.ts'
 import { measureManyClients } from './measure-many-clients.ts'
@@ -58,7 +58,7 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => ({
   snapCount: numberOption(values, 'snap-count', 15_000, integerAtLeast(100)),
   seeds: textOption(values, 'seeds', null),
 }))
-const directory = scratchDirectory('bench-large')
+const directory = createScratchDirectory('bench-large')
 
 function parseSystems(names: string): BenchmarkTarget[] {
   const targets = names.split(',').map(parseBenchmarkTarget)

@@ -6,10 +6,10 @@ import {
   createRequestPrefix,
   createRequestSuffix,
   deleteRequestFrame,
+  encodeReadRequestFrame,
   encodeStringField,
   pathRequestFrame,
   RequestType,
-  readRequestFrame,
   SET_DATA_FRAME_SUFFIX,
   setDataFramePrefix,
 } from './request-frames.ts'
@@ -116,7 +116,7 @@ export class ControlSession implements SessionHandler {
 
   /** Reads a node whose data, if it has any, is a payload for `key`. */
   read(path: string, payload: PayloadMaker, key: number): Promise<NodeReadResult> {
-    return this.request(readRequestFrame(RequestType.getData, path, false), (reply) => {
+    return this.request(encodeReadRequestFrame(RequestType.getData, path, false), (reply) => {
       reply.expectSuccess()
       const length = reply.end - reply.body < 4 ? 0 : Math.max(0, reply.view.getInt32(reply.body))
       reply.expectBody(4 + length + STAT_BYTES)
@@ -139,7 +139,7 @@ export class ControlSession implements SessionHandler {
 
   /** Rejects unless the node exists. */
   async exists(path: string): Promise<void> {
-    await this.request(readRequestFrame(RequestType.exists, path, false), (reply) => {
+    await this.request(encodeReadRequestFrame(RequestType.exists, path, false), (reply) => {
       reply.expectSuccess()
       reply.expectBody(STAT_BYTES)
     })
@@ -147,7 +147,7 @@ export class ControlSession implements SessionHandler {
 
   /** Names of a node's children. */
   children(path: string): Promise<string[]> {
-    return this.request(readRequestFrame(RequestType.getChildren, path, false), (reply) => {
+    return this.request(encodeReadRequestFrame(RequestType.getChildren, path, false), (reply) => {
       reply.expectSuccess()
       const names: string[] = []
       const count = reply.view.getInt32(reply.body)

@@ -88,7 +88,7 @@ export function pathRequestFrame(type: number, path: string): Buffer {
 }
 
 /** exists, getData or getChildren, with or without leaving a watch. */
-export function readRequestFrame(type: number, path: string, watch: boolean): Buffer {
+export function encodeReadRequestFrame(type: number, path: string, watch: boolean): Buffer {
   return requestFrame(type, [encodeStringField(path), Buffer.from([watch ? 1 : 0])], 0)
 }
 

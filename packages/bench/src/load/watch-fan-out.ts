@@ -4,7 +4,7 @@ import { LatencyHistogram } from './histogram.ts'
 import type { LoadLoopResult } from './load-loop.ts'
 import { type PayloadHeader, PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
-import { encodeStringField, RequestType, readRequestFrame } from './request-frames.ts'
+import { encodeReadRequestFrame, encodeStringField, RequestType } from './request-frames.ts'
 import type { Session, SessionHandler } from './session.ts'
 import type { WorkloadParameters } from './workload.ts'
 
@@ -59,7 +59,7 @@ export class WatchFanOut implements SessionHandler {
     this.stallMs = stallMs
     this.path = `${setting.root}/watched`
     this.payload = new PayloadMaker(setting.payloadBytes, setting.seed)
-    this.readFrame = readRequestFrame(RequestType.getData, this.path, true)
+    this.readFrame = encodeReadRequestFrame(RequestType.getData, this.path, true)
     this.eventPath = encodeStringField(this.path)
     this.isArmed = new Uint8Array(sessions.length)
   }

@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../command-line.ts'
 import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
-import { scratchDirectory } from '../compare/scratch-directory.ts'
+import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { fourLetterReply, LOOPBACK_HOST, sleep } from '../compare/server-probes.ts'
 import { freePort } from '../harness/ports.ts'
 import { SESSION_TIMEOUT_MS } from './bulk-client.ts'
@@ -127,7 +127,7 @@ async function measure(members: readonly Member[], name: string, operation: () =
 }
 
 process.env['NODE_FLAGS'] = `${process.env['NODE_FLAGS'] ?? ''} --import=${new URL('turn-meter.js', import.meta.url).href}`
-const top = scratchDirectory('bench-standstill')
+const top = createScratchDirectory('bench-standstill')
 
 const members = await startMembers(top, settings.at === 'standalone' ? 1 : 3)
 const modes = await Promise.all(

@@ -5,9 +5,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import { UsageError } from '../../src/command-line.ts'
 import { parseBenchmarkTarget, targetCommandLine } from '../../src/compare/benchmark-target.ts'
 import { COMPARE_USAGE, parseCompareOptions } from '../../src/compare/compare-options.ts'
-import { ensembleLifeCycleRowNames } from '../../src/compare/failover-and-memory.ts'
+import { failoverAndMemoryRowNames } from '../../src/compare/failover-and-memory.ts'
 import { ensembleScenarios, standaloneScenarios, TYPICAL_SCENARIO_PATTERN } from '../../src/compare/load-scenarios.ts'
-import { lifeCycleRowNames } from '../../src/compare/startup-and-memory.ts'
+import { startupAndMemoryRowNames } from '../../src/compare/startup-and-memory.ts'
 import { parseLoadOptions } from '../../src/load/load-options.ts'
 
 test('by default A is Apache, B is ours, and each row runs five times for five seconds', () => {
@@ -52,7 +52,7 @@ test('ensembles need at least three members, and their loads use all members wit
     expect(parseLoadOptions(row.argv).payloadBytes).toBe(row.payloadBytes)
     expect(row.goals).toMatchObject({ p99: 0.5, throughput: expect.any(Number) })
   }
-  const names = [...rows.map((row) => row.name), ...ensembleLifeCycleRowNames(1000)]
+  const names = [...rows.map((row) => row.name), ...failoverAndMemoryRowNames(1000)]
   expect(new Set(names).size).toBe(names.length)
 })
 
@@ -82,8 +82,8 @@ test('the nightly comparison selects waiting writers, readers and idle memory, o
   const selected = (names: string[]): string[] => names.filter((name) => TYPICAL_SCENARIO_PATTERN.test(name))
   expect(selected(standaloneScenarios(false).map(({ name }) => name))).toEqual(['get 1x1', 'get 128x1', 'set 1x1', 'set 128x1'])
   expect(selected(ensembleScenarios().map(({ name }) => name))).toEqual(['set 128x1', 'set 1x1', 'get 128x1'])
-  expect(selected(lifeCycleRowNames(1000))).toEqual(['resident memory, idle'])
-  expect(selected(ensembleLifeCycleRowNames(1000))).toEqual(['resident memory of all servers, idle'])
+  expect(selected(startupAndMemoryRowNames(1000))).toEqual(['resident memory, idle'])
+  expect(selected(failoverAndMemoryRowNames(1000))).toEqual(['resident memory of all servers, idle'])
 })
 
 test('a directory of jars is a target with the version of its server', () => {
@@ -106,7 +106,7 @@ test.each([true, false])('every row has a unique name and options that the gener
     expect(options.operations !== null).toBe(row.isCounted)
     if (row.hasEcho) expect(parseLoadOptions([...row.argv, '--raw']).isRaw).toBe(true)
   }
-  const names = [...rows.map((row) => row.name), ...lifeCycleRowNames(1000)]
+  const names = [...rows.map((row) => row.name), ...startupAndMemoryRowNames(1000)]
   expect(new Set(names).size).toBe(names.length)
 })
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import type { Server } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { listenAsEcho } from '../../src/echo/echo-listener.ts'
+import { startEchoServer } from '../../src/echo/echo-listener.ts'
 import { parseLoadOptions } from '../../src/load/load-options.ts'
 import { type LoadReport, runLoad } from '../../src/load/load-run.ts'
 import { SocketTransport } from '../../src/load/socket-transport.ts'
@@ -12,7 +12,7 @@ const SEED = 5
 let server: Server
 
 beforeEach(async () => {
-  server = listenAsEcho(0, 1024, SEED)
+  server = startEchoServer(0, 1024, SEED)
   await once(server, 'listening')
 })
 

@@ -4,8 +4,8 @@ import { createReadStream, createWriteStream, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { decompressHead } from '@tskeeper/storage/snapshot/snapshot-decoder'
-import { trailingBytesOf } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
+import { gunzipFileStart } from '@tskeeper/storage/snapshot/snapshot-decoder'
+import { readBytesAfterSnapshot } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { CommandError } from '../command/command-error.ts'
 
 const HEAD_BYTES = 4096
@@ -42,7 +42,7 @@ export async function spoolToFile(pipe: string, directory: string): Promise<stri
 /** Throws a `CommandError` that names the format of an archive, an encrypted file or the like, instead of reporting corruption. */
 export async function rejectNonSnapshotFormat(path: string, name: string): Promise<void> {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
-  const head = decompressHead(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
+  const head = gunzipFileStart(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
   for (const [text, pattern] of Object.entries(WRAPPERS))
     if (pattern.test(head.toString('hex', 0, HEAD_BYTES))) throw new CommandError(`${name} is ${text}`)
 }
@@ -57,7 +57,7 @@ export function truncatedLogText(path: string): string {
  */
 export async function trailingBytesWarning(path: string): Promise<string | null> {
   const file = createReadStream(path)
-  const rest = Buffer.from(await trailingBytesOf(file).finally(() => file.destroy()))
+  const rest = Buffer.from(await readBytesAfterSnapshot(file).finally(() => file.destroy()))
   if (rest.length === 0) return null
   return rest.includes('ZKSN')
     ? 'Warning: another backup is appended to this one, and a restore takes only the first. Write each backup to a file of its own, with > instead of >>\n'

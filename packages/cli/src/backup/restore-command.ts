@@ -24,7 +24,7 @@ import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, skipsEpochsOnRestore } from './restore-status.ts'
 import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
-import { predictSessionImpact } from './session-impact.ts'
+import { predictRestoreSessionImpact } from './session-impact.ts'
 import { uploadBackup } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
@@ -96,7 +96,7 @@ async function restore(
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
-  const sessions = predictSessionImpact(forecast, backup, given.ending)
+  const sessions = predictRestoreSessionImpact(forecast, backup, given.ending)
   environment.out(restoreImpactText(forecast, sessions))
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)

@@ -9,18 +9,18 @@ import { pluralize } from './restore-summary.ts'
 const EARLIER_RELEASE = /^tskeeper 0\.[0-4]\./
 const RISK = 'a released lock can return and never become free, and a holder can lose its lock unawares'
 
-export interface SessionImpact {
+export interface RestoreSessionImpact {
   /** `endingCount` sessions will be closed; `changedCount` of them only because their ephemeral nodes differ in the backup. */
   readonly endingCount: number
   readonly changedCount: number
   readonly warnings: readonly string[]
 }
 
-export function predictSessionImpact(
+export function predictRestoreSessionImpact(
   forecast: RestoreStatus,
   backup: Backup,
   requested: RestoreArguments['ending'],
-): SessionImpact {
+): RestoreSessionImpact {
   const { session_ids, session_marks, server_id, leader_id, members } = forecast
   const present = new Map(session_ids.map((id, index) => [BigInt.asIntN(64, BigInt(id)), session_marks?.[index]]))
   const shared = [...present.keys()].filter((id) => backup.sessionIds.has(id))

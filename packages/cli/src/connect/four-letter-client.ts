@@ -59,7 +59,7 @@ export async function sendFourLetterWord(
 }
 
 /** Throws a `CommandError` unless one of the servers accepts a TCP connection. A client would keep trying until its deadline. */
-export async function refuseUnreachable(connectString: string): Promise<void> {
+export async function requireReachableServer(connectString: string): Promise<void> {
   const probes = (await clientAddresses(connectString.trim(), 'A server')).map(async (address) => {
     const problem = await tcpConnectProblem(address.host, address.port)
     if (problem !== null) throw new Error(`The server at ${addressText(address)} is unreachable: ${problem}.`)

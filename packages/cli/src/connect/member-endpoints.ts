@@ -87,7 +87,7 @@ export function guessEndpoints(addresses: readonly HostPort[]): readonly Endpoin
 }
 
 /** A member whose ports are known. */
-export interface KnownEndpoint extends ClientAndAdminPorts {
+export interface EndpointWithKnownPorts extends ClientAndAdminPorts {
   readonly id: number
   /** The host in the member's `server.N` line. */
   readonly host: string
@@ -97,7 +97,7 @@ export interface KnownEndpoint extends ClientAndAdminPorts {
  * Guesses the ports of a member that is known only from the membership. If its `server.N` line has no client port, assumes the
  * client port of the known members. That is impossible if one of them runs on the same host, so the port then stays unknown.
  */
-export function guessMemberEndpoint(member: Member, known: readonly KnownEndpoint[], areAdminsNamed: boolean): Endpoint {
+export function guessMemberEndpoint(member: Member, known: readonly EndpointWithKnownPorts[], areAdminsNamed: boolean): Endpoint {
   const { id } = member
   const memberHost = member.addresses[0]?.host ?? ''
   const self = known.find((endpoint) => endpoint.id === id)

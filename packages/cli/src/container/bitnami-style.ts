@@ -1,7 +1,7 @@
 // The variables of Bitnami's image.
 
 import { CommandError } from '../command/command-error.ts'
-import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
+import type { ContainerEnvVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ContainerSetup, ImageStyle } from './image-style.ts'
 import { splitAtWhitespace } from './official-style.ts'
 
@@ -95,7 +95,7 @@ export const bitnamiImageStyle: ImageStyle = {
  * neither Bitnami's volume nor logins is exempt: it may be configured for an earlier version of our image, whose probes need the
  * admin server. The defaults go into `lines`, not `settings`, so that a user's own zoo.cfg is not required to have them.
  */
-function closeAdminServer(variables: ContainerVariables, { settings, lines, notes }: ContainerSetup): void {
+function closeAdminServer(variables: ContainerEnvVariables, { settings, lines, notes }: ContainerSetup): void {
   const hasLogins = ['ZOO_ENABLE_AUTH', 'ZOO_ENABLE_QUORUM_AUTH'].some((name) => variables.isYes(name))
   const hasVolume = settings.get('dataDir') === DATA_DIR && variables.peek('ZOO_DATA_DIR') !== DATA_DIR
   if ((!hasVolume && !hasLogins) || variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
@@ -107,11 +107,11 @@ function closeAdminServer(variables: ContainerVariables, { settings, lines, note
 }
 
 /** Splits a list at commas, semicolons and whitespace. */
-function listOf(name: string, variables: ContainerVariables): string[] {
+function listOf(name: string, variables: ContainerEnvVariables): string[] {
   return variables.text(name)?.match(/[^,;\s]+/g) ?? []
 }
 
-function addServers(variables: ContainerVariables, { settings, lines }: ContainerSetup): void {
+function addServers(variables: ContainerEnvVariables, { settings, lines }: ContainerSetup): void {
   const text = variables.text('ZOO_SERVERS')
   if (text?.includes('=')) {
     lines.push(...splitAtWhitespace(text))
@@ -134,7 +134,7 @@ function addServers(variables: ContainerVariables, { settings, lines }: Containe
 }
 
 /** Without a trust store the server would trust every public authority, so both stores are required. */
-function storeRows(prefix: string, keyPrefix: string, variables: ContainerVariables): EnvToConfigMapping[] {
+function storeRows(prefix: string, keyPrefix: string, variables: ContainerEnvVariables): EnvToConfigMapping[] {
   return ['keyStore', 'trustStore'].flatMap((store): EnvToConfigMapping[] => {
     const [name, key] = [`${prefix}_${store.toUpperCase()}`, `${keyPrefix}.${store}`]
     if (variables.peek(`${name}_FILE`) === null) throw new CommandError(`${prefix}_ENABLE needs ${name}_FILE, which is not set.`)
@@ -150,7 +150,7 @@ function storeRows(prefix: string, keyPrefix: string, variables: ContainerVariab
  * Configures client logins and requires every client to log in. Bitnami's image instead sets an ACL on the root, but only when
  * server 1 has a new disk. A required login also protects a tree without that ACL, from the first request on.
  */
-function addClientLogins(variables: ContainerVariables, { settings, logins, notes }: ContainerSetup): void {
+function addClientLogins(variables: ContainerEnvVariables, { settings, logins, notes }: ContainerSetup): void {
   const refusing = ['ALLOW_ANONYMOUS_LOGIN', 'ALLOW_EMPTY_PASSWORD'].filter((name) => !variables.isYes(name, true))
   if (!variables.isYes('ZOO_ENABLE_AUTH')) {
     if (refusing.length === 0) return
@@ -168,7 +168,7 @@ function addClientLogins(variables: ContainerVariables, { settings, logins, note
   )
 }
 
-function addQuorumLogins(variables: ContainerVariables, { settings, logins }: ContainerSetup): void {
+function addQuorumLogins(variables: ContainerEnvVariables, { settings, logins }: ContainerSetup): void {
   if (!variables.isYes('ZOO_ENABLE_QUORUM_AUTH')) return
   if (!hasOwnLoginFile(variables)) {
     logins.push(usersSection('QuorumServer', 'ZOO_QUORUM_SERVER', variables))
@@ -178,7 +178,7 @@ function addQuorumLogins(variables: ContainerVariables, { settings, logins }: Co
 }
 
 /** Whether the variables name a login file, for example for Kerberos, and no users for a generated one. */
-function hasOwnLoginFile(variables: ContainerVariables): boolean {
+function hasOwnLoginFile(variables: ContainerEnvVariables): boolean {
   if (['ZOO_SERVER_USERS', 'ZOO_QUORUM_SERVER_USERS'].some((name) => variables.peek(name) !== null)) return false
   const flags = ['JVMFLAGS', 'SERVER_JVMFLAGS'].map((name) => variables.peek(name) ?? '').join(' ')
   return (
@@ -186,7 +186,7 @@ function hasOwnLoginFile(variables: ContainerVariables): boolean {
   )
 }
 
-function usersSection(section: string, prefix: string, variables: ContainerVariables): string {
+function usersSection(section: string, prefix: string, variables: ContainerEnvVariables): string {
   const [users, passwords] = [listOf(`${prefix}_USERS`, variables), listOf(`${prefix}_PASSWORDS`, variables)]
   if (users.length === 0 || users.length !== passwords.length)
     throw new CommandError(
@@ -199,7 +199,7 @@ function usersSection(section: string, prefix: string, variables: ContainerVaria
   )
 }
 
-function loginSection(section: string, prefix: string, variables: ContainerVariables): string {
+function loginSection(section: string, prefix: string, variables: ContainerEnvVariables): string {
   const [user, password] = [variables.line(`${prefix}_USER`), variables.line(`${prefix}_PASSWORD`)]
   if (user === null || password === null) throw new CommandError(`Set both ${prefix}_USER and ${prefix}_PASSWORD.`)
   return formatSection(section, [

@@ -1,7 +1,7 @@
 // The variables of Confluent's image.
 
 import { CommandError } from '../command/command-error.ts'
-import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
+import type { ContainerEnvVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ImageStyle } from './image-style.ts'
 
 /** Each of these keys is set by a variable such as ZOOKEEPER_TICK_TIME: the key in upper case, with `_` between words. */
@@ -50,13 +50,13 @@ function rowOf(key: string): EnvToConfigMapping {
 const STYLE_VARIABLES = [...ROWS, ...LISTS].map(([name]) => name).join('|')
 
 /** Whether ZOOKEEPER_SERVERS lists members. Applications also use that name for a client's connect string. */
-export function hasConfluentMemberList(variables: ContainerVariables): boolean {
+export function hasConfluentMemberList(variables: ContainerEnvVariables): boolean {
   const list = variables.peek('ZOOKEEPER_SERVERS') ?? ''
   return /:\d+:\d+\D.*:\d+:\d/s.test(list) || (variables.peek('ZOOKEEPER_SERVER_ID') !== null && /;.*:/s.test(list))
 }
 
 /** Whether KAFKA_OPTS is the only Confluent variable and names a missing JAAS file, and so is meant for another container. */
-export function isKafkaOptsForOtherContainer(variables: ContainerVariables): boolean {
+export function isKafkaOptsForOtherContainer(variables: ContainerEnvVariables): boolean {
   const flags = variables.peek('KAFKA_OPTS') ?? ''
   // If the flags make ZooKeeper require authentication, KAFKA_OPTS is meant for this server.
   if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false

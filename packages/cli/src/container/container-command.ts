@@ -17,11 +17,11 @@ import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { nonEmptyOrNull } from '../command/launch-settings.ts'
-import { launcherLog, reportFailure } from '../server/launcher-log.ts'
+import { launcherLog, reportLauncherFailure } from '../server/launcher-log.ts'
 import { type ContainerLayout, chooseContainerLayout, planContainerSetup, resolveFileEnvVariables } from './container-plan.ts'
-import { ContainerVariables } from './env-variables.ts'
+import { ContainerEnvVariables } from './env-variables.ts'
 import type { ContainerSetup } from './image-style.ts'
-import { countServers, ignoredSecurityVariables, ineffectiveSettings } from './ineffective-settings.ts'
+import { countServerLines, ignoredSecurityVariables, ineffectiveSettings } from './ineffective-settings.ts'
 
 const IMAGE_USER_ID = 1000
 const BITNAMI_USER = 1001
@@ -34,7 +34,7 @@ export async function runContainer([mode]: readonly string[], environment: Envir
   try {
     return setUp(mode, directory, { ...environment, error: (text) => environment.error(log().wrap('INFO', text)) })
   } catch (error) {
-    return reportFailure(error, log(), environment)
+    return reportLauncherFailure(error, log(), environment)
   }
 }
 
@@ -48,7 +48,7 @@ function containerLog(directory: string, { variables }: Environment): LauncherLo
 }
 
 function setUp(mode: string | undefined, directory: string, environment: Environment): number {
-  const variables = new ContainerVariables(environment.variables, readTextFile)
+  const variables = new ContainerEnvVariables(environment.variables, readTextFile)
   const placement = chooseContainerLayout(variables, { mountPoints: mountPoints(), hasData, wasUsed })
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
   if (mode === '--leave-root') {
@@ -184,7 +184,7 @@ function writeId(dataDir: string, { id, isIdReplaced, settings, notes }: Contain
   // In release 0.2.0 and earlier, our image ignored the ensemble variables of other images, so every member ran standalone as
   // server 1. Such members have separate trees that cannot be merged, so they must not form an ensemble.
   const ranAlone = hasData(dataDir) && !existsSync(`${dataDir}/version-2/currentEpoch`)
-  if (ranAlone && countServers(settings) > 1 && old !== null && id !== null && old !== id)
+  if (ranAlone && countServerLines(settings) > 1 && old !== null && id !== null && old !== id)
     throw new CommandError(
       `${dataDir} has the tree of server ${old}, which ran alone, but the variables ask for member ${id} of an ensemble. Choose the data directory to keep, and copy it to all members without the file myid. To run alone as before, set TSKEEPER_IMAGE_STYLE=official.`,
     )

@@ -4,10 +4,10 @@
 import { CommandError } from '../command/command-error.ts'
 import { bitnamiImageStyle, FILE_ENV_VARIABLE_PATTERN } from './bitnami-style.ts'
 import { confluentImageStyle, hasConfluentMemberList, isKafkaOptsForOtherContainer } from './confluent-style.ts'
-import type { ContainerVariables } from './env-variables.ts'
+import type { ContainerEnvVariables } from './env-variables.ts'
 import type { ContainerSetup, DataAndLogDirectories, ImageStyle } from './image-style.ts'
 import { isHarmlessSecurityVariable } from './ineffective-settings.ts'
-import { extraConfigLines, officialImageStyle, SHARED_VARIABLE_MAPPINGS } from './official-style.ts'
+import { extraConfigLines, officialImageStyle, SHARED_ENV_VAR_MAPPINGS } from './official-style.ts'
 
 export interface ContainerVolumes {
   readonly mountPoints: readonly string[]
@@ -30,7 +30,7 @@ const STYLES: readonly ImageStyle[] = [officialImageStyle, bitnamiImageStyle, co
 const USUAL: DataAndLogDirectories = { dataDir: '/data', dataLogDir: '/datalog' }
 
 /** Chooses the style and the directories. It reads no secrets, because the result decides which user will read them. */
-export function chooseContainerLayout(variables: ContainerVariables, volumes: ContainerVolumes): ContainerLayout {
+export function chooseContainerLayout(variables: ContainerEnvVariables, volumes: ContainerVolumes): ContainerLayout {
   const style = chooseStyle(variables, volumes)
   if (style === bitnamiImageStyle) variables.readFiles(variables.names(/^ZOO_DATA_LOG_DIR_FILE$/))
   const own = {
@@ -66,7 +66,7 @@ function logDirectory({ dataDir, dataLogDir }: DataAndLogDirectories, volumes: C
 }
 
 /** Compose files often mix the variables of several images, so the indications are checked from strongest to weakest. */
-function chooseStyle(variables: ContainerVariables, volumes: ContainerVolumes): ImageStyle {
+function chooseStyle(variables: ContainerEnvVariables, volumes: ContainerVolumes): ImageStyle {
   const named = variables.text(STYLE_VARIABLE)
   if (named !== null) {
     const style = STYLES.find(({ name }) => name === named)
@@ -95,7 +95,7 @@ function chooseStyle(variables: ContainerVariables, volumes: ContainerVolumes): 
  * Whether to use the data volume of the style's image. If our own data directory has data, it is used. Otherwise the style's
  * volume is used if it has data, or if it is mounted and ZOO_DATA_DIR is at its default.
  */
-function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volumes: ContainerVolumes): boolean {
+function usesVolume({ volume }: ImageStyle, variables: ContainerEnvVariables, volumes: ContainerVolumes): boolean {
   const own = variables.peek('ZOO_DATA_DIR') ?? USUAL.dataDir
   if (volume === undefined || volumes.hasData(own)) return false
   if (volumes.hasData(volume.dataDir) || volumes.hasData(volume.dataLogDir)) return true
@@ -103,7 +103,7 @@ function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volum
 }
 
 /** Reads the NAME_FILE variables, if the style supports them. Returns the resulting NAME variables. */
-export function resolveFileEnvVariables({ style }: ContainerLayout, variables: ContainerVariables): Map<string, string> {
+export function resolveFileEnvVariables({ style }: ContainerLayout, variables: ContainerEnvVariables): Map<string, string> {
   return variables.readFiles(style === bitnamiImageStyle ? variables.names(FILE_ENV_VARIABLE_PATTERN) : [])
 }
 
@@ -111,7 +111,7 @@ export function resolveFileEnvVariables({ style }: ContainerLayout, variables: C
  * Plans the configuration. Throws a `CommandError` if the server would start without its data, or without the members or security
  * settings that the variables request.
  */
-export function planContainerSetup(placement: ContainerLayout, variables: ContainerVariables): ContainerSetup {
+export function planContainerSetup(placement: ContainerLayout, variables: ContainerEnvVariables): ContainerSetup {
   const { style, dataDir, dataLogDir } = placement
   if (placement.lacksLogs)
     throw new CommandError(
@@ -129,7 +129,7 @@ export function planContainerSetup(placement: ContainerLayout, variables: Contai
     id: null,
     isIdReplaced: false,
   }
-  if (style !== officialImageStyle) variables.apply(SHARED_VARIABLE_MAPPINGS, setup.settings)
+  if (style !== officialImageStyle) variables.apply(SHARED_ENV_VAR_MAPPINGS, setup.settings)
   style.configure(variables, setup)
   const isStyleNamed = variables.peek(STYLE_VARIABLE) !== null
   if (!isStyleNamed) refuseMixture(style, variables)
@@ -142,16 +142,16 @@ export function planContainerSetup(placement: ContainerLayout, variables: Contai
   return setup
 }
 
-function isNo(name: string, variables: ContainerVariables): boolean {
+function isNo(name: string, variables: ContainerEnvVariables): boolean {
   return /^(no|false|0)$/i.test(variables.peek(name) ?? '')
 }
 
 /** Whether a security variable requests access restrictions. Key stores and passwords do not, because other applications set them too. */
-function asksForProtection(name: string, variables: ContainerVariables): boolean {
+function asksForProtection(name: string, variables: ContainerEnvVariables): boolean {
   return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isHarmlessSecurityVariable(name))
 }
 
-function refuseMixture(style: ImageStyle, variables: ContainerVariables): void {
+function refuseMixture(style: ImageStyle, variables: ContainerEnvVariables): void {
   const unused = variables.unused()
   const lists = ['ZOO_SERVERS', 'ZOO_SERVERS_FILE'].filter((name) => variables.peek(name) !== null)
   if (hasConfluentMemberList(variables)) lists.push('ZOOKEEPER_SERVERS')

@@ -18,7 +18,7 @@ function isServiceLink(name: string, value: string): boolean {
   )
 }
 
-export class ContainerVariables {
+export class ContainerEnvVariables {
   private readonly values = new Map<string, string>()
   private readonly used = new Set<string>()
   private readonly readFile: (path: string) => string

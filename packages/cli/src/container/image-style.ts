@@ -1,6 +1,6 @@
 // Describes the container images that ours can replace: their variables and their data directories.
 
-import type { ContainerVariables } from './env-variables.ts'
+import type { ContainerEnvVariables } from './env-variables.ts'
 
 export interface DataAndLogDirectories {
   readonly dataDir: string
@@ -37,5 +37,5 @@ export interface ImageStyle {
   readonly protections: RegExp
   /** The image's own data directories, and the mount points of volumes that contain them. */
   readonly volume?: DataAndLogDirectories & { readonly mountPoints: RegExp }
-  configure(variables: ContainerVariables, setup: ContainerSetup): void
+  configure(variables: ContainerEnvVariables, setup: ContainerSetup): void
 }

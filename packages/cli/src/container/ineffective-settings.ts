@@ -30,7 +30,7 @@ export function ineffectiveSettings(
   }
   const isDynamic = file.has('dynamicConfigFile')
   const isLost = (key: string, value: string): boolean => {
-    if (/^server\.\d+$/.test(key)) return countServers(requested) > 1 && !isDynamic && countServers(file) < 2
+    if (/^server\.\d+$/.test(key)) return countServerLines(requested) > 1 && !isDynamic && countServerLines(file) < 2
     // With a dynamic configuration, `clientPortAddress` is not lost: a reconfiguration moves it into the `server.N` line.
     if (key === 'clientPortAddress' && isDynamic) return false
     if (key === 'admin.serverAddress' && valueOf('admin.enableServer') === 'false') return false
@@ -89,6 +89,6 @@ function plain(text: string): string {
   return text.toLowerCase().replace(/[^a-z\d]/g, '')
 }
 
-export function countServers(keys: ReadonlyMap<string, string>): number {
+export function countServerLines(keys: ReadonlyMap<string, string>): number {
   return [...keys.keys()].filter((key) => key.startsWith('server.')).length
 }

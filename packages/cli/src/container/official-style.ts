@@ -1,6 +1,6 @@
 // The variables of ZooKeeper's official image, and SERVER_ID and ADDITIONAL_ZOOKEEPER_n, which older guides use.
 
-import type { ContainerVariables, EnvToConfigMapping } from './env-variables.ts'
+import type { ContainerEnvVariables, EnvToConfigMapping } from './env-variables.ts'
 import type { ImageStyle } from './image-style.ts'
 
 const ROWS: readonly EnvToConfigMapping[] = [
@@ -15,7 +15,7 @@ const ROWS: readonly EnvToConfigMapping[] = [
 ]
 
 /** Environment variables that work with every `ImageStyle`. Each style supplies its own defaults. */
-export const SHARED_VARIABLE_MAPPINGS: readonly EnvToConfigMapping[] = [
+export const SHARED_ENV_VAR_MAPPINGS: readonly EnvToConfigMapping[] = [
   ...ROWS.map(([name, key]): EnvToConfigMapping => [name, key]),
   ['ZOO_4LW_COMMANDS_WHITELIST', '4lw.commands.whitelist'],
 ]
@@ -40,7 +40,7 @@ export const officialImageStyle: ImageStyle = {
   },
 }
 
-export function extraConfigLines(variables: ContainerVariables): string[] {
+export function extraConfigLines(variables: ContainerEnvVariables): string[] {
   const numberOf = (name: string): number => Number(name.slice(name.lastIndexOf('_') + 1))
   const names = variables.names(/^ADDITIONAL_ZOOKEEPER_\d+$/).toSorted((one, other) => numberOf(one) - numberOf(other))
   return [...splitAtWhitespace(variables.text('ZOO_CFG_EXTRA')), ...names.map((name) => variables.text(name) ?? '')]
@@ -54,7 +54,7 @@ export function splitAtWhitespace(text: string | null): string[] {
  * Returns the `server.N` lines, and adds `clientPort` if no client port is configured. The official image did the same up to
  * ZooKeeper 3.4, so older server lists have no client ports.
  */
-function serverLines(servers: readonly string[], id: string, variables: ContainerVariables): readonly string[] {
+function serverLines(servers: readonly string[], id: string, variables: ContainerEnvVariables): readonly string[] {
   const lines = [...servers, ...extraConfigLines(variables)].flatMap((text) => text.split('\n')).map((line) => line.trim())
   const has = (pattern: RegExp): boolean => lines.some((line) => pattern.test(line))
   if (has(/^clientPort[\s=:]/)) return servers

@@ -23,7 +23,12 @@ import { checkPurging } from './checks/purging.ts'
 import { checkCorruptionRepairs, checkQuarantine } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
 import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from './checks/replication.ts'
-import { checkConnections, checkContainerBacklog, checkMemoryAndOpenFiles, isContainerBacklogKnown } from './checks/resources.ts'
+import {
+  checkConnections,
+  checkContainerNodeBacklog,
+  checkMemoryAndOpenFiles,
+  isContainerNodeBacklogKnown,
+} from './checks/resources.ts'
 import { checkSequenceCounters } from './checks/sequence-counters.ts'
 import { checkSettingMismatches } from './checks/setting-mismatches.ts'
 import { checkVersions } from './checks/versions.ts'
@@ -75,7 +80,12 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   { name: 'connections', needsDiagnosis: true, covers: reports('connections_max'), run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequenceCounters },
   { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLargeChildLists },
-  { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isContainerBacklogKnown, run: checkContainerBacklog },
+  {
+    name: 'containers and TTL nodes',
+    needsDiagnosis: true,
+    isConclusive: isContainerNodeBacklogKnown,
+    run: checkContainerNodeBacklog,
+  },
   { name: 'limits', needsDiagnosis: true, run: extendCheckToArchives(checkSettingMismatches) },
   { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isAclInheritanceUsed, run: checkAclInheritance },
   { name: 'clocks', needsDiagnosis: true, run: extendCheckToArchives(checkClocks) },

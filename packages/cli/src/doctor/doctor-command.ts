@@ -14,15 +14,15 @@ import { fetchMissingDigests } from '../survey/digest-comparison.ts'
 import { type EnsembleInfo, membersWithDiagnosis } from '../survey/ensemble-info.ts'
 import { ensembleStatusOf, queryLeaderFollowerCount } from '../survey/ensemble-status.ts'
 import {
-  defaultSeeds,
+  defaultDiscoverySeeds,
   endpointsFromConfig,
-  explicitSeeds,
+  explicitDiscoverySeeds,
   seedsFromLocalConfig,
   withMembershipReader,
 } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { extendCheckToArchives } from './checks/archives.ts'
-import { openAclChecks } from './checks/inherited-acls.ts'
+import { fetchUnprotectedNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { DOCTOR_CHECKS, uncheckedMembers } from './checks.ts'
 import { type DoctorCheck, type Finding, findingFactory, type Severity } from './finding.ts'
@@ -31,7 +31,7 @@ import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
   checkExposedBackupCommands,
   checkLocalCertificateName,
-  examineStartup,
+  findStartupProblems,
   jvmFlagSourceFindings,
   passedStartupChecks,
   readStartupJvmFlags,
@@ -120,14 +120,17 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // With `--config`, ignore TSKEEPER_SERVER, because the file identifies the server to check.
-  const named = await explicitSeeds(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
+  const named = await explicitDiscoverySeeds(
+    connectTargetOf(values, positionals),
+    configPath === null ? environment : { variables: {} },
+  )
   const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
   const flags = configPath === null ? null : readStartupJvmFlags(configPath, environment)
   const { variables } = flags ?? environment
   const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
   const sources = flags === null ? [] : jvmFlagSourceFindings(flags)
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
-  const start = named ?? (localConfig === null ? await defaultSeeds() : seedsFromLocalConfig(localConfig))
+  const start = named ?? (localConfig === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(localConfig))
   const withFile =
     localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: endpointsFromConfig(localConfig) }
   const connector = await Connector.open(values, environment)
@@ -160,12 +163,12 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
       readServerSettings(localConfig.info.path, flags.properties),
       connector,
     )
-    sources.push(...(await examineStartup(localConfig.config, flags, keytabs, passed)))
+    sources.push(...(await findStartupProblems(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
     info,
-    searches: values.security ? await openAclChecks(info, connector) : [],
+    searches: values.security ? await fetchUnprotectedNodeChecks(info, connector) : [],
     keytabs,
     ownName,
     adminCommands: flags && localConfig?.config ? checkExposedBackupCommands(localConfig.config) : [],

@@ -23,7 +23,7 @@ import { examineKeytabs } from './keytabs.ts'
 import {
   checkExposedBackupCommands,
   checkLocalCertificateName,
-  examineStartup,
+  findStartupProblems,
   jvmFlagSourceFindings,
   readStartupJvmFlags,
 } from './startup-checks.ts'
@@ -91,7 +91,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     ...findings,
     ...(keytabs ?? []),
     ...((await checkLocalCertificateName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
-    ...(await examineStartup(config, flags, keytabs)),
+    ...(await findStartupProblems(config, flags, keytabs)),
     ...checkExposedBackupCommands(config),
     // Omit warnings about overridden flags: `compareSettings` covers those flags without printing their values.
     ...info.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),

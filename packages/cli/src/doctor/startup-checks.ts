@@ -4,8 +4,8 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import {
   environmentErrors,
+  exposedBackupCommands,
   logStartWarnings,
-  remoteBackupCommands,
   UNPROTECTED_BACKUPS_ADVICE,
   whyOnLoopbackOnly,
   whyOwnNameIsRefused,
@@ -71,7 +71,7 @@ export async function passedStartupChecks(
 }
 
 /** The problems that the server would log at startup, apart from the warnings about parsing its configuration file. */
-export async function examineStartup(
+export async function findStartupProblems(
   config: ServerConfig,
   { variables, problem }: SystemPropertyFlags,
   keytabs: readonly Finding[] | null,
@@ -143,6 +143,6 @@ export function checkExposedBackupCommands(config: ServerConfig): Finding[] {
     'If the root is open, any login can download or replace all data, whatever its ACLs.',
     UNPROTECTED_BACKUPS_ADVICE,
   )
-  const commands = remoteBackupCommands(config).join(' and ')
+  const commands = exposedBackupCommands(config).join(' and ')
   return commands === '' ? [] : [exposed(`The admin port offers ${commands} to other hosts, which Apache's 3.8 does not.`)]
 }

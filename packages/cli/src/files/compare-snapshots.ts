@@ -10,7 +10,7 @@ import {
   SNAPSHOT_COMPARER_USAGE,
   type SnapshotComparerOptions,
 } from './snapshot-comparer-options.ts'
-import { parseInteger, readSnapshot } from './snapshot-file.ts'
+import { parseJavaInt, readSnapshot } from './snapshot-file.ts'
 import { NO_NODE_INDEX, ROOT_NODE_INDEX, type SnapshotTree, type SubtreeTotals } from './snapshot-tree.ts'
 
 const PROMPT = `- Press enter to move to print current depth layer;
@@ -216,7 +216,7 @@ async function converse(comparison: Comparison, output: BufferedOutput, input: R
     const { value: reply, done } = await replies.next()
     if (done === true) break
     comparison.printThresholds()
-    const wanted = parseInteger(reply)
+    const wanted = parseJavaInt(reply)
     if (reply === '') comparison.compareLevel(depth++)
     else if (reply.startsWith('/')) comparison.compareBelow(reply)
     else if (wanted === null) {

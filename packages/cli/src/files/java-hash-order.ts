@@ -30,7 +30,7 @@ export function javaHashOrder(hashes: Int32Array, initialBucketCount: number): I
 }
 
 /** Java's `String.hashCode`. */
-export function javaTextHash(text: string): number {
+export function javaStringHashCode(text: string): number {
   let hash = 0
   for (let at = 0; at < text.length; at++) hash = (Math.imul(hash, 31) + text.charCodeAt(at)) | 0
   return hash

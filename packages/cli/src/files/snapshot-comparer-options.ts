@@ -3,7 +3,7 @@
 
 import { type OptionSpec, parseOptions } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { parseInteger } from './snapshot-file.ts'
+import { parseJavaInt } from './snapshot-file.ts'
 
 export interface SnapshotComparerOptions {
   readonly left: string
@@ -43,8 +43,8 @@ export function parseSnapshotComparerOptions(args: readonly string[]): SnapshotC
   const value = (name: string): string => found.get(name) ?? ''
   const missing = REQUIRED.filter((name) => !found.has(name))
   if (missing.length > 0) return `Missing required option${missing.length > 1 ? 's' : ''}: ${missing.join(', ')}`
-  const byteThreshold = parseInteger(value('b'))
-  const nodeThreshold = parseInteger(value('n'))
+  const byteThreshold = parseJavaInt(value('b'))
+  const nodeThreshold = parseJavaInt(value('n'))
   if (byteThreshold === null) return `-b takes a whole number of bytes, not ${value('b')}`
   if (nodeThreshold === null) return `-n takes a whole number of nodes, not ${value('n')}`
   return {

@@ -3,7 +3,7 @@
 
 import { type ByteReader, DecodeError, utf8Read } from '@tskeeper/protocol/server'
 import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/internal/tools'
-import { JAVA_CHILD_SET_CAPACITY, javaHashOrder, javaTextHash } from './java-hash-order.ts'
+import { JAVA_CHILD_SET_CAPACITY, javaHashOrder, javaStringHashCode } from './java-hash-order.ts'
 
 /** The fields to keep for each node, in addition to its name and data length. */
 export type NodeDetailLevel = 'sizes' | 'stats' | 'data'
@@ -167,7 +167,7 @@ export class SnapshotTree implements SnapshotTarget {
   children(node: number): Int32Array {
     const children = this.childrenInFile(node)
     if (children.length < 2) return children
-    const hashes = children.map((child) => javaTextHash(this.name(child)))
+    const hashes = children.map((child) => javaStringHashCode(this.name(child)))
     return javaHashOrder(hashes, JAVA_CHILD_SET_CAPACITY).map((index) => children[index] ?? NO_NODE_INDEX)
   }
 

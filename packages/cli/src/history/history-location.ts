@@ -75,12 +75,12 @@ export async function serversToQuery(location: HistoryLocation, environment: Env
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isLocal = explicitConnectString(location, environment) === undefined && hasLocalData(environment)
+  const isLocal = explicitConnectString(location, environment) === undefined && hasReadableLocalDataDirectory(environment)
   return isLocal ? null : new ConnectSettings(location, environment).serversOrLocal()
 }
 
 /** Whether this machine's zoo.cfg names a data directory that the user may read. */
-export function hasLocalData(environment: Environment): boolean {
+export function hasReadableLocalDataDirectory(environment: Environment): boolean {
   try {
     accessSync(resolve(environment.workingDirectory, configuredLocation(environment).dataDir), constants.R_OK | constants.X_OK)
     return true

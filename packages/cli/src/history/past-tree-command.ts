@@ -105,8 +105,8 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
 }
 
 async function liveClient(servers: string, values: AuthAndTlsOptionValues, environment: Environment): Promise<ZooKeeper> {
-  const { refuseUnreachable } = await import('../connect/four-letter-client.ts')
-  await refuseUnreachable(servers).catch((error: unknown) => {
+  const { requireReachableServer } = await import('../connect/four-letter-client.ts')
+  await requireReachableServer(servers).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(`${error.message}\n${HISTORY_SOURCE_ADVICE}`) : error
   })
   return openSession(new ConnectSettings(values, environment), servers)

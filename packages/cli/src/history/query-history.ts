@@ -17,7 +17,7 @@ import {
   openHistoryLocation,
   toCommandError,
 } from './history-location.ts'
-import { type QueryServerFn, queryMembers } from './query-members.ts'
+import { type QueryServerFn, queryMembersForHistory } from './query-members.ts'
 
 const READING = 'Reading the history'
 const UNKNOWN_ACLS =
@@ -61,7 +61,7 @@ async function itemsOf(
   const queryOne: QueryServerFn = (server, sentQuery) => queryServerHistory(server, sentQuery, connector)
   return admins.length === 1
     ? queryOne(admin, query)
-    : queryMembers(admins, query, queryOne, (text) => environment.error(`${text}\n`))
+    : queryMembersForHistory(admins, query, queryOne, (text) => environment.error(`${text}\n`))
 }
 
 /** Whether this item shows that transactions relevant to the query are missing from the logs. */

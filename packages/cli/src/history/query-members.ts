@@ -15,7 +15,7 @@ import { CommandError } from '../command/command-error.ts'
 export type QueryServerFn = (admin: string, question: Question) => AsyncIterable<AnswerItem>
 
 /** Calls `warn` for each server that fails. Throws a `CommandError` if all fail. */
-export async function queryMembers(
+export async function queryMembersForHistory(
   admins: readonly string[],
   query: Question,
   queryServer: QueryServerFn,

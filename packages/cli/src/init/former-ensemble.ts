@@ -16,10 +16,10 @@ import {
   BIND_ADDRESS_KEYS,
   PORT_KEYS,
   readInheritableSettings,
+  readMyidFile,
   referencedCredentialFiles,
   type ServerSettingsMap,
   SUPER_DIGEST_KEY,
-  serverIdOf,
 } from './inherited-settings.ts'
 import { bindAddressForHost, checkPorts, isLoopbackHost, type NewMember } from './init-members.ts'
 import { configKeyOfProperty, isServerSystemProperty, readSystemPropertyFlags } from './server-settings.ts'
@@ -138,7 +138,7 @@ function readMemberList(path: string): { voters: Member[]; droppedLines: string[
 function takePorts(settings: Map<string, string>, voters: readonly Member[], wasArchive: boolean): FormerEnsemble['ports'] {
   const portOf = (key: string): number | undefined => Number(settings.get(key)) || undefined
   const tlsPort = portOf('secureClientPort')
-  const ownId = serverIdOf(settings)
+  const ownId = readMyidFile(settings)
   const line =
     voters.find(({ id }) => id === ownId) ?? voters.find(({ client }) => client === null || client.port === tlsPort) ?? voters[0]
   const { client = null, secureClient = null, addresses: [peer] = [] } = line ?? {}
@@ -173,7 +173,7 @@ function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<strin
 }
 
 /** The client address for the operator's commands. Prefers a non-loopback port, since a loopback one may be for health checks only. */
-export function reachableAddress(former: FormerEnsemble, member: NewMember): string {
+export function preferredClientAddress(former: FormerEnsemble, member: NewMember): string {
   const listeners = listenersOf(former, member)
   const ports = ['clientPort', 'secureClientPort']
     .filter((key) => listeners.has(key))
@@ -223,7 +223,7 @@ export function inheritedSettingsSummary(former: FormerEnsemble, member: NewMemb
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`
   const thisMember = listenersOf(former, member)
-  const isTls = reachableAddress(former, member).endsWith(`:${thisMember.get('secureClientPort')}`)
+  const isTls = preferredClientAddress(former, member).endsWith(`:${thisMember.get('secureClientPort')}`)
   const admin = { host: thisMember.get('admin.serverAddress') ?? '', port: member.adminPort }
   const isAdminLocal = !member.isOnLoopback && isLoopbackHost(admin.host)
   const listeners = [...thisMember].map(([key, value]) => formatProperty(key, value))

@@ -51,7 +51,7 @@ export function readInheritableSettings(path: string, properties: Iterable<[stri
 }
 
 /** Reads `myid` from the configured `dataDir`. NaN if that fails, as when zoo.cfg was copied from another machine. */
-export function serverIdOf(settings: ServerSettingsMap): number {
+export function readMyidFile(settings: ServerSettingsMap): number {
   try {
     return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
   } catch {

@@ -20,7 +20,7 @@ import {
   type FormerEnsemble,
   inheritedConfig,
   inheritedSettingsSummary,
-  reachableAddress,
+  preferredClientAddress,
   readFormerEnsemble,
 } from './former-ensemble.ts'
 import { SUPER_DIGEST_KEY } from './inherited-settings.ts'
@@ -104,7 +104,9 @@ function planFiles(
   chosenDataDir: string | undefined,
   former: FormerEnsemble | null,
 ): Plan {
-  const addresses = members.map((each) => (former === null ? `${each.host}:${each.clientPort}` : reachableAddress(former, each)))
+  const addresses = members.map((each) =>
+    former === null ? `${each.host}:${each.clientPort}` : preferredClientAddress(former, each),
+  )
   return {
     connectString: [...new Set(addresses)].join(','),
     loginFile: join(directory, 'admin.env'),

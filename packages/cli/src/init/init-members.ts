@@ -21,7 +21,7 @@ const CLIENT_PORT = 2181
 const OTHER_PORTS = [2888, 3888, 8080]
 export const PORT_MAX = 65_535
 /** The highest server id. A session id has one byte for the server id, and TTL nodes reserve the value 255. */
-export const MEMBERS_MAX = 254
+export const MEMBER_ID_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
 /** Throws a `CommandError` for a list with which no ensemble could start. `formerPorts` are the defaults for a member that has its own machine. */
@@ -29,8 +29,8 @@ export function parseMembersOption(
   texts: readonly string[],
   formerPorts: readonly (number | undefined)[] = [],
 ): readonly NewMember[] {
-  if (texts.length === 0 || texts.length > MEMBERS_MAX)
-    throw new CommandError(`--members must name from 1 to ${MEMBERS_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
+  if (texts.length === 0 || texts.length > MEMBER_ID_MAX)
+    throw new CommandError(`--members must name from 1 to ${MEMBER_ID_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
   const given = texts.map((text) => parseHostAndPorts(text, '--members: a member'))
   const members = given.map(({ host, ports }, index): NewMember => {
     const isOnLoopback = isLoopbackHost(host)

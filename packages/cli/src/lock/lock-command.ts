@@ -197,12 +197,12 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
  */
 async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
   try {
-    const [{ explicitSeeds }, { queryEnsemble }, { Connector }] = await Promise.all([
+    const [{ explicitDiscoverySeeds }, { queryEnsemble }, { Connector }] = await Promise.all([
       import('../survey/find-ensemble.ts'),
       import('../survey/query-ensemble.ts'),
       import('../connect/connector.ts'),
     ])
-    const start = await explicitSeeds({ server: [servers] }, environment)
+    const start = await explicitDiscoverySeeds({ server: [servers] }, environment)
     // Silence the warnings of member discovery: it sends no credentials, and stderr belongs to the wrapped command.
     const quiet = { ...withTextOnStderr(environment), error: () => undefined }
     const connector = await Connector.open({ 'client-configuration': values['client-configuration'] }, quiet)

@@ -26,7 +26,7 @@ import {
   readVerifiedSettings,
   referencedCredentialFiles,
 } from '../init/inherited-settings.ts'
-import { MEMBERS_MAX } from '../init/init-members.ts'
+import { MEMBER_ID_MAX } from '../init/init-members.ts'
 import { checkDataDir, installInstructionsText } from '../init/member-folder.ts'
 import { isArchiveInSync } from '../survey/archive-status.ts'
 import { notServingReason } from '../survey/ensemble-info.ts'
@@ -34,8 +34,8 @@ import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
 import { parseTimeoutSeconds } from '../text/time-arguments.ts'
-import { type JoiningMember, planMember, serverLineOf, writeMemberFolder } from './new-member.ts'
-import { DEFAULT_ARCHIVE_RETENTION, planArchive, validateRetainOption } from './plan-archive-member.ts'
+import { type JoiningMember, planNewMember, serverLineOf, writeMemberFolder } from './new-member.ts'
+import { DEFAULT_ARCHIVE_RETENTION, planArchiveMember, validateRetainOption } from './plan-archive-member.ts'
 import {
   commitNoOp,
   idsCountingTowardQuorum,
@@ -96,8 +96,8 @@ export async function runMember(args: readonly string[], environment: Environmen
       ?.includes(positionals.length)
   )
     throw new CommandError(`Expected ${SYNTAX.operands}, as in tskeeper member add 4 zk4, but got "${positionals.join(' ')}"`)
-  if (!/^\d{1,15}$/.test(id) || (action === 'add' && (Number(id) < 1 || Number(id) > MEMBERS_MAX)))
-    throw new CommandError(`ID must be the N of a line server.N, from 1 to ${MEMBERS_MAX}, not ${id}`)
+  if (!/^\d{1,15}$/.test(id) || (action === 'add' && (Number(id) < 1 || Number(id) > MEMBER_ID_MAX)))
+    throw new CommandError(`ID must be the N of a line server.N, from 1 to ${MEMBER_ID_MAX}, not ${id}`)
   parseTimeoutSeconds(values.timeout, TIMEOUT_SECONDS)
   checkDataDir(values['data-dir'])
   if (values.archive && action !== 'add') throw new CommandError(`--archive is an option of member add, not of member ${action}`)
@@ -295,8 +295,8 @@ class Job {
     const role = isReplacement && old !== undefined ? old.role : 'participant'
     const wish = { id, address, role, folder, dataDir: options['data-dir'] } as const
     const newcomer = options.archive
-      ? planArchive(wish, options.retain ?? DEFAULT_ARCHIVE_RETENTION, membership, source)
-      : planMember(wish, membership, source)
+      ? planArchiveMember(wish, options.retain ?? DEFAULT_ARCHIVE_RETENTION, membership, source)
+      : planNewMember(wish, membership, source)
     const isMoved = old === undefined || serverLineOf({ ...old, role: newcomer.member.role }) !== serverLineOf(newcomer.member)
     if (isMoved) this.requirePlainList()
     const marker = unfinishedMarker(folder, isReplacement)

@@ -20,8 +20,8 @@ import {
   BIND_ADDRESS_KEYS,
   PORT_KEYS,
   readInheritableSettings,
+  readMyidFile,
   type ServerSettingsMap,
-  serverIdOf,
 } from '../init/inherited-settings.ts'
 import {
   bindAddressForHost,
@@ -55,7 +55,7 @@ export interface JoiningMember extends MemberHostInfo, MemberFolder {
 }
 
 /** Throws a `CommandError` for an address at which the member could not run. */
-export function planMember(options: NewMemberOptions, membership: Membership, source: ServerSettingsMap): JoiningMember {
+export function planNewMember(options: NewMemberOptions, membership: Membership, source: ServerSettingsMap): JoiningMember {
   const { id, role } = options
   const old = membership.members.get(id)
   const others = [...membership.members.values()].filter((each) => each.id !== id)
@@ -68,7 +68,7 @@ export function planMember(options: NewMemberOptions, membership: Membership, so
   const sharesHost = others.some((each) => normalizeLocalhost(hostOf(each)) === normalizeLocalhost(host))
 
   // Choose an existing member as the template. Prefer the one whose zoo.cfg is being copied, because that file has its ports.
-  const model = [membership.members.get(serverIdOf(source)), ...others, old].find(
+  const model = [membership.members.get(readMyidFile(source)), ...others, old].find(
     (each) => each !== undefined && !isArchive(each),
   )
   const portOf = (member: Member | undefined): number =>

@@ -5,7 +5,7 @@ import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { ServerSettingsMap } from '../init/inherited-settings.ts'
-import { type JoiningMember, type NewMemberOptions, planMember } from './new-member.ts'
+import { type JoiningMember, type NewMemberOptions, planNewMember } from './new-member.ts'
 
 export const DEFAULT_ARCHIVE_RETENTION = '7d'
 /** The share of an archive's disk for history. The rest is for the newest snapshots and logs, and the writes between two purges. */
@@ -19,7 +19,7 @@ export function validateRetainOption(retain: string | undefined, isArchive: bool
     throw new CommandError(`--retain must be at least 1s, with the units s, m, h, d or w, as in --retain 30d, not ${retain}`)
 }
 
-export function planArchive(
+export function planArchiveMember(
   options: NewMemberOptions,
   retain: string,
   membership: Membership,
@@ -27,7 +27,7 @@ export function planArchive(
 ): JoiningMember {
   // Ignore the `server.N` line that an earlier run added for this archive: it has no client ports to keep.
   const members = new Map([...membership.members].filter(([id]) => id !== options.id))
-  const observer = planMember({ ...options, role: 'observer' }, { ...membership, members }, source)
+  const observer = planNewMember({ ...options, role: 'observer' }, { ...membership, members }, source)
   const { id, member: own, next } = observer
   const addresses = own.addresses.map((address) => ({ ...address, quorumPort: 0 }))
   const member: Member = { id, role: 'observer', addresses, client: null, secureClient: null }

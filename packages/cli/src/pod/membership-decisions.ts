@@ -156,7 +156,7 @@ export interface PodStatus {
  * that pod is ready, which requires a quorum. Without a quorum, it never gets to the broken pods that the upgrade would repair. A
  * pod that may recover by itself is replaced only if the new template is known to start.
  */
-export function stuckPods<Pod extends PodStatus>(id: number, pods: readonly Pod[]): readonly Pod[] {
+export function podsBlockingUpgrade<Pod extends PodStatus>(id: number, pods: readonly Pod[]): readonly Pod[] {
   const localReport = pods.find((pod) => pod.id === id)
   if (localReport === undefined) return []
   const isCandidate = (pod: Pod): boolean => pod.isOutdated && !pod.isReady && !pod.isDeleted

@@ -7,7 +7,7 @@ import { EventEmitter } from 'node:events'
 import type { LauncherLog } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { launcherLog, reportFailure } from '../server/launcher-log.ts'
+import { launcherLog, reportLauncherFailure } from '../server/launcher-log.ts'
 import {
   findDynamicConfigFile,
   podConfigPath,
@@ -26,7 +26,7 @@ export async function runPod([verb, ...rest]: readonly string[], environment: En
   const pod = readPodSettings(environment)
   if (verb === 'leave') return leave(pod, environment)
   const log = launcherLog(environment.variables, [pod.settingsPath, pod.secretSettingsPath ?? []].flat())
-  return start(pod, log).catch((error: unknown) => reportFailure(error, log, environment))
+  return start(pod, log).catch((error: unknown) => reportLauncherFailure(error, log, environment))
 }
 
 async function start(pod: PodSettings, log: LauncherLog): Promise<number> {

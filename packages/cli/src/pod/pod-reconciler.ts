@@ -17,10 +17,10 @@ import {
   nextReconfig,
   nextShutdownIntent,
   type PodReconfig,
+  podsBlockingUpgrade,
   reasonToDelayShutdown,
   type ShutdownIntent,
   type StatefulSetView,
-  stuckPods,
 } from './membership-decisions.ts'
 import { type InitialMembership, initializeMarkerPath } from './pod-files.ts'
 import { fetchPodReports, serveEmptyDiskReport } from './pod-reports.ts'
@@ -95,7 +95,7 @@ export class PodReconciler {
         // and Kubernetes does not send another.
         if (!isSignalChecked && (await isPodTerminating(pod))) this.end()
         isSignalChecked = true
-        for (const stuck of stuckPods(pod.id, await readPodsDuringRollout(pod))) {
+        for (const stuck of podsBlockingUpgrade(pod.id, await readPodsDuringRollout(pod))) {
           const sinceMs = before.get(stuck.uid) ?? performance.now()
           stuckSince.set(stuck.uid, sinceMs)
           if (performance.now() - sinceMs < STUCK_MS) continue

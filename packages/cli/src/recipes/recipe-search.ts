@@ -6,7 +6,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import {
   displayTextOfNodeData,
-  isRecipeLeaf,
+  isRecipeLeafName,
   type LineState,
   type RecipeNodeInfo,
   type RecipeNodeSource,
@@ -44,7 +44,7 @@ export async function searchLocks(
 ): Promise<LockSearchResult> {
   const source = new ClientRecipeSource(client, limit)
   // A timeout error names a contender's node, so accept such a path and show its lock.
-  const isInWaitQueue = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
+  const isInWaitQueue = isRecipeLeafName(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
   const top = isInWaitQueue ? parentPath(start) : start
   const found = new Map<string, LineState>()
   let [own, searchedCount] = [null as LineState | null, 0]
@@ -88,7 +88,7 @@ async function walk(
   let [next, nodesLeft, namesLeft] = [[top], source.limit - 1, source.limit]
   const examine = async (path: string): Promise<void> => {
     const names = await inspect(path, (await source.children(path)) ?? [])
-    const below = names.filter((name) => !isRecipeLeaf(name)).sort()
+    const below = names.filter((name) => !isRecipeLeafName(name)).sort()
     if (below.length > nodesLeft) source.leaveOut(path, 'limit', below.length - nodesLeft)
     for (const name of below.slice(0, nodesLeft)) next.push(childPath(path, name))
     nodesLeft = Math.max(0, nodesLeft - below.length)

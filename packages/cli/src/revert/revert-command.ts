@@ -16,7 +16,7 @@ import {
   discoverHistoryServers,
   HISTORY_LOCATION_OPTIONS,
   type HistoryLocation,
-  hasLocalData,
+  hasReadableLocalDataDirectory,
   openHistoryConnector,
   serversToQuery,
   singlePathArgument,
@@ -108,7 +108,7 @@ async function historyLocation(
   const location = { ...values, server: undefined }
   // Share one connector, so that connection warnings are printed even for queries whose other warnings are suppressed.
   if (location.admin !== undefined) return { ...location, connector: await openHistoryConnector(location, environment) }
-  const isLocal = values.server !== undefined && hasLocalData(environment)
+  const isLocal = values.server !== undefined && hasReadableLocalDataDirectory(environment)
   return isLocal || (await serversToQuery(location, environment)) === null
     ? location
     : discoverHistoryServers(servers, location, environment)

@@ -15,7 +15,7 @@ import {
   sequenceCounterOf,
 } from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
-import { type RevertRequest, type RevertSource, withoutWarnings } from './revert-source.ts'
+import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 
 /**
  * A node's history after the target moment. If its sequence counter was `n` at that moment, the highest value since then is
@@ -140,7 +140,7 @@ async function readLaterHistories(
   let isComplete = !isBehind
   if (lives.size === 0) return isComplete
   const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
-  for await (const item of queryHistory(location, query, withoutWarnings(environment))) {
+  for await (const item of queryHistory(location, query, withoutHistoryWarnings(environment))) {
     if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
     const { change } = item
@@ -173,7 +173,7 @@ async function readHistoriesAfterRestore(
 ): Promise<boolean> {
   let isComplete = true
   const query = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
-  for await (const item of queryHistory(location, query, withoutWarnings(environment))) {
+  for await (const item of queryHistory(location, query, withoutHistoryWarnings(environment))) {
     if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue
     const parent = lives.get(parentPath(item.change.path))

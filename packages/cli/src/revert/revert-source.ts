@@ -91,7 +91,7 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   // Compare with the servers before building the tree. If the history is up to date now, the tree that is built afterwards is
   // sure to include the target moment.
   const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
-  const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutWarnings(environment))
+  const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutHistoryWarnings(environment))
   const nodes = new Map(walkPastSubtree(tree, path))
   addContainerPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : historyPointText(tree.moment)
@@ -122,7 +122,7 @@ async function readParentCounter(
   if (sequenceCounterAfterChild(baseName(path), SEQUENCE_MAX) === 0) return null
   const query = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
-  const above = location.admin === undefined ? tree : await loadPastTree(location, query, withoutWarnings(environment))
+  const above = location.admin === undefined ? tree : await loadPastTree(location, query, withoutHistoryWarnings(environment))
   const parent = above.node(query.path)
   return parent === null || parent === 'denied' ? null : sequenceCounterOf(parent.stat)
 }
@@ -143,7 +143,7 @@ function refuseFork(end: HistoryEnd, zxid: number): void {
  * Suppresses the queries' warnings about incomplete history. A revert compares the history with the servers instead, and fails if
  * it is incomplete.
  */
-export function withoutWarnings(environment: Environment): Environment {
+export function withoutHistoryWarnings(environment: Environment): Environment {
   return Object.create(environment, { error: { value: () => undefined } }) as Environment
 }
 
@@ -177,7 +177,7 @@ async function checkEnsemble(location: HistoryLocation, request: RevertRequest):
 /** Compares the newest tree of the history with the servers. Throws if they contradict each other. */
 async function compareEnd(location: HistoryLocation, { client, path, environment }: RevertRequest): Promise<HistoryEnd> {
   const before = await nextZxid(client)
-  const end = await loadPastTree(location, { path, isDeep: true, at: null }, withoutWarnings(environment)).catch(
+  const end = await loadPastTree(location, { path, isDeep: true, at: null }, withoutHistoryWarnings(environment)).catch(
     (error: unknown) => {
       if (!(error instanceof CommandError)) throw error
       throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HISTORY_HINT}`)

@@ -10,7 +10,7 @@ export function launcherLog(variables: Environment['variables'], paths: readonly
 }
 
 /** Reports a launcher's failure as JSON and returns the exit code. For a text log it rethrows, as any command does. */
-export function reportFailure(error: unknown, log: LauncherLog, environment: Environment): number {
+export function reportLauncherFailure(error: unknown, log: LauncherLog, environment: Environment): number {
   if (log.format === 'text') throw error
   environment.error(log.wrap('ERROR', messageOf(error)))
   return 1

@@ -79,13 +79,13 @@ async function runVerb(parsed: ParsedArguments, environment: Environment, progra
   const settings = readLaunchSettings(parsed, environment)
   if (parsed.verb === 'start-foreground' && !isCallForHelp(parsed)) {
     const { writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
-    const { launcherLog, reportFailure } = await import('./launcher-log.ts')
+    const { launcherLog, reportLauncherFailure } = await import('./launcher-log.ts')
     const log = launcherLog(environment.variables, [settings.configPath])
     printLauncherBanner(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
     try {
       if (!(await hasDirectories(settings, { ...environment, out: (text) => environment.out(log.wrap('ERROR', text)) }))) return 1
     } catch (error) {
-      return reportFailure(error, log, environment)
+      return reportLauncherFailure(error, log, environment)
     }
   } else {
     printLauncherBanner(settings, environment)

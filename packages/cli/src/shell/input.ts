@@ -23,7 +23,7 @@ export async function openInput(file: string, context: ReadCommandContext): Prom
   try {
     await once(stream, 'open')
   } catch (error) {
-    throw fileError(error)
+    throw toShellFileError(error)
   }
   return readAll(stream)
 }
@@ -36,7 +36,7 @@ export async function readInput(file: string, context: ReadCommandContext): Prom
 }
 
 /** Wraps a file system error in a `ShellError`. */
-export function fileError(error: unknown): ShellError {
+export function toShellFileError(error: unknown): ShellError {
   return new ShellError(messageOf(error), { code: 'NO_FILE', cause: error })
 }
 
@@ -45,7 +45,7 @@ async function* readAll(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
     yield* stream
   } catch (error) {
     // A directory can be opened, and fails when it is read.
-    throw fileError(error)
+    throw toShellFileError(error)
   }
 }
 

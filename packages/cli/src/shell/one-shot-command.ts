@@ -9,7 +9,7 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
 import { refuseInvalidUtf8, ShellError } from '../command/shell-error.ts'
-import { refuseUnreachable } from '../connect/four-letter-client.ts'
+import { requireReachableServer } from '../connect/four-letter-client.ts'
 import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
@@ -163,7 +163,7 @@ async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
   // Resolve the settings outside the `try`, because invalid settings have their own exit codes.
   const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
   try {
-    await refuseUnreachable(servers)
+    await requireReachableServer(servers)
     // `renewSession` lets `watch` survive an outage, and `retryWrites` recovers a write's result after a lost connection.
     return await openSession(settings, servers, { renewSession: true, retryWrites: true })
   } catch (error) {

@@ -17,8 +17,8 @@ import {
 import {
   clientAddresses,
   type Endpoint,
+  type EndpointWithKnownPorts,
   guessEndpoints,
-  type KnownEndpoint,
   reportsSameClientPort,
 } from '../connect/member-endpoints.ts'
 import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, explicitConnectString, SERVER_ENV_VARIABLE } from '../connect/options.ts'
@@ -46,14 +46,14 @@ export async function findEnsemble(connector: Connector): Promise<DiscoveredEnse
 /** The servers to query first. Throws a `CommandError` for an invalid address. */
 export async function discoverySeedsOf(connector: Connector): Promise<DiscoverySeeds> {
   const { target, environment } = connector
-  const named = await explicitSeeds(target, environment)
+  const named = await explicitDiscoverySeeds(target, environment)
   const localPath = named === null ? defaultConfigPath(environment) : null
   const start =
-    named ?? (localPath === null ? await defaultSeeds() : seedsFromLocalConfig(readLocalConfig(localPath, environment)))
+    named ?? (localPath === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(readLocalConfig(localPath, environment)))
   return withMembershipReader(start, connector)
 }
 
-export function defaultSeeds(): Promise<DiscoverySeeds> {
+export function defaultDiscoverySeeds(): Promise<DiscoverySeeds> {
   return clientStart([DEFAULT_CLIENT_ADDRESS], 'A server')
 }
 
@@ -63,7 +63,7 @@ export function withMembershipReader(start: DiscoverySeeds, connector: Connector
 }
 
 /** Null if neither the command line nor the environment names a server. */
-export async function explicitSeeds(
+export async function explicitDiscoverySeeds(
   { server = [], admin }: ConnectTarget,
   environment: Pick<Environment, 'variables'>,
 ): Promise<DiscoverySeeds | null> {
@@ -99,7 +99,7 @@ export function seedsFromLocalConfig(localConfig: LocalConfig): DiscoverySeeds {
   }
 }
 
-export function endpointsFromConfig({ info, config }: LocalConfig): readonly KnownEndpoint[] {
+export function endpointsFromConfig({ info, config }: LocalConfig): readonly EndpointWithKnownPorts[] {
   const { membership, myId } = info
   const member = myId === null ? undefined : membership?.members.get(myId)
   const host = member?.addresses[0]?.host
@@ -164,7 +164,7 @@ export async function resolveAdminTarget(
 ): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
-  const start = server.length === 0 && admin !== undefined ? null : await explicitSeeds(target, environment)
+  const start = server.length === 0 && admin !== undefined ? null : await explicitDiscoverySeeds(target, environment)
   if (start === null) {
     const items = splitCommaLists(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => parseAdminUrl(text, option))

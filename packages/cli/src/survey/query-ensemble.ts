@@ -7,9 +7,9 @@ import type { Connector } from '../connect/connector.ts'
 import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import {
   type Endpoint,
+  type EndpointWithKnownPorts,
   guessMemberEndpoint,
   hasClientAddress,
-  type KnownEndpoint,
   membersWithoutEndpoint,
   reportsSameClientPort,
   resolveHostAddresses,
@@ -23,7 +23,7 @@ export interface DiscoverySeeds {
   /** The membership to use if none of these servers reports one. */
   readonly membership: Membership | null
   /** Addresses known from the local configuration file. */
-  readonly known: readonly KnownEndpoint[]
+  readonly known: readonly EndpointWithKnownPorts[]
   /** True if the user listed the admin ports. An admin port is then guessed only for members without a plaintext client port. */
   readonly areAdminsNamed: boolean
   /** Accepts a server with a member's id even if it reports a different member list. No credentials are sent to such a server. */
@@ -214,7 +214,7 @@ async function areAddressesValid(
   named: readonly MemberProbeResult[],
   found: readonly MemberProbeResult[],
   membership: Membership,
-  known: readonly KnownEndpoint[],
+  known: readonly EndpointWithKnownPorts[],
   connector: Connector,
 ): Promise<boolean> {
   const results = named.map(async (reply) => {
@@ -230,7 +230,7 @@ async function areAddressesValid(
   return (await Promise.all(results)).includes(true)
 }
 
-function knownEndpoint(reply: MemberProbeResult, { members }: Membership): KnownEndpoint[] {
+function knownEndpoint(reply: MemberProbeResult, { members }: Membership): EndpointWithKnownPorts[] {
   const { endpoint, diagnosis } = reply
   const id = idOf(reply)
   const host =

@@ -1,7 +1,7 @@
 import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { expect, test } from 'vitest'
 import type { RestoreStatus } from '../../src/backup/restore-status.ts'
-import { predictSessionImpact } from '../../src/backup/session-impact.ts'
+import { predictRestoreSessionImpact } from '../../src/backup/session-impact.ts'
 
 const BACKUP = { sessionIds: new Set([1n]), marks: { markOf: () => 'then' } } as unknown as Backup
 
@@ -18,7 +18,7 @@ test.each([
     session_marks: marks,
     members: [{ id: 2, software: leader }],
   }
-  expect(predictSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'changed')).toMatchObject({
+  expect(predictRestoreSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'changed')).toMatchObject({
     endingCount,
     warnings: warning === null ? [] : [expect.stringContaining(warning)],
   })
@@ -26,5 +26,7 @@ test.each([
 
 test('an option for sessions is refused if an earlier release would have to forward it', () => {
   const forecast = { server_id: 1, leader_id: 2, session_ids: [], members: [{ id: 2, software: 'tskeeper 0.5.0' }] }
-  expect(() => predictSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'none')).toThrow('would ignore your option')
+  expect(() => predictRestoreSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'none')).toThrow(
+    'would ignore your option',
+  )
 })

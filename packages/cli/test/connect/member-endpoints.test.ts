@@ -2,10 +2,10 @@ import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import {
   type Endpoint,
+  type EndpointWithKnownPorts,
   guessEndpoints,
   guessMemberEndpoint,
   isOnLoopback,
-  type KnownEndpoint,
   membersWithoutEndpoint,
 } from '../../src/connect/member-endpoints.ts'
 
@@ -27,7 +27,7 @@ test('the ports of unnamed members are derived from those of known members', () 
     'server.1=zk1:1:2;2181\nserver.2=zk1:3:4;2281\nserver.3=zk3:1:2\nserver.4=zk1:5:6',
     true,
   )
-  const known: KnownEndpoint[] = [{ id: 1, host: 'zk1', clientPort: 2181, adminPort: 9000 }]
+  const known: EndpointWithKnownPorts[] = [{ id: 1, host: 'zk1', clientPort: 2181, adminPort: 9000 }]
   const endpoint = (id: number, areAdminsNamed = false) => {
     const member = members.get(id)
     if (member === undefined) throw new Error(`no member ${id}`)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { chooseContainerLayout, planContainerSetup } from '../../src/container/container-plan.ts'
-import { ContainerVariables } from '../../src/container/env-variables.ts'
+import { ContainerEnvVariables } from '../../src/container/env-variables.ts'
 
 type Texts = Readonly<Record<string, string>>
 
@@ -15,7 +15,7 @@ const BITNAMI = '/bitnami/zookeeper/data'
 const CONFLUENT = ['/var/lib/zookeeper/data', '/var/lib/zookeeper/log'] as const
 
 function plan(given: Texts, { mounts = [], data = [], used = [], files = {} }: Machine = {}) {
-  const variables = new ContainerVariables({ ZOO_DATA_DIR: '/data', ZOO_DATA_LOG_DIR: '/datalog', ...given }, (path) => {
+  const variables = new ContainerEnvVariables({ ZOO_DATA_DIR: '/data', ZOO_DATA_LOG_DIR: '/datalog', ...given }, (path) => {
     const text = files[path]
     if (text === undefined) throw Object.assign(new Error(path), { code: 'ENOENT' })
     return text

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, writeStatPersisted } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { javaHashOrder, javaLongHash, javaTextHash } from '../../src/files/java-hash-order.ts'
+import { javaHashOrder, javaLongHash, javaStringHashCode } from '../../src/files/java-hash-order.ts'
 import {
   NO_NODE_INDEX,
   type NodeDetailLevel,
@@ -57,7 +57,9 @@ test('data larger than a storage block is kept intact, along with its Stat', () 
 })
 
 test("keys come in the order of Java's hash tables", () => {
-  expect([javaTextHash('queue-0000000001'), javaTextHash('größe'), javaTextHash('')]).toEqual([1257753661, 98762257, 0])
+  expect([javaStringHashCode('queue-0000000001'), javaStringHashCode('größe'), javaStringHashCode('')]).toEqual([
+    1257753661, 98762257, 0,
+  ])
   expect([javaLongHash(0x200000b41110000n), javaLongHash(-2n)]).toEqual([1125187595, 1])
   // 3 and 11 share a bucket while there are eight buckets.
   expect([...javaHashOrder(Int32Array.of(11, 3, 2), 8)]).toEqual([2, 0, 1])

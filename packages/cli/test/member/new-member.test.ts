@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
 import { differingAccessControlKeys, referencedCredentialFiles } from '../../src/init/inherited-settings.ts'
-import { planMember, serverLineOf } from '../../src/member/new-member.ts'
-import { planArchive } from '../../src/member/plan-archive-member.ts'
+import { planNewMember, serverLineOf } from '../../src/member/new-member.ts'
+import { planArchiveMember } from '../../src/member/plan-archive-member.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -14,7 +14,7 @@ const map = (keys: object) => new Map(Object.entries(keys))
 function plan(address: string | undefined, ending: string, keys = {}, id = 4) {
   const membership = parseMembershipText([1, 2, 3].map((n) => `server.${n}=zk${n}:2888:3888${ending}`).join('\n'), true)
   const wish = { id, address, role: 'participant', folder: '/new', dataDir: undefined } as const
-  const { member, settings } = planMember(wish, membership, map({ dataDir: '/nowhere/zk', ...keys }))
+  const { member, settings } = planNewMember(wish, membership, map({ dataDir: '/nowhere/zk', ...keys }))
   return { line: serverLineOf(member), ...Object.fromEntries(settings) }
 }
 
@@ -50,7 +50,7 @@ test.each([
   [';2181', { secureClientPort: '2281' }, '2181'],
 ])('an archive has the client ports of members with lines that end in "%s", and %j', (ending, keys, plain) => {
   const wish = { id: 4, address: 'zk4', role: 'observer', folder: '/new', dataDir: undefined } as const
-  const { settings } = planArchive(wish, '7d', parseMembershipText(`server.1=zk1:2888:3888${ending}`, true), map(keys))
+  const { settings } = planArchiveMember(wish, '7d', parseMembershipText(`server.1=zk1:2888:3888${ending}`, true), map(keys))
   expect([settings.get('clientPort'), settings.get('secureClientPort')]).toEqual([plain, '2281'])
 })
 

@@ -6,7 +6,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import { readReplicaCount } from '../../src/pod/kubernetes-api.ts'
-import { type PodReport, type ReplicaCount, reasonToDelayShutdown, stuckPods } from '../../src/pod/membership-decisions.ts'
+import {
+  type PodReport,
+  podsBlockingUpgrade,
+  type ReplicaCount,
+  reasonToDelayShutdown,
+} from '../../src/pod/membership-decisions.ts'
 import { findDynamicConfigFile, readOrCreatePassword, writeInitialMembership, writePodConfig } from '../../src/pod/pod-files.ts'
 import { parsePodReport } from '../../src/pod/pod-reports.ts'
 import { type PodSettings, podServerLine, readPodSettings } from '../../src/pod/pod-settings.ts'
@@ -119,7 +124,7 @@ test.each<[string, number, string[], number[]]>([
     isReady: words.includes('ready'),
     isDeleted: words.includes('deleted'),
   }))
-  expect(stuckPods(id, pods).map((pod) => pod.id)).toEqual(ids)
+  expect(podsBlockingUpgrade(id, pods).map((pod) => pod.id)).toEqual(ids)
 })
 
 test('a volume keeps its membership, and all other settings come from the chart', () => {

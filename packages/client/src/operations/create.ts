@@ -49,16 +49,16 @@ export function addCreatedParentsToError(error: unknown, { createdParents }: Pre
 /** Makes one attempt to create the node, and its parents if `withParents` is set. The result has the server path. */
 export async function attemptCreate(session: Session, plan: PreparedCreate, options: OperationOptions): Promise<CreatedNode> {
   try {
-    return await requestCreate(session, plan, options)
+    return await sendCreateRequest(session, plan, options)
   } catch (error) {
     if (!plan.withParents || !isZooKeeperError(error, 'NO_NODE')) throw error
   }
   await createParents(session, plan, options)
-  return requestCreate(session, plan, options)
+  return sendCreateRequest(session, plan, options)
 }
 
 /** Sends the create request, without creating parents. */
-export function requestCreate(session: Session, plan: PreparedCreate, options?: OperationOptions): Promise<CreatedNode> {
+export function sendCreateRequest(session: Session, plan: PreparedCreate, options?: OperationOptions): Promise<CreatedNode> {
   const { flags, ttlMs } = plan.body
   const operation = ttlMs !== null ? createTtl : flags === CreateMode.container ? createContainer : create2
   return session.request(operation, plan.path, plan.serverPath, plan.body, null, options)

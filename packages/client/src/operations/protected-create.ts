@@ -16,7 +16,7 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import { isFinalState } from '../state.ts'
-import { createParents, isEphemeral, type PreparedCreate, requestCreate } from './create.ts'
+import { createParents, isEphemeral, type PreparedCreate, sendCreateRequest } from './create.ts'
 import { multi } from './multi-operations.ts'
 import { exists, getChildren } from './read-operations.ts'
 import { abortableSleep, CallLimits, type RetryContext, retryPolicyOf } from './retry-loop.ts'
@@ -90,7 +90,7 @@ export class ProtectedCreate {
       // If the request is applied, its zxid is greater than this one.
       const sinceZxid = this.#session.lastZxid
       try {
-        return await requestCreate(this.#session, this.#plan)
+        return await sendCreateRequest(this.#session, this.#plan)
       } catch (error) {
         if (!isZooKeeperError(error) || error.category !== 'connection') throw error
         if (error.mayHaveBeenApplied) {

@@ -16,7 +16,7 @@ const ADVICE: Readonly<Record<string, string>> = {
  * Keeps each server's last connection error. If the first session takes long, the client logs these errors, so that a user who
  * mistyped an address learns why nothing happens.
  */
-export class ConnectErrors {
+export class ConnectErrorReporter {
   readonly #logger: Logger
   readonly #timers: Timers
   /** The last error of each server, in the order in which they happened. */

@@ -1,7 +1,7 @@
 import { type ByteReader, type ByteWriter, beginFrame, endFrame, PASSWORD_LENGTH } from '@tskeeper/protocol'
 
 /** The password of a client that has no session yet. All clients share the array, and none writes to it. */
-export const NO_PASSWORD: Uint8Array = new Uint8Array(PASSWORD_LENGTH)
+export const EMPTY_SESSION_PASSWORD: Uint8Array = new Uint8Array(PASSWORD_LENGTH)
 
 /** A client's part of the handshake. */
 export interface HandshakeRequest {
@@ -40,7 +40,7 @@ export function readHandshakeReply(input: ByteReader): HandshakeReply {
   input.readInt()
   const timeoutMs = input.readInt()
   const sessionId = input.readLong()
-  const password = input.readBuffer() ?? NO_PASSWORD
+  const password = input.readBuffer() ?? EMPTY_SESSION_PASSWORD
   const isReadOnly = input.remaining() > 0 && input.readBoolean()
   return { timeoutMs, sessionId, password, isReadOnly }
 }

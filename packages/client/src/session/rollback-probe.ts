@@ -16,7 +16,7 @@ import type { AuthCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { Connection, type ConnectionOwner, defaultXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
-import { type HandshakeReply, NO_PASSWORD } from './handshake.ts'
+import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, Request } from './request.ts'
 import { SaslLogin } from './sasl-login.ts'
@@ -117,7 +117,7 @@ class RollbackProbe implements ConnectionOwner {
       lastZxid: 0n,
       timeoutMs,
       sessionId: 0n,
-      password: NO_PASSWORD,
+      password: EMPTY_SESSION_PASSWORD,
       acceptsReadOnly: false,
     })
     this.#connection.limit(Math.max(timeoutMs, 3 * handshakeMs))

@@ -125,7 +125,7 @@ export class SaslLogin {
   }
 
   #retry(connection: Connection, error: Error): void {
-    // Before the first login, `ConnectErrors` reports the failures.
+    // Before the first login, `ConnectErrorReporter` reports the failures.
     if (this.#hasLoggedIn && !this.#isFailureLogged) {
       this.#isFailureLogged = true
       this.#settings.logger.error(`the login failed, and the client goes on trying: ${error.message}`)

@@ -24,11 +24,11 @@ import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { ConnectErrors } from './connect-errors.ts'
+import { ConnectErrorReporter } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
-import { type HandshakeReply, NO_PASSWORD } from './handshake.ts'
+import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { ReadFence } from './read-fence.ts'
 import {
@@ -48,8 +48,8 @@ import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } f
 import { SessionLiveness } from './session-liveness.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
-import { WaitingRequests } from './waiting-requests.ts'
-import { WatchRenewal } from './watch-renewal.ts'
+import { UnsentRequestQueue } from './waiting-requests.ts'
+import { WatchRestorer } from './watch-renewal.ts'
 import { WriteGuards } from './write-guards.ts'
 import { WriteTracker } from './write-tracker.ts'
 
@@ -87,9 +87,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
-  readonly #waiting: WaitingRequests
+  readonly #waiting: UnsentRequestQueue
   readonly #lost: RequestRecovery
-  readonly #connectErrors: ConnectErrors
+  readonly #connectErrors: ConnectErrorReporter
   #state: ClientState = 'connecting'
   #sessionId: bigint
   #password: Uint8Array
@@ -108,7 +108,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /** The fences of the ready connection. */
   #fence: ReadFence | null = null
   #guards: WriteGuards | null = null
-  #renewal: WatchRenewal | null = null
+  #renewal: WatchRestorer | null = null
   #isStarted = false
   /** Whether the client is reconnecting silently, without a state change, after an unsupported operation. */
   #isReconnecting = false
@@ -134,10 +134,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#auth = new CredentialList(settings.auth)
     this.#rollback = new RollbackDetector(settings, this.#auth)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
-    this.#waiting = new WaitingRequests(settings.maxPacketBytes)
-    this.#connectErrors = new ConnectErrors(settings.logger, settings.runtime.timers)
+    this.#waiting = new UnsentRequestQueue(settings.maxPacketBytes)
+    this.#connectErrors = new ConnectErrorReporter(settings.logger, settings.runtime.timers)
     this.#sessionId = settings.session?.id ?? 0n
-    this.#password = settings.session?.password ?? NO_PASSWORD
+    this.#password = settings.session?.password ?? EMPTY_SESSION_PASSWORD
     this.#isGlobal = settings.session !== null
     this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => this.feed.emitSuspect(isSuspect))
     this.#context = {
@@ -321,7 +321,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       lastZxid: this.lastZxid,
       timeoutMs: this.settings.sessionTimeoutMs,
       sessionId: this.#isGlobal ? this.#sessionId : 0n,
-      password: this.#isGlobal ? this.#password : NO_PASSWORD,
+      password: this.#isGlobal ? this.#password : EMPTY_SESSION_PASSWORD,
       acceptsReadOnly: this.settings.readOnly,
     })
     this.#connection = connection
@@ -459,7 +459,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       isAccepted = true
       proceed()
     })
-    this.#renewal = new WatchRenewal(this.watches, this.settings, grant.isReadOnly)
+    this.#renewal = new WatchRestorer(this.watches, this.settings, grant.isReadOnly)
     this.#renewal.start(connection)
     this.#lost.recover(connection)
     this.#sendWaiting()
@@ -546,7 +546,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
     this.#sessionId = 0n
-    this.#password = NO_PASSWORD
+    this.#password = EMPTY_SESSION_PASSWORD
     this.#isGlobal = false
     this.#negotiatedTimeoutMs = 0
     this.#startedMs = this.#runtime.clock.monotonicMs()

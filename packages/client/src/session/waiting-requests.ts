@@ -6,7 +6,7 @@ const HEADER_SIZE = 8
 const SWEEP_LENGTH_MIN = 32
 
 /** Requests that wait for a connection, or that the session holds back while it is connected, in call order. */
-export class WaitingRequests {
+export class UnsentRequestQueue {
   readonly #lengthMax: number
   #requests: AnyRequest[] = []
   /** The queue length at which timed-out and aborted requests are next purged. */

@@ -20,7 +20,7 @@ const AGAIN_MS = 1_000
  * persistent watches missed. If it cannot, they get a `gap` event after all watches are set, so that a listener that re-reads its
  * nodes then misses nothing.
  */
-export class WatchRenewal {
+export class WatchRestorer {
   readonly #watches: WatchDispatcher
   readonly #settings: SessionSettings
   readonly #relativeZxid: bigint

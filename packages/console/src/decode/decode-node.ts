@@ -32,7 +32,7 @@ const DECODERS: readonly NodeDataDecoder[] = [
 ]
 
 /** Describes a node of a well-known application. Returns null if no decoder recognizes it. */
-export function decodeNode(path: string, bytes: Uint8Array, text: string | null): DecodedNode | null {
+export function decodeWellKnownNode(path: string, bytes: Uint8Array, text: string | null): DecodedNode | null {
   const content = { path, bytes, text, json: jsonObjectOf(text) }
   for (const decode of DECODERS) {
     const meaning = decode(content)

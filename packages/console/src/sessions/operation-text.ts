@@ -27,6 +27,6 @@ const NAMES: Readonly<Record<string, string>> = {
   HOMI: 'whoAmI',
 }
 
-export function operationText(word: string | null): string {
+export function fullOperationName(word: string | null): string {
   return word === null ? '' : (NAMES[word] ?? word)
 }

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { pluralize, durationText } from '../text/quantities.ts'
-import { operationText } from './operation-text.ts'
+import { fullOperationName } from './operation-text.ts'
 
 interface RequestTableProps {
   readonly requests: readonly RequestView[]
@@ -37,7 +37,7 @@ export function RequestTable({ requests, count }: RequestTableProps): JSX.Elemen
           <tbody>
             {requests.map(({ session, operation, path, ageMs }, index) => (
               <tr key={index}>
-                <th scope="row">{operationText(operation)}</th>
+                <th scope="row">{fullOperationName(operation)}</th>
                 <td data-label="Path">
                   {path !== null && (
                     <code>

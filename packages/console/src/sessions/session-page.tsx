@@ -7,7 +7,7 @@ import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, pluralize, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
 import { connectedSinceMs } from './merged-sessions.ts'
-import { operationText } from './operation-text.ts'
+import { fullOperationName } from './operation-text.ts'
 
 const REFRESH_MS = 2000
 
@@ -52,7 +52,7 @@ function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Elem
     details.push(
       ['Client', <code>{address}</code>],
       ['Connected since', timeText(sinceMs)],
-      ['Last request', lastAnswerMs === null ? 'none yet' : `${operationText(lastOperation)}, ${agoText(lastAnswerMs, nowMs)}`],
+      ['Last request', lastAnswerMs === null ? 'none yet' : `${fullOperationName(lastOperation)}, ${agoText(lastAnswerMs, nowMs)}`],
       ['Latency', `${latencyText(latencyMs.average)} on average, at most ${latencyText(latencyMs.max)}`],
       ['Waiting requests', countText(outstanding)],
       ['Packets', `${countText(received)} received, ${countText(sent)} sent`],

@@ -7,7 +7,7 @@ import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { agoText, pluralize, countText, durationText, latencyText } from '../text/quantities.ts'
 import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
-import { operationText } from './operation-text.ts'
+import { fullOperationName } from './operation-text.ts'
 import { RequestTable } from './request-table.tsx'
 
 const REFRESH_MS = 2000
@@ -133,7 +133,7 @@ function SessionRow({ session, nowMs }: { readonly session: SessionWithServer; r
       <td data-label="Last request">
         {connection !== null && last !== null && (
           <>
-            {operationText(connection.lastOperation)} <small>{agoText(last, nowMs)}</small>
+            {fullOperationName(connection.lastOperation)} <small>{agoText(last, nowMs)}</small>
           </>
         )}
       </td>

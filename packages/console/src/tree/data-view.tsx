@@ -8,7 +8,7 @@ import { EscapedText } from '../text/escaped-text.tsx'
 import { type JsonToken, layOutJson } from '../text/json-layout.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 import { bytesText } from '../text/quantities.ts'
-import { decodeNode } from '../decode/decode-node.ts'
+import { decodeWellKnownNode } from '../decode/decode-node.ts'
 
 type Form = 'json' | 'text' | 'hex'
 
@@ -135,7 +135,7 @@ interface MeaningPanelProps {
 
 /** Shows the decoded data of a well-known application. */
 function MeaningPanel({ path, bytes, text }: MeaningPanelProps): JSX.Element | null {
-  const meaning = decodeNode(path, bytes, text)
+  const meaning = decodeWellKnownNode(path, bytes, text)
   if (meaning === null) return null
   return (
     <div class="data-meaning">

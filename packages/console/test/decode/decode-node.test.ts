@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { decodeNode } from '../../src/decode/decode-node.ts'
+import { decodeWellKnownNode } from '../../src/decode/decode-node.ts'
 import { timeText } from '../../src/text/quantities.ts'
 
 const STARTED_MS = 1_700_000_000_000
 
-function meaning(path: string, content: object | string): ReturnType<typeof decodeNode> {
+function meaning(path: string, content: object | string): ReturnType<typeof decodeWellKnownNode> {
   const text = typeof content === 'string' ? content : JSON.stringify(content)
-  return decodeNode(path, new TextEncoder().encode(text), text)
+  return decodeWellKnownNode(path, new TextEncoder().encode(text), text)
 }
 
 test("decodes Kafka's nodes, also below a chroot", () => {
@@ -63,7 +63,7 @@ test("decodes HBase's header and protobuf message", () => {
   const sender = [...new TextEncoder().encode('master:16000'), 1, 2, 3, 4, 5, 6, 7, 8]
   const message = [...new TextEncoder().encode('PBUF'), ...field(1, server), ...field(2, 0), ...field(3, 16010)]
   const bytes = Uint8Array.of(0xff, 0, 0, 0, sender.length, ...sender, ...message)
-  expect(decodeNode('/hbase/master', bytes, null)).toEqual({
+  expect(decodeWellKnownNode('/hbase/master', bytes, null)).toEqual({
     what: 'HBase master',
     details: [
       ['server', 'h1:16000'],
@@ -74,7 +74,7 @@ test("decodes HBase's header and protobuf message", () => {
   })
   // Data truncated at any length is decoded partly or not at all, and never throws.
   for (let length = 0; length < bytes.length; length++)
-    expect(decodeNode('/hbase/master', bytes.slice(0, length), null)?.details.length ?? 0).toBeLessThan(5)
+    expect(decodeWellKnownNode('/hbase/master', bytes.slice(0, length), null)?.details.length ?? 0).toBeLessThan(5)
 })
 
 test("decodes the nodes of Solr, ClickHouse, Patroni and Curator's service discovery", () => {

@@ -28,7 +28,7 @@ interface WatchedPath extends ByteArea {
 }
 
 /** The search for one client's missed events. */
-export class MissedEvents {
+export class MissedEventsWriter {
   /** The number of pages searched so far. */
   pageCount = 0
   private readonly database: Database

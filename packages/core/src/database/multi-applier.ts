@@ -8,7 +8,7 @@ import type { ChangeApplier } from './change-applier.ts'
  * A multi op whose logged type differs from the opcode that the client sent. The client's `op` determines the result format. A create2 is
  * logged as create, and a `KeeperOp` as create, delete or check.
  */
-export interface RequestedOp {
+export interface OriginalMultiOp {
   readonly index: number
   readonly op: number
 }
@@ -17,7 +17,7 @@ export class MultiApplier {
   /** The buffer for the results, or null if no client needs them. */
   results: ByteWriter | null = null
   /** The ops that are logged with a different type than the client sent, by ascending index; null if there are none. */
-  requestedOps: readonly RequestedOp[] | null = null
+  requestedOps: readonly OriginalMultiOp[] | null = null
   /** The first error of the ops so far. */
   code: number = ErrorCode.OK
   private readonly changes: ChangeApplier

@@ -2,7 +2,7 @@ import type { ElectionNotification, PeerState } from '@tskeeper/protocol/server'
 import type { Membership } from '../membership/membership.ts'
 import type { DiskStatus } from './disk-status.ts'
 import type { ElectionConfiguration } from './electorate.ts'
-import type { CurrentVote } from './vote.ts'
+import type { DecidedVote } from './vote.ts'
 
 /**
  * What an election asks of its environment, in the order of the calls. Inside these calls, the environment may only stop or configure the
@@ -19,7 +19,7 @@ export interface ElectionEffects {
   /** The environment must call `timer` at `dueMs`. This replaces the last request; Infinity cancels it. */
   schedule(dueMs: number): void
   /** The search is over. This server's state is now `state`, under the leader of `vote`; `supporters` are the servers whose votes decided it. */
-  decided(state: PeerState, vote: CurrentVote, supporters: ReadonlySet<number>): void
+  decided(state: PeerState, vote: DecidedVote, supporters: ReadonlySet<number>): void
   /**
    * A peer has sent a newer configuration while this server looks for a leader. Returns true if the configuration is now in force and has
    * other members: then this election is over and a new one replaces it. Returns false if the server refused the configuration, or if only

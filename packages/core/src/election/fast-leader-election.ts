@@ -34,7 +34,7 @@ import { type ElectionConfiguration, Electorate } from './electorate.ts'
 import { ExcludedCandidates } from './excluded-candidates.ts'
 import { ForeignDiskVoters } from './foreign-disk-voters.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
-import { type CastVote, type CurrentVote, type Vote, votesAgree } from './vote.ts'
+import { type CastVote, type DecidedVote, type Vote, votesAgree } from './vote.ts'
 import { VoterContactTracker } from './voter-contact-tracker.ts'
 
 /** How long a server with a quorum waits for better proposals, in milliseconds. The protocol defines this time. */
@@ -87,7 +87,7 @@ export class FastLeaderElection {
   private peerState: PeerState = PeerState.looking
   /** The current round. All servers in one election eventually reach the same number. */
   private roundNumber = 0
-  private outcome: CurrentVote
+  private outcome: DecidedVote
   private phase: Phase = 'idle'
   /** This server's proposal at the beginning of the round: itself, if it is a voter. */
   private initialVote: Vote
@@ -144,7 +144,7 @@ export class FastLeaderElection {
   }
 
   /** The outcome of the last election, with the leader's epoch once this server serves in it. */
-  get currentVote(): CurrentVote {
+  get currentVote(): DecidedVote {
     return this.outcome
   }
 
@@ -299,7 +299,7 @@ export class FastLeaderElection {
   }
 
   /** A reconfiguration has named the next leader, so the outcome of the last election changes. */
-  designate(vote: CurrentVote): void {
+  designate(vote: DecidedVote): void {
     this.outcome = vote
   }
 
@@ -718,7 +718,7 @@ export class FastLeaderElection {
     this.phase = 'finalizing'
   }
 
-  private decide({ leader, zxid, peerEpoch, round }: CurrentVote, supporters: ReadonlySet<number>): void {
+  private decide({ leader, zxid, peerEpoch, round }: DecidedVote, supporters: ReadonlySet<number>): void {
     this.phase = 'idle'
     this.inbox.clear()
     this.supporters = supporters

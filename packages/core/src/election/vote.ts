@@ -14,13 +14,13 @@ export interface Vote {
 }
 
 /** The vote of a server after its last election. */
-export interface CurrentVote extends Vote {
+export interface DecidedVote extends Vote {
   /** The election round that decided this vote; -1 before the first election. */
   readonly round: number
 }
 
 /** A vote as servers count it: with the round and the state of its sender. */
-export interface CastVote extends CurrentVote {
+export interface CastVote extends DecidedVote {
   readonly state: PeerState
   /** The format version of the notification that carried this vote, for `votesAgree`; 0 where it is irrelevant. */
   readonly version: number

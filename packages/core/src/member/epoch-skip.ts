@@ -6,7 +6,7 @@ import { epochEnd } from '@tskeeper/protocol/basics'
 import { lastEpochSkippedByRestore } from '../zab/restore-epoch-rules.ts'
 import type { MemberRuntimeState } from './member-effects.ts'
 
-export class EpochSkip {
+export class RestoreEpochSkipper {
   private readonly info: MemberRuntimeState
   /** The restore that this server has seen committed as the leader of `epoch`. */
   private committed: { readonly restoredAt: number; readonly epoch: number } | null = null

@@ -24,7 +24,7 @@ import { SLOW_FSYNC_MS } from '../zab/leader-transfer.ts'
 import { createNoOpEffects } from '../zab/no-op-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { type BackoffRandom, ElectionBackoff, type ElectionBackoffSettings } from './election-backoff.ts'
-import { EpochSkip } from './epoch-skip.ts'
+import { RestoreEpochSkipper } from './epoch-skip.ts'
 import type { DataConflict, MemberEffects, MemberRuntimeState, ServingStartTask } from './member-effects.ts'
 
 /** How long a follower with a slow disk delays its vote. It exceeds the time that a quorum waits for better votes. */
@@ -68,7 +68,7 @@ interface Storing {
 }
 
 export class MemberLifecycle {
-  readonly skip: EpochSkip
+  readonly skip: RestoreEpochSkipper
   readonly backoff: ElectionBackoff
   /** The leader of the last election, or the one that a reconfiguration or a leader transfer has named. */
   leaderId: number | null = null
@@ -94,7 +94,7 @@ export class MemberLifecycle {
     this.options = options
     this.info = info
     this.effects = effects
-    this.skip = new EpochSkip(info)
+    this.skip = new RestoreEpochSkipper(info)
     this.backoff = new ElectionBackoff(config, random)
     this.trust = diskTrustOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
     this.duty = found.hasReplayed ? 'snapshot' : null

@@ -9,7 +9,7 @@ import {
   Op,
 } from '@tskeeper/protocol/server'
 import { ACL_ENTRY_BYTES_MIN } from '../acl/acl-bytes.ts'
-import type { RequestedOp } from '../database/multi-applier.ts'
+import type { OriginalMultiOp } from '../database/multi-applier.ts'
 import { STAT_BYTES } from '../nodes/node-fields.ts'
 
 /** Up to this size, the number of ops is estimated from the length alone. */
@@ -43,7 +43,7 @@ export function estimateMultiOps(input: ByteReader): number {
 /**
  * The ops of a multi that the log records with another type. Null if there are none, or if the multi is malformed. Does not move `input`.
  */
-export function requestedOpsOf(input: ByteReader): readonly RequestedOp[] | null {
+export function opsLoggedAsOtherType(input: ByteReader): readonly OriginalMultiOp[] | null {
   return peek(input, findRequestedOps)
 }
 
@@ -79,12 +79,12 @@ function peek<Result>(input: ByteReader, read: (input: ByteReader) => Result): R
   }
 }
 
-function findRequestedOps(input: ByteReader): readonly RequestedOp[] | null {
+function findRequestedOps(input: ByteReader): readonly OriginalMultiOp[] | null {
   return findOps(input, isLoggedAsOtherType)
 }
 
-function findOps(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly RequestedOp[] | null {
-  let found: RequestedOp[] | null = null
+function findOps(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly OriginalMultiOp[] | null {
+  let found: OriginalMultiOp[] | null = null
   for (let index = 0; ; index++) {
     const type = input.readInt()
     const isDone = input.readBoolean()

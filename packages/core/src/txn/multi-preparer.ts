@@ -13,7 +13,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { readAclList, skipOpenAcl } from '../acl/acl-bytes.ts'
 import { hasScheme } from '../acl/auth-id.ts'
-import type { RequestedOp } from '../database/multi-applier.ts'
+import type { OriginalMultiOp } from '../database/multi-applier.ts'
 import type { Steps } from '../lib/stepwise-work.ts'
 import type { ChangePreparer } from './change-preparer.ts'
 import { type ClickHouseKeeperPreparer, KEEPER_EXTENSIONS_IDENTITY } from './keeper/keeper-preparer.ts'
@@ -23,7 +23,7 @@ export class MultiPreparer {
   private readonly changes: ChangePreparer
   private readonly keeper: ClickHouseKeeperPreparer
   /** The ops of the last multi whose logged type differs from the requested type, or null. */
-  requestedOps: RequestedOp[] | null = null
+  requestedOps: OriginalMultiOp[] | null = null
 
   // The following fields describe the multi that is being prepared.
   private opCount = 0
@@ -140,7 +140,7 @@ export class MultiPreparer {
     return ErrorCode.OK
   }
 
-  private recordRequestedOp(part: RequestedOp): void {
+  private recordRequestedOp(part: OriginalMultiOp): void {
     this.requestedOps ??= []
     this.requestedOps.push(part)
   }

@@ -21,7 +21,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { CONFIG_NODE_VERSION, type Database } from '../database/database.ts'
 import { changesPerStep } from '../database/long-transaction.ts'
-import type { RequestedOp } from '../database/multi-applier.ts'
+import type { OriginalMultiOp } from '../database/multi-applier.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
 import { type Steps } from '../lib/stepwise-work.ts'
 import { formatMembership } from '../membership/membership.ts'
@@ -64,7 +64,7 @@ export class TransactionPreparer {
   }
 
   /** The operations of the last multi whose logged type differs from the requested one, or null. */
-  get requestedOps(): readonly RequestedOp[] | null {
+  get requestedOps(): readonly OriginalMultiOp[] | null {
     return this.multis.requestedOps
   }
 

@@ -27,7 +27,7 @@ import { createNoOpEffects } from './no-op-effects.ts'
 import { packetReaderOf } from './packet-data.ts'
 import { ReachableVoters } from './reachable-voters.ts'
 import { type BroadcastCheckpoint, isReplacedDiskFenceWaived, ReplacedDiskFence } from './replaced-disk-fence.ts'
-import { epochForForeignDisk } from './restore-epoch-rules.ts'
+import { unskippedEpochForForeignDisk } from './restore-epoch-rules.ts'
 
 /**
  * The phases of a leader. It waits three times for a quorum: to report its epochs, to accept the new epoch, and to acknowledge
@@ -540,7 +540,7 @@ export class Leader<Link extends object> {
    */
   private refusesPreRestoreDisk(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options
-    const epoch = restore === undefined ? null : epochForForeignDisk(restore, this.proposedEpoch, adoptedEpoch)
+    const epoch = restore === undefined ? null : unskippedEpochForForeignDisk(restore, this.proposedEpoch, adoptedEpoch)
     if (epoch === null) return false
     this.effects.reportForeignDisk(sid, adoptedEpoch, this.proposedEpoch)
     this.effects.sendLeaderInfo(link, epochStart(epoch))

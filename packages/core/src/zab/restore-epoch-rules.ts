@@ -87,7 +87,7 @@ export function isZxidLostByRestore(database: Database, zxid: number): boolean {
 
 /**
  * The epoch that an ensemble in `epoch` must exceed before it serves, or null if it may serve. The result is raised by the epochs used
- * since the backup's epoch, so that `epochForForeignDisk` never applies to an epoch of this ensemble.
+ * since the backup's epoch, so that `unskippedEpochForForeignDisk` never applies to an epoch of this ensemble.
  */
 export function lastEpochSkippedByRestore({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoch: number): number | null {
   if (!skipsEpochs || epoch > epochOf(zxid)) return null
@@ -98,7 +98,7 @@ export function lastEpochSkippedByRestore({ zxid, backupZxid, skipsEpochs }: Res
  * For a disk from the lost ensemble, returns the leader's `epoch` minus the skipped epochs; otherwise null. Such a disk may have writes
  * that the backup lacks. Its server must not join if its epoch is later than the leader's, and skipped epochs must not hide that.
  */
-export function epochForForeignDisk(
+export function unskippedEpochForForeignDisk(
   { zxid, backupZxid, skipsEpochs }: RestoreMark,
   epoch: number,
   adoptedEpoch: number,

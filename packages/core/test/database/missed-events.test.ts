@@ -1,7 +1,7 @@
 import { ByteWriter, Op, Perm, type TxnBody } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
-import { MissedEvents } from '../../src/database/missed-events.ts'
+import { MissedEventsWriter } from '../../src/database/missed-events.ts'
 import { closeSessionOf, createOf, deleteOf, entry, SESSION, setAclOf, setDataOf } from '../tree/transactions.ts'
 import { databaseOptions, openAcl } from '../txn/preparer-fixture.ts'
 
@@ -18,7 +18,7 @@ function stage() {
   }
   const search = (since: number, path: string, pageCountMax = 100) => {
     const out = new ByteWriter()
-    const events = new MissedEvents(
+    const events = new MissedEventsWriter(
       database,
       { sessionId: SESSION, since, persistent: [], recursive: [path], mayRead: () => true },
       out,
@@ -29,7 +29,7 @@ function stage() {
   const resume = (since: number, path: string) => {
     const out = new ByteWriter()
     const watches = { sessionId: SESSION, since, persistent: [path], recursive: [], mayRead: () => false }
-    return new MissedEvents(database, watches, out).write(100) ? new TextDecoder().decode(out.toBytes()) : null
+    return new MissedEventsWriter(database, watches, out).write(100) ? new TextDecoder().decode(out.toBytes()) : null
   }
   return { database, apply, search, resume }
 }

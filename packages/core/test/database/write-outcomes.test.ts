@@ -10,7 +10,7 @@ import {
   readStat,
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { MissedEvents } from '../../src/database/missed-events.ts'
+import { MissedEventsWriter } from '../../src/database/missed-events.ts'
 import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
 import { encode, transaction } from '../tree/transactions.ts'
 import { applyEntry, bytesOf, openAcl, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
@@ -222,7 +222,7 @@ test('outcomes in the buffer do not change the events that a watch has missed', 
     for (const write of [() => bench.create('/a'), () => bench.create('/a'), () => bench.setData('/a', 'value')]) run(write())
     const out = new ByteWriter()
     const watches = { sessionId: 1n, since, persistent: ['/a'], recursive: ['/'], mayRead: () => true }
-    expect(new MissedEvents(database, watches, out).write(100)).toBe(true)
+    expect(new MissedEventsWriter(database, watches, out).write(100)).toBe(true)
     return out.toBytes()
   }
   expect(eventsWith(KEPT_XID_MIN)).toEqual(eventsWith(0))

@@ -1,7 +1,7 @@
 import { type ElectionNotification, NO_VOTE, PeerState } from '@tskeeper/protocol/server'
 import type { ElectionEffects, ElectionOptions } from '../../src/election/election-effects.ts'
 import { FastLeaderElection } from '../../src/election/fast-leader-election.ts'
-import type { CurrentVote } from '../../src/election/vote.ts'
+import type { DecidedVote } from '../../src/election/vote.ts'
 import { type Membership, parseMembership } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 
@@ -33,7 +33,7 @@ export class RecordingEffects implements ElectionEffects {
     this.dueMs = dueMs
   }
 
-  decided(state: PeerState, vote: CurrentVote, supporters: ReadonlySet<number>): void {
+  decided(state: PeerState, vote: DecidedVote, supporters: ReadonlySet<number>): void {
     const by = [...supporters].sort((a, b) => a - b).join()
     this.#lines.push(`${stateNames.get(state)} ${vote.leader} round ${vote.round} by ${by}`)
   }

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, DecodeError, type MultiPart, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { countMultiOps, requestedOpsOf } from '../../src/txn/multi-layout.ts'
+import { countMultiOps, opsLoggedAsOtherType } from '../../src/txn/multi-layout.ts'
 import { openAcl } from './preparer-fixture.ts'
 
 const path = fc.string({ maxLength: 12 })
@@ -51,7 +51,7 @@ test('the create2 parts of any multi are found, and the reader stays where it wa
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const input = new ByteReader(encoded(parts))
       const indexes = parts.flatMap(({ op }, index) => (op === Op.create2 ? [{ index, op }] : []))
-      expect(requestedOpsOf(input)).toEqual(indexes.length === 0 ? null : indexes)
+      expect(opsLoggedAsOtherType(input)).toEqual(indexes.length === 0 ? null : indexes)
       expect(input.position).toBe(0)
     }),
   )
@@ -60,7 +60,7 @@ test('the create2 parts of any multi are found, and the reader stays where it wa
 test('a malformed multi has no create2 parts', () => {
   const create2 = encoded([{ op: Op.create2, request: { path: '/a', data: null, acl: openAcl, flags: 0 } }])
   const withoutEnd = new ByteReader(create2.subarray(0, create2.length - 9))
-  expect(requestedOpsOf(withoutEnd)).toBeNull()
+  expect(opsLoggedAsOtherType(withoutEnd)).toBeNull()
   expect(withoutEnd.position).toBe(0)
 })
 

@@ -11,7 +11,7 @@ import {
   writeMultiHeader,
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { RequestedOp } from '../../src/database/multi-applier.ts'
+import type { OriginalMultiOp } from '../../src/database/multi-applier.ts'
 import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
 import { bytesOf, codesOf, openAcl, type PreparedTransaction, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
@@ -34,7 +34,7 @@ const check = (path: string, version = -1): MultiPart => ({ op: Op.check, reques
 function resultsOf(
   bench: PreparerFixture,
   prepared: PreparedTransaction,
-  askedParts: readonly RequestedOp[] | null = null,
+  askedParts: readonly OriginalMultiOp[] | null = null,
 ): ReturnType<typeof readMultiResponse> {
   const out = new ByteWriter()
   bench.database.multi.results = out

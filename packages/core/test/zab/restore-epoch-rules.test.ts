@@ -7,10 +7,10 @@ import { markRestored, restoreMarkOf } from '../../src/database/stored-restore-m
 import { runRemainingSteps } from '../../src/lib/stepwise-work.ts'
 import { IMPORTED_EPOCH_MAX } from '../../src/membership/reconfig.ts'
 import {
-  epochForForeignDisk,
   isZxidLostByRestore,
   lastEpochSkippedByRestore,
   planRestore,
+  unskippedEpochForForeignDisk,
 } from '../../src/zab/restore-epoch-rules.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { PreparerFixture } from '../txn/preparer-fixture.ts'
@@ -71,8 +71,8 @@ test('exactly the disks stay outside that would without the skip, whichever epoc
     const unskipped = Math.max(committedIn, 4)
     expect(lastEpochSkippedByRestore(MARK, epoch)).toBeNull()
     for (const adopted of [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 1003])
-      expect(epochForForeignDisk(MARK, epoch, adopted)).toBe(adopted > unskipped ? unskipped : null)
-    expect(epochForForeignDisk(MARK, epoch + 1, epoch)).toBeNull()
+      expect(unskippedEpochForForeignDisk(MARK, epoch, adopted)).toBe(adopted > unskipped ? unskipped : null)
+    expect(unskippedEpochForForeignDisk(MARK, epoch + 1, epoch)).toBeNull()
   }
 })
 

@@ -2,7 +2,7 @@ import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@ts
 import { checks, NO_DEADLINE_OPTION_HINTS, type Rule, rules } from '../argument-rules.ts'
 import { combineAbortSignals } from '../lock/lease-loss-signal.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
-import { childrenOrNone } from '../nodes/protected-create.ts'
+import { childrenOrEmpty } from '../nodes/protected-create.ts'
 import { logLoopFailure, sleepUntilRecheck } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
@@ -188,7 +188,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
 
   /** Whether a child that the view lacks is readable now. */
   async #canReadOtherChild(known: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
-    for (const name of await retryAcrossSessions(this.zk, signal, () => childrenOrNone(this.zk, this.#path))) {
+    for (const name of await retryAcrossSessions(this.zk, signal, () => childrenOrEmpty(this.zk, this.#path))) {
       const path = childPath(this.#path, name)
       try {
         if (!known.has(path) && (await readNode(this.zk, path, signal)) !== null) return true

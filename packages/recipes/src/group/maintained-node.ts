@@ -25,7 +25,7 @@ import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
 import { logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { exponentialDelayMs, isSessionExpiredError, retryInSession, untilConnected } from '../session/retry.ts'
-import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { markMaybeApplied } from '../session/write-outcome-tracker.ts'
 import { LatestValue } from '../state/latest-value.ts'
@@ -238,7 +238,7 @@ export class MaintainedNode implements AsyncDisposable {
     this.#closeController.abort(cause)
     // Ignore errors: a refused delete is logged and retried, and other errors mean that the node disappears with its session.
     this.#deleted = this.#deleteOwnNode(predecessor).catch(() => undefined)
-    await untilDoneOrExpired(this.#zk, this.#zk.sessionId, this.#deleted)
+    await untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
       if (nodesOf(this.#zk).get(this.#serverPath) === this) nodesOf(this.#zk).delete(this.#serverPath)
     })

@@ -5,7 +5,7 @@ import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
-import { monitorSession, type SessionMonitor, untilDoneOrExpired } from '../session/session-monitor.ts'
+import { monitorSession, type SessionMonitor, untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import { LeaseLossSignal } from './lease-loss-signal.ts'
 
@@ -160,7 +160,9 @@ export class NodeLease implements Lease {
       () => forgetContender(contender),
       () => deleteContender(contender),
     )
-    return leaving === undefined ? deleteContender(contender) : untilDoneOrExpired(contender.zk, contender.sessionId, leaving)
+    return leaving === undefined
+      ? deleteContender(contender)
+      : untilDoneOrSessionMayHaveExpired(contender.zk, contender.sessionId, leaving)
   }
 
   /** Records that the node is gone, so that `release` does not delete a newer node at the same path. */

@@ -17,7 +17,7 @@ import {
   retryInSession,
   untilConnected,
 } from '../session/retry.ts'
-import { monitorSession, untilDoneOrExpired } from '../session/session-monitor.ts'
+import { monitorSession, untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { childPath, createInDirectory, createInWaitQueueDirectory } from './directory.ts'
 import { GuardedEphemeralWrite } from './guarded-write.ts'
@@ -73,7 +73,7 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedNodeSpec):
 }
 
 /** Returns a node's children, or none if it does not exist. Does not retry. */
-export async function childrenOrNone(zk: ZooKeeper, directory: string): Promise<string[]> {
+export async function childrenOrEmpty(zk: ZooKeeper, directory: string): Promise<string[]> {
   try {
     return await zk.children(directory)
   } catch (error) {
@@ -96,7 +96,7 @@ export function deleteOwnEphemeralWithinSessionTimeout(
   sessionId: bigint,
   czxid?: bigint,
 ): Promise<void> {
-  return untilDoneOrExpired(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
+  return untilDoneOrSessionMayHaveExpired(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
 }
 
 /**

@@ -7,12 +7,12 @@ import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
-import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { settlesWithin } from './client-wait-queue.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { mayExceedCountQuota } from './quota-reserve.ts'
+import { mayBeAtCountQuota } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
@@ -225,7 +225,7 @@ export class Consumer<T> implements ConsumerSlots {
 
   /** Waits for `work`, but only until the session may have expired, so that a shutdown cannot hang. `work` itself is not cancelled. */
   #withinSession(work: Promise<void>): Promise<void> {
-    return untilDoneOrExpired(this.#zk, this.#zk.sessionId, work)
+    return untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, work)
   }
 
   async #work(entry: TakenEntry): Promise<void> {
@@ -308,7 +308,7 @@ export class Consumer<T> implements ConsumerSlots {
       )
       const pauseMs = Math.max(delayMs ?? 0, handlerBackoffMs(this.#zk, entry.attempt))
       // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
-      const isNearQuota = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
+      const isNearQuota = isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path))
       if (isNearQuota) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }

@@ -13,7 +13,7 @@ import {
   isTransientError,
   retryAcrossSessions,
 } from '../session/retry.ts'
-import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { ATTEMPT_NODE_NAME, claimCountOf, countJobAttempt } from './attempts.ts'
 import type { EntryName } from './entry-name.ts'
@@ -92,7 +92,7 @@ export class EntryClaimer {
     const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return [...entries]
     const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
-    await untilDoneOrAborted(signal, untilDoneOrExpired(this.#zk, this.#zk.sessionId, givingBack))
+    await untilDoneOrAborted(signal, untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, givingBack))
     const others = entries.filter((entry) => !lost.includes(entry))
     return await this.stillHeld(others, signal)
   }

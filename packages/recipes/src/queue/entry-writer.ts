@@ -24,7 +24,7 @@ import {
 import { layouts } from '../argument-rules.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
 import { childPath, ensureDirectory, rootClientOf } from '../nodes/directory.ts'
-import { childrenOrNone, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
+import { childrenOrEmpty, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
@@ -328,7 +328,7 @@ export class EntryWriter {
     else this.#receipt = null
     const names = await retryAcrossSessions(this.#zk, null, async () => {
       await this.#zk.sync(this.#entries)
-      return childrenOrNone(this.#zk, this.#entries)
+      return childrenOrEmpty(this.#zk, this.#entries)
     })
     const found = batch.map(({ prefix }) => names.find((name) => name.includes(prefix)))
     // Without the receipt, missing entries are ambiguous: they were never added, or all have been consumed.

@@ -38,7 +38,7 @@ export async function isQuotaNearlyFull(zk: ZooKeeper, path: string): Promise<bo
 }
 
 /** Whether a count quota may explain a rejected write. If not, a byte or memory limit does, and a lower node count would not help. */
-export async function mayExceedCountQuota(zk: ZooKeeper, path: string): Promise<boolean> {
+export async function mayBeAtCountQuota(zk: ZooKeeper, path: string): Promise<boolean> {
   return nodeQuotaAboveReserve(await remainingNodeQuota(zk, path)) < 0
 }
 

@@ -14,7 +14,7 @@ import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'
 import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../session/retry.ts'
-import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { QueueSettings } from './crash-isolation.ts'
@@ -28,7 +28,7 @@ import {
 } from './entry-name.ts'
 import type { EntryPicker } from './entry-picker.ts'
 import { type Failure, failureReasonPath, maybeSweepFailureReasons } from './failure-reasons.ts'
-import { hasQuotaForFailureReason, mayExceedCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
+import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 
 /** The queue of an entry. */
 export interface SourceQueue extends QueueSettings {
@@ -235,7 +235,7 @@ export class TakenEntry implements AsyncDisposable {
    * The attempt counts.
    */
   release(options?: CleanupOptions): Promise<void> {
-    const releasing = untilDoneOrExpired(this.#zk, this.#claim.sessionId, this.#release())
+    const releasing = untilDoneOrSessionMayHaveExpired(this.#zk, this.#claim.sessionId, this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, releasing)
   }
 
@@ -315,7 +315,7 @@ export class TakenEntry implements AsyncDisposable {
 
   async #reclaimQuota(refusal: unknown): Promise<boolean> {
     if (!isZooKeeperError(refusal, 'QUOTA_EXCEEDED')) return false
-    return (await mayExceedCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
+    return (await mayBeAtCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
   async #commit(

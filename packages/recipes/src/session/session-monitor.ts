@@ -48,7 +48,7 @@ export function monitorSession(zk: ZooKeeper, sessionId: bigint, listener: Sessi
  * Waits for `work`, which deletes ephemeral nodes, but resolves early if the session may have expired, since the nodes then
  * disappear anyway. The work continues in the background.
  */
-export function untilDoneOrExpired(zk: ZooKeeper, sessionId: bigint, work: Promise<unknown>): Promise<void> {
+export function untilDoneOrSessionMayHaveExpired(zk: ZooKeeper, sessionId: bigint, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve, reject) => {
     // Without a session there are no ephemeral nodes.
     if (sessionId === 0n) resolve()

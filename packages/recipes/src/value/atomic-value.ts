@@ -41,7 +41,7 @@ import {
   retryAcrossSessions,
   untilConnected,
 } from '../session/retry.ts'
-import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { type Codec, encodeAndLogIfUndecodable, textCodec } from './codec.ts'
 
@@ -237,7 +237,7 @@ export class AtomicValue<T> implements AsyncDisposable {
    * expired.
    */
   close(options?: CleanupOptions): Promise<void> {
-    const deleting = untilDoneOrExpired(this.#zk, this.#zk.sessionId, this.#deleteMarker())
+    const deleting = untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, this.#deleteMarker())
     return awaitCleanup(this.#zk, `the deletion of ${this.#marker}`, options, deleting)
   }
 

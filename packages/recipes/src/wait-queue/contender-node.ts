@@ -6,7 +6,7 @@
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
 import { checks, layouts } from '../argument-rules.ts'
 import { childPath, listDirectory, nodeNameOf } from '../nodes/directory.ts'
-import { childrenOrNone, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
+import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
 import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -163,7 +163,7 @@ export async function findBlockingNode(
   // Use the pipelined listing if it has our node, and so all nodes ahead. Otherwise list again: the create may have been resent.
   const early = listing ? scanWaitQueue(contender, blocker, await unlessAborted(signal, listing)) : null
   const survey =
-    early ?? scanWaitQueue(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
+    early ?? scanWaitQueue(contender, blocker, await retryInSession(zk, signal, () => childrenOrEmpty(zk, options.directory)))
   if (survey === null) throw new PlaceLostError(`${contender.path} was deleted`)
   const { names, nearest, isDecided, foreignNames } = survey
   contender.onListed?.(names)

@@ -4,7 +4,7 @@ import type { EphemeralChecksums, RestoreRequest, Steps } from '@tskeeper/core'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 
 /** An open snapshot file. The caller must close it or read it. */
-export interface SnapshotFile {
+export interface OpenSnapshotFile {
   readonly zxid: number
   readonly sizeBytes: number
   /** Yields the file's bytes. Closes the file at the end, or when the consumer stops early. */
@@ -34,7 +34,7 @@ export interface BackupControl {
    * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.
    * The file stays in the data directory unless `isRetained` is false.
    */
-  takeSnapshot(isRetained?: boolean): Promise<SnapshotFile>
+  takeSnapshot(isRetained?: boolean): Promise<OpenSnapshotFile>
   /**
    * Reads and verifies a whole snapshot, then replaces the data of this server and of its ensemble with it. Resolves with the
    * snapshot's zxid once this server serves the new data.

@@ -11,7 +11,7 @@ export interface LogLine {
 const LINES_MAX = 200
 
 /** Forwards to another logger, and keeps the last lines for the console's log page. */
-export class RecentLog implements Logger {
+export class RecentLogBuffer implements Logger {
   readonly target: Logger
   /** A ring buffer. Once it is full, the oldest line is at `next`. */
   private readonly ring: LogLine[] = []

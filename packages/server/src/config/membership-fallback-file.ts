@@ -6,7 +6,7 @@ import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 
-export interface MembershipRecord {
+export interface MembershipFallbackRecord {
   /** The member list in the configuration files at the time of the reconfiguration. A different list there is an operator's later edit. */
   readonly inFiles: Membership
   readonly committed: Membership
@@ -26,12 +26,16 @@ export function isSameMemberList(one: Membership, other: Membership): boolean {
  * list; an edit keeps or removes its version. The committed list, or an intermediate one, does not count as an edit, because a write that
  * failed halfway may have left it in the files.
  */
-export function isMembershipRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
+export function isMembershipRecordActive({ inFiles, committed }: MembershipFallbackRecord, listed: Membership): boolean {
   const isBetween = inFiles.version < listed.version && listed.version < committed.version
   return isBetween || isSameMemberList(listed, inFiles) || isSameMemberList(listed, committed)
 }
 
-export function writeMembershipRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): DiskJob {
+export function writeMembershipRecord(
+  disk: Disk,
+  dataDir: string,
+  { inFiles, committed, proposed }: MembershipFallbackRecord,
+): DiskJob {
   const texts = {
     inFiles: formatMembership(inFiles),
     committed: formatMembership(committed),
@@ -41,7 +45,7 @@ export function writeMembershipRecord(disk: Disk, dataDir: string, { inFiles, co
 }
 
 /** Throws `ConfigError` for a corrupt file: a member that ignored it could count the wrong quorum. */
-export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipRecord | null {
+export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipFallbackRecord | null {
   const path = recordPath(dataDir)
   if (!disk.exists(path)) return null
   const text = Buffer.from(disk.readFile(path)).toString()
@@ -63,7 +67,7 @@ export function activeMembershipRecord(
   dataDir: string,
   disk: Disk,
   logger: Logger,
-): MembershipRecord | null {
+): MembershipFallbackRecord | null {
   if (listed === null) return null
   const record = readMembershipRecord(disk, dataDir)
   if (record === null) return null

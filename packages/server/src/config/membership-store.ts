@@ -19,7 +19,7 @@ import { DynamicConfigFiles, type DynamicConfigFilesOptions } from './dynamic-co
 import {
   isMembershipRecordActive,
   isSameMemberList,
-  type MembershipRecord,
+  type MembershipFallbackRecord,
   readMembershipRecord,
   recordPath,
   writeMembershipRecord,
@@ -49,7 +49,7 @@ export class MembershipStore {
   private next: Membership | null
   /** The last list that is known to be durable in the configuration files. */
   private inFiles: Membership
-  private record: MembershipRecord | null
+  private record: MembershipFallbackRecord | null
   private needsBackup = false
   private timer: TimerHandle | null = null
   private isStopped = false

@@ -57,7 +57,7 @@ export function shownLine({ key, value }: Property): string {
 }
 
 /** The text of a configuration file without comments and secrets. Harmless lines stay as they were written. */
-export function hideSecrets(text: string): string {
+export function redactConfigText(text: string): string {
   const lines = readPropertiesWithSource(text).map((line) => {
     if (!mayHoldSecret(line)) return line.text
     // A line without a separator may be a passphrase whose first word was parsed as the key.

@@ -8,7 +8,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork } from '../runtime/tls.ts'
 import { CertificateExpiryMonitor } from '../security/tls/certificate-expiry-monitor.ts'
 import { CertificateReloader } from '../security/tls/certificate-reloader.ts'
-import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
+import { loadListenerTlsOptions, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
 import type { SecurityMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './listener/client-listener.ts'
 
@@ -60,7 +60,7 @@ export class ClientTls {
 
 /** Throws a `StartupError` if the keys or certificates are invalid. */
 export function checkClientTlsKeys(settings: ClientTlsSettings, disk: Disk): void {
-  loadListenerKeys(settings, FOR_CLIENTS, disk)
+  loadListenerTlsOptions(settings, FOR_CLIENTS, disk)
 }
 
 interface TlsHandshakeLimiterDeps {

@@ -36,6 +36,6 @@ export function incompleteDataError(
 }
 
 /** `swap` says which directory was replaced with a foreign one. */
-export function swappedDirectoryError(swap: string): StartupError {
+export function replacedDirectoryError(swap: string): StartupError {
   return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, DATA_DIRECTORY_EXIT_CODE)
 }

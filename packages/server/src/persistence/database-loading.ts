@@ -20,7 +20,7 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { findOpenSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
+import { findUnprotectedSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024
 /** The possible causes of a digest mismatch. Digests cannot tell them apart, so a mismatch never prevents startup. */
@@ -116,7 +116,7 @@ export function missingFirstSnapshotWarning(database: Database): string {
   const nodes = database.isDigestDifferent
     ? 'Their digests show that it had nodes, as after a restore: those are lost, with all later changes to them'
     : 'If it had nodes, as after a restore, those are lost'
-  const root = findOpenSystemNodes(database).isRootAdministered
+  const root = findUnprotectedSystemNodes(database).isRootAdministered
     ? 'The root is then open to everybody, even if that snapshot had closed it'
     : 'The root is then closed, as after "tskeeper init". If it was open, run "setAcl / world:anyone:cdrwa" as the super user'
   return `Without the first snapshot, the logs are replayed onto an empty tree. ${nodes}. ${root}`

@@ -46,7 +46,7 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../telemetry/server-view.ts'
-import { swappedDirectoryError } from './data-directory-errors.ts'
+import { replacedDirectoryError } from './data-directory-errors.ts'
 import { type DatabaseDeps, lastChangeTimeOf, missingFirstSnapshotWarning, recoverDatabase } from './database-loading.ts'
 import { DiskRecordWriter } from './disk-record-writer.ts'
 import { DiskUsage } from './disk-usage.ts'
@@ -156,7 +156,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
     const { config } = this.deps
     const { disk, directories, member } = this.inspected
     const swap = this.checkDirectories()
-    if (swap !== null) throw swappedDirectoryError(swap)
+    if (swap !== null) throw replacedDirectoryError(swap)
     this.forgetFiles()
     const recovery = await recoverDatabase(this.deps, directories, window, this.record.current)
     const { database, corruption, snapshotZxid } = recovery
@@ -374,7 +374,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
       this.isPolling = false
       if (seemsChanged || this.repair !== null) {
         const swap = this.checkDirectories()
-        if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(swappedDirectoryError(swap))
+        if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(replacedDirectoryError(swap))
         this.checkFiles()
         if (swap === null) this.continueRepair()
       }

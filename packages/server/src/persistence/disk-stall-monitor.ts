@@ -1,5 +1,5 @@
 import type { Logger } from '@tskeeper/protocol/basics'
-import { HUNG_THRESHOLD_MS, type PendingOperation } from '@tskeeper/storage/disk/disk'
+import { DISK_HANG_THRESHOLD_MS, type PendingOperation } from '@tskeeper/storage/disk/disk'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 
 const INTERVAL_MS = 1000
@@ -49,7 +49,7 @@ export class DiskStallMonitor {
   private judge(operation: PendingOperation): void {
     const { path, durationMs } = operation
     const last = this.reported.get(path)
-    if (durationMs < (last === undefined ? HUNG_THRESHOLD_MS : last.durationMs + REMINDER_MS)) return
+    if (durationMs < (last === undefined ? DISK_HANG_THRESHOLD_MS : last.durationMs + REMINDER_MS)) return
     this.reported.set(path, { operation, durationMs })
     this.logger.warn(
       `The disk hangs: a ${operation.operation} of ${path} has been pending for ${Math.floor(durationMs / 1000)} s. See TskeeperDiskHangs in docs/operating/runbook.md`,

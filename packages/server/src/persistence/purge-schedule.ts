@@ -5,7 +5,7 @@ import { findRetainedFiles, historySegmentRetentionHoursJob } from '@tskeeper/hi
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
-import { removeExpiredHistoryJob } from '@tskeeper/storage/directory/quarantine-removal'
+import { removeExpiredQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine-removal'
 import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -87,7 +87,7 @@ export class PurgeSchedule {
       const spared = config.historyRetainHours > 0 ? yield* findRetainedFiles(retention, surplus) : undefined
       const { failed } = yield* removePurgeableFiles(store, surplus, spared)
       const historyRetainHours = yield* historySegmentRetentionHoursJob(store, config.historyRetainHours)
-      yield* removeExpiredHistoryJob({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
+      yield* removeExpiredQuarantineFoldersJob({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
       metrics.backgroundTasks.succeeded('purge', logger)
     } catch (error) {

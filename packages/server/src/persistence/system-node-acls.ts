@@ -9,7 +9,7 @@ const CHANGING_PERMS = Perm.all & ~Perm.read
 /** Bounds the walk, which runs in a single turn of the event loop. */
 const QUOTA_NODES_MAX = 10_000
 
-export function findOpenSystemNodes(database: Database): UnprotectedSystemNodes {
+export function findUnprotectedSystemNodes(database: Database): UnprotectedSystemNodes {
   const { tree } = database
   const changeable = ['/', '/zookeeper', '/zookeeper/config'].filter((path) => isChangeable(database, tree.findPath(path)))
   return {

@@ -5,7 +5,7 @@
 import { ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../connections/listener/client-output.ts'
-import { beginReply, countReply, endReply, REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
+import { beginReply, endReply, REPLY_HEADER_SIZE, recordReplyMetrics } from '../connections/listener/reply-frame.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
@@ -33,7 +33,7 @@ export function answerPingsEarly(
     const out = new ByteWriter(count * REPLY_HEADER_SIZE)
     for (let i = 0; i < count; i++) {
       metrics.stateObserver?.answering(socket.remotePort, Xid.ping)
-      countReply(metrics, endReply(out, beginReply(out), Xid.ping, zxid, ErrorCode.OK))
+      recordReplyMetrics(metrics, endReply(out, beginReply(out), Xid.ping, zxid, ErrorCode.OK))
     }
     connection.earlyPingCount += count
     statistics.sent += count

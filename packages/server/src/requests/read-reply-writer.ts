@@ -9,7 +9,7 @@ import {
   Xid,
 } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import { beginReply, countReply, endReply, REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
+import { beginReply, endReply, REPLY_HEADER_SIZE, recordReplyMetrics } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { refuseEphemeral } from './ephemeral-requests.ts'
@@ -22,7 +22,7 @@ export class ReadReplyWriter {
   private readonly resumption: WatchResumption
   private readonly metrics: ServerMetrics
   private readonly lastZxid: () => number
-  private readonly count = (size: number): void => countReply(this.metrics, size)
+  private readonly count = (size: number): void => recordReplyMetrics(this.metrics, size)
 
   constructor(reads: ReadHandler, resumption: WatchResumption, metrics: ServerMetrics, lastZxid: () => number) {
     this.reads = reads
@@ -58,7 +58,7 @@ export class ReadReplyWriter {
     const size = endReply(out, start, op === Op.ping ? Xid.ping : xid, zxid, code)
     connection.statistics.replied(op, xid, zxid, nowMs - request.arrivedMs, nowMs)
     if (this.reads.long.isDue) this.reads.long.finishLater(connection, out, start, this.whenSent(connection, request))
-    else countReply(this.metrics, size)
+    else recordReplyMetrics(this.metrics, size)
   }
 
   /**

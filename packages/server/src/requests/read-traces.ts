@@ -4,7 +4,7 @@ import { DecodeError, Op, standsFor } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { RequestStageEnd, SlowRequest, SlowRequests } from '../telemetry/tracing/slow-requests.ts'
+import type { RequestStageEnd, SlowRequest, SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
 import type { ReadHandler } from './read-handler.ts'
 import { ReadReplyWriter } from './read-reply-writer.ts'
 import type { WatchResumption } from './watch-resumption.ts'
@@ -36,12 +36,12 @@ export function createReadReplyWriter(
 }
 
 class TracedReadReplyWriter extends ReadReplyWriter {
-  private readonly slow: SlowRequests
+  private readonly slow: SlowRequestCollector
   /** When the server began to answer the current read. `isSliced` is true if the read continues in later turns. */
   private beganMs = 0
   private isSliced = false
 
-  constructor(slow: SlowRequests, ...args: ConstructorParameters<typeof ReadReplyWriter>) {
+  constructor(slow: SlowRequestCollector, ...args: ConstructorParameters<typeof ReadReplyWriter>) {
     super(...args)
     this.slow = slow
   }

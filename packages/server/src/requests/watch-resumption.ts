@@ -1,7 +1,14 @@
 // Answers the queries of a client that has resumed its session: which events its watches missed, and what became of its unanswered
 // writes. `watch-resumption.ts` and `write-outcomes.ts` in the protocol package have the formats.
 
-import { type AclList, type AclSchemes, type Database, isAllowedByAcl, MissedEvents, type ResumedWatches } from '@tskeeper/core'
+import {
+  type AclList,
+  type AclSchemes,
+  type Database,
+  isAllowedByAcl,
+  MissedEventsWriter,
+  type ResumedWatches,
+} from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, decodeResumePoint, Perm } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 
@@ -60,7 +67,7 @@ export class WatchResumption {
     this.creditedMs = nowMs
     const freePages = this.served.has(connection) ? 0 : FREE_PAGES
     this.served.add(connection)
-    const events = new MissedEvents(this.database, watches, out)
+    const events = new MissedEventsWriter(this.database, watches, out)
     events.write(this.pageCredit + freePages)
     this.pageCredit -= Math.max(0, events.pageCount - freePages)
   }

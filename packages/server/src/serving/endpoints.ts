@@ -4,12 +4,12 @@
 import { bracketedHost, type ClientAddress, formatClientEndpoint, isAnyAddress } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { type ConsoleServerDeps, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
+import { type ConsoleServerDeps, consoleUrl, generateUrlSafeSecret } from '../admin/console/console-access.ts'
 import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { LoadMeter } from '../admin/load-meter.ts'
-import { RecentLog } from '../admin/recent-log-buffer.ts'
+import { RecentLogBuffer } from '../admin/recent-log-buffer.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import type { ClientTls } from '../connections/client-tls.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -28,7 +28,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
 import { AccessControl } from '../security/auth/access-control.ts'
-import { readAuthOptions, remoteBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from '../security/auth/auth-options.ts'
+import { exposedBackupCommands, readAuthOptions, UNPROTECTED_BACKUPS_ADVICE } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
 import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
@@ -111,7 +111,7 @@ export class ServerEndpoints implements FourLetterWordService {
       nodeLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
     })
     this.data = data
-    this.console = logger instanceof RecentLog ? this.openConsole(logger) : null
+    this.console = logger instanceof RecentLogBuffer ? this.openConsole(logger) : null
     const descriptors = descriptorBudget(runtime.openFiles?.() ?? null, {
       memberCount: config.membership?.members.size ?? 0,
       httpPortCount: httpPortCount(config),
@@ -167,10 +167,10 @@ export class ServerEndpoints implements FourLetterWordService {
     })
   }
 
-  private openConsole(log: RecentLog): ConsoleServerDeps {
+  private openConsole(log: RecentLogBuffer): ConsoleServerDeps {
     const { config, runtime, metrics, replica } = this.deps
     return {
-      password: config.consolePassword ?? makeSecret(runtime.random),
+      password: config.consolePassword ?? generateUrlSafeSecret(runtime.random),
       authentication: this.authentication,
       series: new MetricSeries(metrics, this.view, runtime),
       log,
@@ -313,7 +313,7 @@ export class ServerEndpoints implements FourLetterWordService {
   /** Warns if an open root ACL lets anyone run the backup commands. Apache's 3.8 lacks them, so its users had no reason to restrict it. */
   private warnOfOpenRoot(): void {
     const { config, runtime, logger } = this.deps
-    const commands = runtime.http === undefined ? [] : remoteBackupCommands(config)
+    const commands = runtime.http === undefined ? [] : exposedBackupCommands(config)
     if (commands.length === 0 || !(config.skipAcl || this.view.openSystemNodes().isRootAdministered)) return
     this.hasWarnedOfOpenRoot = true
     logger.warn(

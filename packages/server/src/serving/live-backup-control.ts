@@ -8,10 +8,10 @@ import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import {
   type BackupControl,
+  type OpenSnapshotFile,
   type RestoreOptions,
   RestoreRefusedError,
   type RestoreTargetInfo,
-  type SnapshotFile,
 } from '../admin/backup-control.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -81,7 +81,7 @@ export class LiveBackupControl implements BackupControl {
     return EphemeralChecksums.of(this.deps.replica.database)
   }
 
-  async takeSnapshot(isRetained = true): Promise<SnapshotFile> {
+  async takeSnapshot(isRetained = true): Promise<OpenSnapshotFile> {
     const { zxid, file } = await this.deps.replica.snapshots.take(isRetained)
     const queue = this.deps.replica.disk.snapshotQueue
     const close = (): void => queue.run(io(file, 'close'))

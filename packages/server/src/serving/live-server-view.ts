@@ -2,19 +2,19 @@
 // request.
 
 import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
-import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
+import { DISK_HANG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { isDiskHung } from '@tskeeper/storage/disk/free-bytes'
 
-import { makeSecret } from '../admin/console/console-access.ts'
+import { generateUrlSafeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
 import { FourLetterWordWhitelist } from '../config/four-letter-word-whitelist.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { Replica } from '../persistence/replica.ts'
-import { findOpenSystemNodes } from '../persistence/system-node-acls.ts'
+import { findUnprotectedSystemNodes } from '../persistence/system-node-acls.ts'
 import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/system-info.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -158,7 +158,7 @@ export class LiveServerView implements ServerView, MetricReadings {
   }
 
   get instanceId(): string {
-    this.madeInstanceId ??= makeSecret(this.deps.runtime.random)
+    this.madeInstanceId ??= generateUrlSafeSecret(this.deps.runtime.random)
     return this.madeInstanceId
   }
 
@@ -304,7 +304,7 @@ export class LiveServerView implements ServerView, MetricReadings {
   }
 
   openSystemNodes(): UnprotectedSystemNodes {
-    return findOpenSystemNodes(this.deps.replica.database)
+    return findUnprotectedSystemNodes(this.deps.replica.database)
   }
 
   resetConnectionStats(): void {
@@ -353,7 +353,7 @@ export class LiveServerView implements ServerView, MetricReadings {
   }
 
   async awaitLogs(): Promise<void> {
-    await this.within(HUNG_THRESHOLD_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
+    await this.within(DISK_HANG_THRESHOLD_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
   }
 
   async inspectFiles<T>(job: DiskJob<T>): Promise<T | null> {

@@ -7,7 +7,7 @@ import type { StartOptions } from '../runtime/runtime.ts'
 import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import type { PeerTls } from '../security/tls/peer-tls.ts'
 import type { ServerMode } from '../telemetry/server-view.ts'
-import type { SlowRequests } from '../telemetry/tracing/slow-requests.ts'
+import type { SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
 
 /** The handle of a running server, which `startServer` returns to a program that embeds it. */
@@ -55,7 +55,7 @@ export interface ServerDeps extends StartOptions {
   /** Null if connections between servers are not encrypted. */
   readonly peerTls: PeerTls | null
   /** Null unless the server traces requests. */
-  readonly slowRequests: SlowRequests | null
+  readonly slowRequests: SlowRequestCollector | null
 }
 
 /**

@@ -6,7 +6,7 @@ interface AppliedWaiter {
 }
 
 /** Callbacks that wait until all earlier writes are applied. Usually empty. */
-export class AppliedWaiters {
+export class AppliedWriteWaiters {
   private readonly waiters = new Ring<AppliedWaiter>()
 
   get isEmpty(): boolean {

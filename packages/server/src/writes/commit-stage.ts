@@ -11,7 +11,7 @@ import {
   changesPerStep,
   type Database,
   isLongTransaction,
-  type RequestedOp,
+  type OriginalMultiOp,
   type Steps,
 } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
@@ -41,7 +41,7 @@ export class CommittedTransaction implements ReplyContext {
   xid = 0
   arrivedMs = 0
   /** The ops of a multi that are logged with another type; null if there are none. */
-  requestedOps: readonly RequestedOp[] | null = null
+  requestedOps: readonly OriginalMultiOp[] | null = null
 }
 
 export interface CommitStageDeps {
@@ -134,7 +134,7 @@ export class CommitStage {
   }
 
   /** Tells the database whether to keep the results of a multi for its reply. */
-  private expectResults(isAnswered: boolean, requestedOps: readonly RequestedOp[] | null): void {
+  private expectResults(isAnswered: boolean, requestedOps: readonly OriginalMultiOp[] | null): void {
     const { multi } = this.deps.database
     const { multiResults } = this.replies
     if (isAnswered) multiResults.reset()

@@ -3,8 +3,8 @@
 
 import {
   type Identity,
-  type RequestedOp,
-  requestedOpsOf,
+  type OriginalMultiOp,
+  opsLoggedAsOtherType,
   type Session,
   type UnansweredRequest,
   UnansweredRequests,
@@ -15,8 +15,8 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
-import type { SlowRequests } from '../telemetry/tracing/slow-requests.ts'
-import { AppliedWaiters } from './applied-waiters.ts'
+import type { SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
+import { AppliedWriteWaiters } from './applied-waiters.ts'
 import type { CommitStage } from './commit-stage.ts'
 import { PendingWriteBuffer } from './pending-write-buffer.ts'
 import { syncReplyOf } from './sync-reply.ts'
@@ -53,7 +53,7 @@ export interface ForwardedRequest extends RequestSentToLeader, UnansweredRequest
   /** The prepared reply body for a sync or a refused write (refused writes are queued like syncs). Null for other writes. */
   echo: Uint8Array | null
   /** For an answered multi: the requested ops that the leader logged under a different op type. Otherwise null. */
-  requestedOps: readonly RequestedOp[] | null
+  requestedOps: readonly OriginalMultiOp[] | null
 }
 
 type ForwardedRequestInfo = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
@@ -72,16 +72,16 @@ export class ForwardedRequests implements WritePath, SyncRequestHandler {
   private sender: RequestSender | null = null
   private readonly commits: CommitStage
   private readonly clock: Clock
-  private readonly slowRequests: SlowRequests | null
+  private readonly slowRequests: SlowRequestCollector | null
   private readonly writes = this.unanswered.writes
   private readonly syncs = this.unanswered.syncs
   private readonly records = new PendingWriteBuffer()
   /** Reads the stored record of a pending write. */
   private readonly cursor = new RequestCursor()
-  private readonly appliedWaiters = new AppliedWaiters()
+  private readonly appliedWaiters = new AppliedWriteWaiters()
   private nextLargeBytes = 0
 
-  constructor(commits: CommitStage, clock: Clock, slowRequests: SlowRequests | null = null) {
+  constructor(commits: CommitStage, clock: Clock, slowRequests: SlowRequestCollector | null = null) {
     this.commits = commits
     this.clock = clock
     this.slowRequests = slowRequests
@@ -213,7 +213,7 @@ export class ForwardedRequests implements WritePath, SyncRequestHandler {
   takeAnswered(view: DataView, start: number): ForwardedRequest | null {
     const write = this.unanswered.applyWrite(view, start)
     if (write === null) return null
-    if (write.op === Op.multi) write.requestedOps = requestedOpsOf(this.cursorAt(write).record)
+    if (write.op === Op.multi) write.requestedOps = opsLoggedAsOtherType(this.cursorAt(write).record)
     return this.unanswered.takeOldest()
   }
 

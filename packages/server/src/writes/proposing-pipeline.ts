@@ -18,7 +18,7 @@ import type { Clock, Timers } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
-import { AppliedWaiters } from './applied-waiters.ts'
+import { AppliedWriteWaiters } from './applied-waiters.ts'
 import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
 import { LogSyncScheduler, SerialWriterDetector } from './log-sync-scheduler.ts'
 import { PrepareStage } from './prepare-stage.ts'
@@ -67,7 +67,7 @@ export class ProposingPipeline implements WritePath {
   private readonly loneWrites = new SerialWriterDetector()
   private readonly times: ProposalMetrics
   private readonly transaction = new CommittedTransaction()
-  private readonly appliedWaiters = new AppliedWaiters()
+  private readonly appliedWaiters = new AppliedWriteWaiters()
   private isFlushScheduled = false
   private pauseCount = 0
   private isClosed = false

@@ -1,4 +1,4 @@
-import { ChangeHints, type QuorumVerifier, type RequestedOp } from '@tskeeper/core'
+import { ChangeHints, type OriginalMultiOp, type QuorumVerifier } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { txnPathOf } from '@tskeeper/storage/log/transaction-fields'
@@ -28,8 +28,8 @@ export class WriteBatch {
   /** The nodes that the preparer has looked up for all writes. `hintEnds` tells where the hints of each write end. */
   readonly hints: ChangeHints = new ChangeHints()
   readonly hintEnds: number[] = []
-  /** The `RequestedOp`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
-  private readonly requestedOps = new Map<number, readonly RequestedOp[]>()
+  /** The `OriginalMultiOp`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
+  private readonly requestedOps = new Map<number, readonly OriginalMultiOp[]>()
   firstZxid = 0
   lastZxid = 0
   /** The monotonic time at which the batch was proposed. */
@@ -70,7 +70,7 @@ export class WriteBatch {
   }
 
   /** Records these ops for the multi that was added last. */
-  recordRequestedOps(requested: readonly RequestedOp[]): void {
+  recordRequestedOps(requested: readonly OriginalMultiOp[]): void {
     this.requestedOps.set(this.count - 1, requested)
   }
 

@@ -4,7 +4,7 @@ import type { Database } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { NO_OPERATION } from '../connections/listener/connection-statistics.ts'
-import { beginReply, countReply, endReply } from '../connections/listener/reply-frame.ts'
+import { beginReply, endReply, recordReplyMetrics } from '../connections/listener/reply-frame.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** The fields of a request that are needed for its reply. */
@@ -78,6 +78,6 @@ export class WriteReplies {
     const lastOp = code === ErrorCode.OK ? op : NO_OPERATION
     connection.statistics.replied(lastOp, xid, lastZxid, nowMs - arrivedMs, nowMs)
     connection.writeAnswered()
-    countReply(this.metrics, size)
+    recordReplyMetrics(this.metrics, size)
   }
 }

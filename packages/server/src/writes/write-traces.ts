@@ -6,7 +6,7 @@
 
 import { txnErrorCodeOf, txnPathOf } from '@tskeeper/storage/log/transaction-fields'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { RequestStageEnd, SlowRequest, SlowRequests } from '../telemetry/tracing/slow-requests.ts'
+import type { RequestStageEnd, SlowRequest, SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
 import type { ReceivedBatch } from './received-batch.ts'
 import type { WriteBatch } from './write-batch.ts'
 import type { ReplyContext } from './write-replies.ts'
@@ -30,7 +30,7 @@ export function recordSyncTime(proposed: readonly WriteBatch[], zxid: number, no
 
 /** Traces the slow writes of an applied batch. `awaited` names the stage in which the batch waited for its commit. */
 export function traceBatch(
-  slow: SlowRequests,
+  slow: SlowRequestCollector,
   batch: WriteBatch,
   awaited: 'log' | 'quorum',
   committedMs: number,
@@ -49,7 +49,7 @@ export function traceBatch(
 
 /** Traces a forwarded write if it was slow. Its transaction is at `index` in the batch. */
 export function traceForwardedWrite(
-  slow: SlowRequests,
+  slow: SlowRequestCollector,
   request: RequestSentToLeader,
   batch: ReceivedBatch,
   index: number,
@@ -69,7 +69,7 @@ export function traceForwardedWrite(
 
 /** Traces a forwarded sync if it was slow. */
 export function traceSync(
-  slow: SlowRequests,
+  slow: SlowRequestCollector,
   { op, xid, arrivedMs, sentMs, connection }: RequestSentToLeader,
   nowMs: number,
 ): void {

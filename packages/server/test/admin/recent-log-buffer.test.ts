@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { RecentLog } from '../../src/admin/recent-log-buffer.ts'
+import { RecentLogBuffer } from '../../src/admin/recent-log-buffer.ts'
 
 test('lines are forwarded to the logger, and the last 200 of level info or higher are kept, newest first', () => {
   const target = new RecordingLogger()
-  const log = new RecentLog(target, new ManualClock())
+  const log = new RecentLogBuffer(target, new ManualClock())
   log.debug('a detail')
   for (let i = 0; i < 250; i++) log.info(`line ${i}`)
   log.warn('the disk is slow')
@@ -22,7 +22,7 @@ test('lines are forwarded to the logger, and the last 200 of level info or highe
 })
 
 test('a long line is shortened in the middle', () => {
-  const log = new RecentLog(new RecordingLogger(), new ManualClock())
+  const log = new RecentLogBuffer(new RecordingLogger(), new ManualClock())
   log.warn(`scheme ${'x'.repeat(1_000_000)} from /10.0.0.1`)
   expect(log.lines()[0]?.text).toMatch(/^scheme x{4089}\[991830 characters cut\]x{4081} from \/10.0.0.1$/)
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hidePropertySecrets, hideSecrets } from '../../src/config/secret-redaction.ts'
+import { hidePropertySecrets, redactConfigText } from '../../src/config/secret-redaction.ts'
 import { load } from './config-fixtures.ts'
 
 test('a configuration is shown as written, without secrets and comments', () => {
@@ -11,7 +11,7 @@ test('a configuration is shown as written, without secrets and comments', () => 
     'DigestAuthenticationProvider.superDigest:super:three',
     'dataDir=/d',
   ].join('\n')
-  expect(hideSecrets(text)).toBe(
+  expect(redactConfigText(text)).toBe(
     ['tickTime = 2000', 'ssl.keyStore.password=(hidden)', 'DigestAuthenticationProvider.superDigest=(hidden)', 'dataDir=/d'].join(
       '\n',
     ),
@@ -19,7 +19,7 @@ test('a configuration is shown as written, without secrets and comments', () => 
 })
 
 test('a secret key spelled with escapes is hidden, too', () => {
-  expect(hideSecrets('ssl.keyStore.pass\\u0077ord=four\n')).toBe('ssl.keyStore.password=(hidden)\n')
+  expect(redactConfigText('ssl.keyStore.pass\\u0077ord=four\n')).toBe('ssl.keyStore.password=(hidden)\n')
 })
 
 test('properties are sorted by name, with secret values hidden', () => {
@@ -69,8 +69,8 @@ function startText(lines: string): string {
 }
 
 test.each(MISPLACED)('the password in %j appears in no command, log line or error message', (lines) => {
-  expect(hideSecrets(`dataDir=/d\n${lines}\n`)).toMatch(/^dataDir=\/d\n/)
-  expect(hideSecrets(`dataDir=/d\n${lines}\n`)).not.toContain('s3cret')
+  expect(redactConfigText(`dataDir=/d\n${lines}\n`)).toMatch(/^dataDir=\/d\n/)
+  expect(redactConfigText(`dataDir=/d\n${lines}\n`)).not.toContain('s3cret')
   expect(startText(lines)).not.toContain('s3cret')
 })
 
@@ -81,7 +81,7 @@ test('a warning about a hidden key gives its position instead', () => {
 test('members, lists, subjects and paths with spaces are shown', () => {
   const text =
     'server.1=a:2888:3888;2181\n4lw.commands.whitelist=srvr, mntr\nX509AuthenticationProvider.superUser=CN=a,O=b\ndataDir=/my data\n'
-  expect(hideSecrets(text)).toBe(text)
+  expect(redactConfigText(text)).toBe(text)
 })
 
 test('a property of another program is listed without its value', () => {
@@ -90,5 +90,5 @@ test('a property of another program is listed without its value', () => {
 })
 
 test('a bad escape in a password is reported without quoting the password', () => {
-  expect(() => hideSecrets('console.password=a\\us3cret')).toThrow(expect.not.objectContaining({ cause: expect.anything() }))
+  expect(() => redactConfigText('console.password=a\\us3cret')).toThrow(expect.not.objectContaining({ cause: expect.anything() }))
 })

@@ -8,7 +8,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClock, machineRandom, machineTimers } from '../world/machine-runtime.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { type MemberMachine, SimulatedMemberProcess } from './member.ts'
+import { type DurableMemberState, SimulatedMemberProcess } from './member.ts'
 import { check, SafetyChecker } from './safety-checker.ts'
 import type { ConsensusEventName, CoveragePoint, LearnerSyncFailureMode, ScheduleContext } from './schedule-context.ts'
 import { hostNameOfServer, type ScheduleSettings } from './settings.ts'
@@ -188,7 +188,7 @@ export class ConsensusEnsemble implements ScheduleContext {
   }
 }
 
-export class ConsensusServer implements MemberMachine {
+export class ConsensusServer implements DurableMemberState {
   readonly id: number
   machine: Machine
   readonly logger: Logger

@@ -13,7 +13,7 @@ const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
 export const LIVENESS_TIMEOUT_MS = 120_000
 
-export function healQuorum(ensemble: ConsensusEnsemble, faultPhase: FaultPhase): void {
+export function healQuorumAndExpectCommit(ensemble: ConsensusEnsemble, faultPhase: FaultPhase): void {
   const { servers, network, settings, ledger } = ensemble
   const healthy = drawQuorum(ensemble)
   if (healthy === null) return

@@ -35,7 +35,7 @@ import { historyContains, type ModelDisk, type Transaction } from './storage-mod
 const HUNG_POLL_MS = 500
 
 /** The state of a member that survives a restart of its process. */
-export interface MemberMachine {
+export interface DurableMemberState {
   readonly id: number
   readonly disk: ModelDisk
   readonly logger: Logger
@@ -71,11 +71,11 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
   visibleTree: Transaction | null = null
   role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
   isServing = false
-  private readonly home: MemberMachine
+  private readonly home: DurableMemberState
   private isSyncing = false
   private pause: TimerHandle | null = null
 
-  constructor(home: MemberMachine, shared: ScheduleContext, runtime: Runtime) {
+  constructor(home: DurableMemberState, shared: ScheduleContext, runtime: Runtime) {
     const { id, disk, logger } = home
     this.home = home
     this.id = id

@@ -5,7 +5,7 @@ import { asError, SeededRandom } from '@tskeeper/protocol/basics'
 import { ConsensusEnsemble } from './ensemble.ts'
 import { injectFaultPair } from './fault-pairs.ts'
 import { FaultPhase } from './fault-phase.ts'
-import { healAllServers, healQuorum, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
+import { healAllServers, healQuorumAndExpectCommit, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
 import { randomReplacedDiskSettings, randomSettings } from './settings.ts'
 
 export interface ScheduleOptions {
@@ -36,7 +36,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
     const faultPhase = new FaultPhase(ensemble)
     ensemble.keepWriting()
     faultPhase.run()
-    healQuorum(ensemble, faultPhase)
+    healQuorumAndExpectCommit(ensemble, faultPhase)
     healAllServers(ensemble, faultPhase)
     if (isForFence) replaceDiskWhileFollowerStuck(ensemble)
     else injectFaultPair(ensemble)

@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import type { AuditLine } from '../probe/probe.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import type { DecodedNodeChange, Transaction } from './transaction.ts'
 import { Violation } from './violation.ts'
 
@@ -20,12 +20,12 @@ const KINDS: Readonly<Record<string, DecodedNodeChange['kind']>> = {
 const WRITES: readonly number[] = [Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.setACL]
 
 export class AuditMonitor {
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly lastApplied = new Map<string, number>()
   /** The changes that are in some server's audit log. */
   private readonly audited = new Set<DecodedNodeChange>()
 
-  constructor(history: ReplicatedHistory) {
+  constructor(history: ZabHistoryMonitor) {
     this.history = history
   }
 

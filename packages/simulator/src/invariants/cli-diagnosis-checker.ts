@@ -4,7 +4,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { type ServerView, SyncJudge, type SyncReport } from '@tskeeper/server/internals'
 import type { ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
 const CHECK_INTERVAL_MS = 25
@@ -20,13 +20,13 @@ interface Answer extends SyncReport {
 export class CliDiagnosisChecker {
   private readonly network: VirtualNetwork
   private readonly nodes: readonly ServerNode[]
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly tickMs: number
   private nextCheckMs = 0
   /** Since when each learner has been unable to reach its running leader or observer master. */
   private readonly cuts = new Map<ServerNode, { readonly leader: ServerNode; readonly sinceMs: number }>()
 
-  constructor(network: VirtualNetwork, nodes: readonly ServerNode[], history: ReplicatedHistory, tickMs: number) {
+  constructor(network: VirtualNetwork, nodes: readonly ServerNode[], history: ZabHistoryMonitor, tickMs: number) {
     this.network = network
     this.nodes = nodes
     this.history = history

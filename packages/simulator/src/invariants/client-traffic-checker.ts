@@ -21,7 +21,7 @@ import type { ConnectionRetentionChecker } from './connection-retention.ts'
 import { ExpectedWatchEvents } from './expected-watch-events.ts'
 import { checkReadAgainstModel, READ_OP_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import type { SessionExpiryChecker } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 
@@ -48,7 +48,7 @@ interface Request {
 export class ClientTrafficChecker {
   /** Null if the servers keep no audit logs. */
   audit: AuditMonitor | null = null
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly nodes: NodeHistory
   private readonly retention: ConnectionRetentionChecker
   private readonly lifetimes: SessionExpiryChecker
@@ -59,7 +59,7 @@ export class ClientTrafficChecker {
 
   /** `check` ends the run if its action throws. */
   constructor(
-    history: ReplicatedHistory,
+    history: ZabHistoryMonitor,
     nodes: NodeHistory,
     retention: ConnectionRetentionChecker,
     lifetimes: SessionExpiryChecker,
@@ -114,7 +114,7 @@ class Connection {
   private readonly info: ObservedConnection
   private readonly audit: AuditMonitor | null
   private readonly server: string
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly nodes: NodeHistory
   private readonly lifetimes: SessionExpiryChecker
   private readonly events: ExpectedWatchEvents
@@ -135,7 +135,7 @@ class Connection {
 
   constructor(
     info: ObservedConnection,
-    history: ReplicatedHistory,
+    history: ZabHistoryMonitor,
     nodes: NodeHistory,
     lifetimes: SessionExpiryChecker,
     audit: AuditMonitor | null,

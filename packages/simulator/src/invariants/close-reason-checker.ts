@@ -8,7 +8,7 @@ import { databaseOf } from '../probe/state-observer.ts'
 import { faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 
 /** The fastest clock of a server, compared with virtual time. */
 const CLOCK_RATE_MAX = 1.02
@@ -62,12 +62,12 @@ export class CloseReasonChecker {
   wasCorrupted: (server: string) => boolean = () => false
   private readonly world: World
   private readonly scenario: Scenario
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly members = new Map<string, ObservedMemberState>()
   /** The last time at which any role ended. */
   private roleEndedMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: World, scenario: Scenario, history: ReplicatedHistory) {
+  constructor(world: World, scenario: Scenario, history: ZabHistoryMonitor) {
     this.world = world
     this.scenario = scenario
     this.history = history

@@ -6,7 +6,7 @@ import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
 import { CloseReasonChecker, ObservedConnection } from './close-reason-checker.ts'
 import type { NodeHistory } from './node-history.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
 export class ConnectionRetentionChecker {
@@ -19,7 +19,7 @@ export class ConnectionRetentionChecker {
   /** For each session, the connections that have asked to resume it. */
   private readonly resumptions = new Map<bigint, ObservedConnection[]>()
 
-  constructor(world: World, scenario: Scenario, nodes: NodeHistory, history: ReplicatedHistory) {
+  constructor(world: World, scenario: Scenario, nodes: NodeHistory, history: ZabHistoryMonitor) {
     this.reasons = new CloseReasonChecker(world, scenario, history)
     this.world = world
     this.scenario = scenario

@@ -10,7 +10,7 @@ import {
   SNAPSHOT_AND_LOG_DIRECTORIES,
 } from './durable-log.ts'
 import type { EpochFile } from './epoch-durability.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import { latin1Text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
@@ -31,14 +31,14 @@ interface StoredRecord extends Readonly<Record<EpochFile, number>> {
 }
 
 export class CorruptionMonitor {
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   private readonly diskOf: (server: string) => MemoryDisk
   /** The files that were ever corrupted on each server's present disk, by path. */
   private readonly corrupted = new Map<string, Map<string, CorruptFile>>()
   /** The last transaction that each server has synced, and so may have acknowledged. */
   private readonly held = new Map<string, number>()
 
-  constructor(history: ReplicatedHistory, diskOf: (server: string) => MemoryDisk) {
+  constructor(history: ZabHistoryMonitor, diskOf: (server: string) => MemoryDisk) {
     this.history = history
     this.diskOf = diskOf
   }

@@ -9,7 +9,7 @@ import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 import { isDurable } from './durable-log.ts'
 import { durableEpochIn, type EpochFile } from './epoch-durability.ts'
 import { highestReachedByQuorum, isInEveryQuorum } from './quorum.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 
 /**
  * The origin of a server's data. A server can detect an empty disk, corrupted files, data of another installation, and a copy of another
@@ -30,7 +30,7 @@ export interface DiskReplacementTrackerDeps {
   /** Whether this run removes and re-adds voters by reconfiguration. */
   readonly areMembersChanged: boolean
   readonly diskOf: (server: string) => MemoryDisk
-  readonly history: ReplicatedHistory
+  readonly history: ZabHistoryMonitor
 }
 
 export class DiskReplacementTracker {

@@ -4,7 +4,7 @@ import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { AuditLine, RestoredBackupState, ServerEventProbe, TransactionBytes } from '../probe/probe.ts'
-import { ReplayMonitor } from '../run/replay-monitor.ts'
+import { SnapshotReplayChecker } from '../run/replay-monitor.ts'
 import type { QuorumGroupsAndWeights } from '../scenario/base-settings.ts'
 import type { FaultTriggerEvent, Scenario } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
@@ -20,7 +20,7 @@ import { checkBackupAgainstModel } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
 import { ProposalSizeChecker } from './proposal-size.ts'
 import { isQuorum } from './quorum.ts'
-import { ReplicatedHistory } from './replicated-history.ts'
+import { ZabHistoryMonitor } from './replicated-history.ts'
 import { SessionExpiryChecker } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 import { readVote, VoteMonitor } from './vote-monitor.ts'
@@ -49,10 +49,10 @@ export interface InvariantDeps {
 }
 
 export class Invariants implements ServerEventProbe {
-  readonly history: ReplicatedHistory = new ReplicatedHistory()
+  readonly history: ZabHistoryMonitor = new ZabHistoryMonitor()
   readonly nodes: NodeHistory = new NodeHistory()
   readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
-  readonly replays: ReplayMonitor = new ReplayMonitor(this.history, this.nodes.model)
+  readonly replays: SnapshotReplayChecker = new SnapshotReplayChecker(this.history, this.nodes.model)
   readonly connections: ClientTrafficChecker
   readonly disks: DiskReplacementTracker
   readonly corruption: CorruptionMonitor

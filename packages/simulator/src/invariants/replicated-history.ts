@@ -8,7 +8,7 @@ import type { RestoredBackupState, TransactionBytes } from '../probe/probe.ts'
 import { readTransaction, type Transaction, voterIdsInReconfig } from './transaction.ts'
 import { Violation } from './violation.ts'
 
-export class ReplicatedHistory {
+export class ZabHistoryMonitor {
   readonly transactions: Map<number, Transaction> = new Map()
   /** The committed zxids, in order. */
   readonly committed: number[] = []

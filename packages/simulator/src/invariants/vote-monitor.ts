@@ -5,7 +5,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, PeerState } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { isDurable } from './durable-log.ts'
-import type { ReplicatedHistory } from './replicated-history.ts'
+import type { ZabHistoryMonitor } from './replicated-history.ts'
 import { latin1Text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
@@ -29,13 +29,13 @@ export function readVote(bytes: Uint8Array): SentVote | null {
 }
 
 export class VoteMonitor {
-  private readonly history: ReplicatedHistory
+  private readonly history: ZabHistoryMonitor
   /** The servers that have run with a disk from another cluster. Their votes can still circulate after that disk is gone. */
   readonly strangers: Set<string> = new Set()
   /** The cluster ID, once all voters have had the same one. */
   private historyId = ''
 
-  constructor(history: ReplicatedHistory) {
+  constructor(history: ZabHistoryMonitor) {
     this.history = history
   }
 

@@ -1,7 +1,7 @@
 // The cells of the matrix, and the scenario that a seed gives each of them.
 
 import { SeededRandom } from '@tskeeper/core'
-import { enableOutageOracles, LASTING_FAULT_TIMING, WARM_UP_MS } from '../scenario/outage-features.ts'
+import { CLIENT_WARM_UP_MS, enableOutageOracles, LASTING_FAULT_TIMING } from '../scenario/outage-features.ts'
 import { type Fault, faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import { ScenarioDraft } from '../scenario/scenario-draft.ts'
 import {
@@ -88,8 +88,8 @@ export function planMatrixCell(cell: MatrixCell, seed: number): MatrixCellPlan {
   if (!cell.isStandalone) d.add({ kind: 'move-leader', atMs: LEADER_CHOSEN_MS, durationMs: 0, server: leader, to: leader })
   const isSlow = d.chance(0.5)
   for (const server of isSlow ? d.servers : [])
-    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
-  const firstMs = WARM_UP_MS + d.below(d.traits.tickMs)
+    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: CLIENT_WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
+  const firstMs = CLIENT_WARM_UP_MS + d.below(d.traits.tickMs)
   const offset = d.pick([0, 0, d.below(1200), 1500, 'recovery', BEYOND_INIT_LIMIT_MS])
   const offsetMs = offset === 'recovery' ? 0 : offset
   const isAtReply = offset === 0 && cell.steps[0]?.event.isCommand === true

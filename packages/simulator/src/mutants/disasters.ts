@@ -1,6 +1,6 @@
 // Bugs that show when a backup is restored after the loss of an ensemble.
 
-import { Database, EpochSkip, Leader, lastEpochSkippedByRestore, type MemberRuntimeState } from '@tskeeper/core'
+import { Database, Leader, lastEpochSkippedByRestore, type MemberRuntimeState, RestoreEpochSkipper } from '@tskeeper/core'
 import { SessionHandshakeHandler } from '@tskeeper/server/internals'
 import { type Mutant, methodMutant } from './mutant.ts'
 
@@ -8,14 +8,14 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-skips-no-epochs',
     'a new ensemble serves a backup in its own next epoch',
-    EpochSkip,
+    RestoreEpochSkipper,
     'begins',
     () => () => false,
   ),
   methodMutant(
     'skips-before-commit',
     'a leader begins the epoch after the skipped ones before a quorum has the restored data',
-    EpochSkip,
+    RestoreEpochSkipper,
     'epochToExceed',
     () =>
       function (this: { readonly info: MemberRuntimeState }): number {

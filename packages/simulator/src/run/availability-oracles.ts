@@ -8,7 +8,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { Ensemble } from './ensemble.ts'
-import { FaultConditions } from './fault-conditions.ts'
+import { FaultConditionTracker } from './fault-conditions.ts'
 
 export type AvailabilityReport = WriteAvailabilityReport & SessionSurvivalReport
 
@@ -21,7 +21,7 @@ export interface AvailabilityDeps {
 }
 
 export class AvailabilityOracles {
-  readonly conditions: FaultConditions
+  readonly conditions: FaultConditionTracker
   readonly service: WriteAvailabilityOracle
   readonly holders: readonly SessionHolder[]
   /** The end of the period that the oracles check. Lasting faults stay at least until then. */
@@ -34,7 +34,7 @@ export class AvailabilityOracles {
     const { network, ensemble, scenario, recordEvent } = deps
     this.deps = deps
     this.untilMs = scenario.calmMs + (scenario.judgedMs ?? 0)
-    this.conditions = new FaultConditions(network, ensemble.nodes, scenario)
+    this.conditions = new FaultConditionTracker(network, ensemble.nodes, scenario)
     const onWritten = (write: AcknowledgedWrite): void => {
       this.conditions.written(write)
       deps.promises.acknowledged.set(write.data, write.zxid)

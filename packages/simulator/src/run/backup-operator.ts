@@ -2,12 +2,12 @@
 
 import type { SessionClosePolicy } from '@tskeeper/core'
 import type { RunningServer } from '@tskeeper/server'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { ZabHistoryMonitor } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { ServerNode } from '../world/server-node.ts'
 
 export interface BackupOperatorDeps {
-  readonly history: ReplicatedHistory
+  readonly history: ZabHistoryMonitor
   readonly recordEvent: (who: string, what: string) => void
   readonly onError: (error: unknown) => void
 }

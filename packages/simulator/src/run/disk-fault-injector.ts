@@ -11,7 +11,7 @@ import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
 import type { Ensemble } from './ensemble.ts'
-import type { FaultConditions } from './fault-conditions.ts'
+import type { FaultConditionTracker } from './fault-conditions.ts'
 import { type CorruptionFault, corruptFiles, corruptionsOf } from './file-corruption.ts'
 import type { ForeignClusterDisks } from './foreign-cluster-disks.ts'
 import { StandaloneExMember } from './standalone-ex-member.ts'
@@ -30,7 +30,7 @@ export interface DiskFaultInjectorDeps {
   readonly ensemble: Ensemble
   readonly invariants: Invariants
   readonly foreign: ForeignClusterDisks
-  readonly conditions: FaultConditions
+  readonly conditions: FaultConditionTracker
   readonly recordEvent: (who: string, what: string) => void
 }
 

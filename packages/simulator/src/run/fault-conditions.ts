@@ -17,7 +17,7 @@ const CALLS_PER_SYNC = 8
 /** A server has resolved its peers' names this long after its start. */
 const RESOLVED_MS = 300
 
-export class FaultConditions {
+export class FaultConditionTracker {
   private readonly network: VirtualNetwork
   private readonly nodes: readonly ServerNode[]
   private readonly scenario: Scenario

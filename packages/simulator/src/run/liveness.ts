@@ -25,7 +25,7 @@ export interface LivenessDeps {
  * Repairs one quorum and requires a write within `limitMs`, which must allow for a slow leader outside the quorum. `LivenessMonitor` limits
  * the election time.
  */
-export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promise<void> {
+export async function checkRepairedQuorumServes(deps: LivenessDeps, limitMs: number): Promise<void> {
   const { network, service, faults, transcript } = deps
   const { world } = network
   const quorum = chooseQuorum(deps)

@@ -8,7 +8,7 @@ import { Op } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { loadSnapshot } from '@tskeeper/server/internals'
 import { checkEqual, quotaUsageText, readModelNode } from '../invariants/model-comparison.ts'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { ZabHistoryMonitor } from '../invariants/replicated-history.ts'
 import { latin1Text } from '../invariants/transaction.ts'
 import type { TreeModel } from '../invariants/tree-model.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -19,12 +19,12 @@ const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
 /** The size of a transaction header: session id, xid, zxid, time and type. */
 const HEADER_BYTES = 32
 
-export class ReplayMonitor {
-  private readonly history: ReplicatedHistory
+export class SnapshotReplayChecker {
+  private readonly history: ZabHistoryMonitor
   private readonly model: TreeModel
   private readonly snapshots: StoredSnapshot[] = []
 
-  constructor(history: ReplicatedHistory, model: TreeModel) {
+  constructor(history: ZabHistoryMonitor, model: TreeModel) {
     this.history = history
     this.model = model
   }

@@ -31,7 +31,7 @@ import { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, Ensemble } from './ensemble.ts'
 import { FaultInjector } from './fault-injector.ts'
 import { type ForeignClusterDisks, getForeignClusterDisks } from './foreign-cluster-disks.ts'
-import { proveLiveness } from './liveness.ts'
+import { checkRepairedQuorumServes } from './liveness.ts'
 import { writeRestrictedRootSnapshot } from './restricted-root-snapshot.ts'
 import {
   inflateWriteBudgetCost,
@@ -423,7 +423,7 @@ class Simulation {
     await this.availability.run()
     this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
-    if (faults.hasActiveFaults) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
+    if (faults.hasActiveFaults) await checkRepairedQuorumServes({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
     transcript.recordEvent(world.nowMs, 'faults', 'are over')
     faults.calm()
     this.calmSinceMs = world.nowMs

@@ -5,7 +5,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, readTransaction } from '@tskeeper/protocol/server'
 import { OutOfReachError, openHistory, PastTree } from '@tskeeper/server/internals'
 import { lastDurableZxidOn } from '../invariants/durable-log.ts'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { ZabHistoryMonitor } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { databaseOf } from '../probe/state-observer.ts'
 import { DATA_DIRECTORY, LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
@@ -15,7 +15,7 @@ import { DATA_DIRECTORY, LOG_DIRECTORY, type ServerNode } from '../world/server-
  * digest in the transaction. The files may lack the oldest transactions, and those for which a leader has sent a
  * snapshot. Returns the number of trees.
  */
-export async function comparePastTrees(node: ServerNode, history: ReplicatedHistory): Promise<number> {
+export async function comparePastTrees(node: ServerNode, history: ZabHistoryMonitor): Promise<number> {
   const { disk } = node.disk
   const source = openHistory(disk, DATA_DIRECTORY, disk.exists(LOG_DIRECTORY) ? LOG_DIRECTORY : null)
   let count = 0

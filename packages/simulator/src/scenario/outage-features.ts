@@ -4,7 +4,7 @@ import type { Fault, Operation, SessionHolderPlan } from './scenario.ts'
 import type { ScenarioDraft, ScenarioFeatures } from './scenario-draft.ts'
 
 /** The time by which a client has written through each member. */
-export const WARM_UP_MS = 3000
+export const CLIENT_WARM_UP_MS = 3000
 /** The supervisor's restart delay, as in the systemd unit file. */
 const RESTART_MS = 5000
 const LARGE_BYTES = 20_000
@@ -39,15 +39,15 @@ export function enableOutageOracles(d: ScenarioDraft): void {
 function outgrownDisk(d: ScenarioDraft): void {
   enableOutageOracles(d)
   d.scenario.isSnapshotForced ||= d.chance(0.5)
-  const write: Operation = { kind: 'create-large', waitMs: WARM_UP_MS + 1500, bytes: LARGE_BYTES }
+  const write: Operation = { kind: 'create-large', waitMs: CLIENT_WARM_UP_MS + 1500, bytes: LARGE_BYTES }
   d.clients.push(d.some(15, 20, () => write))
-  const when = { atMs: WARM_UP_MS + 3000 + d.below(d.pick([1, 1500, 25_000])), durationMs: d.pick([20, 4000]) }
+  const when = { atMs: CLIENT_WARM_UP_MS + 3000 + d.below(d.pick([1, 1500, 25_000])), durationMs: d.pick([20, 4000]) }
   d.add(
-    { kind: 'stop', atMs: WARM_UP_MS, durationMs: 3000, server: 1, target: 'follower' },
+    { kind: 'stop', atMs: CLIENT_WARM_UP_MS, durationMs: 3000, server: 1, target: 'follower' },
     {
       ...LASTING_FAULT_TIMING,
       kind: 'full-disk',
-      atMs: WARM_UP_MS + 500,
+      atMs: CLIENT_WARM_UP_MS + 500,
       server: 1,
       target: 'same',
       spareBytes: 5 * LARGE_BYTES,
@@ -59,7 +59,7 @@ function outgrownDisk(d: ScenarioDraft): void {
 /** A disk hangs shortly before, during or after an operator's command. */
 function hungCommand(d: ScenarioDraft): void {
   enableOutageOracles(d)
-  const atMs = WARM_UP_MS + d.pick([1500, d.below(6000), -d.below(30)])
+  const atMs = CLIENT_WARM_UP_MS + d.pick([1500, d.below(6000), -d.below(30)])
   const target = d.pick(['leader', 'leader', 'follower'])
   const command = d.pick<Fault>([
     { kind: 'move-leader', atMs, durationMs: 0, server: d.server(), to: d.pick([0, d.pick(d.voters)]) },
@@ -67,7 +67,7 @@ function hungCommand(d: ScenarioDraft): void {
   ])
   d.scenario.isReconfigEnabled = command.kind === 'reconfigure'
   d.add(
-    { ...LASTING_FAULT_TIMING, kind: 'hung-disk', atMs: WARM_UP_MS, server: 1, target, calls: d.pick(['syncs', 'all']) },
+    { ...LASTING_FAULT_TIMING, kind: 'hung-disk', atMs: CLIENT_WARM_UP_MS, server: 1, target, calls: d.pick(['syncs', 'all']) },
     command,
   )
 }
@@ -79,12 +79,12 @@ function shrink(d: ScenarioDraft): void {
   const survivor = d.pick(d.voters)
   const servers = d.voters.filter((id) => id !== survivor).slice(d.pick([0, 0, d.below(d.voters.length - 1)]))
   for (const server of d.pick([[], d.voters, d.voters]))
-    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
-  d.add({ ...LASTING_FAULT_TIMING, kind: 'shrink', atMs: WARM_UP_MS, servers })
+    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: CLIENT_WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
+  d.add({ ...LASTING_FAULT_TIMING, kind: 'shrink', atMs: CLIENT_WARM_UP_MS, servers })
   const aim = { event: 'reply', withinMs: 4000, delayMs: d.pick([0, 0, d.below(2000)]) } as const
   const kind = d.pick(['kill', 'crash', 'power-off'])
   for (const server of d.pick([servers, d.voters, d.voters]))
-    d.add({ kind, atMs: WARM_UP_MS, durationMs: 500, aim, server, isLasting: servers.includes(server) })
+    d.add({ kind, atMs: CLIENT_WARM_UP_MS, durationMs: 500, aim, server, isLasting: servers.includes(server) })
 }
 
 /** A session holder requests more data than its link can carry in several session timeouts. */
@@ -92,20 +92,20 @@ function slowReaders(d: ScenarioDraft): void {
   enableOutageOracles(d)
   const holder = d.below(4)
   d.add(
-    { ...LASTING_FAULT_TIMING, kind: 'narrow-downlink', atMs: WARM_UP_MS, holder, bytesPerMs: d.pick([20, 30, 100]) },
-    { kind: 'read-burst', atMs: WARM_UP_MS + d.below(3000), durationMs: 0, holder, count: d.pick([200, 800]) },
+    { ...LASTING_FAULT_TIMING, kind: 'narrow-downlink', atMs: CLIENT_WARM_UP_MS, holder, bytesPerMs: d.pick([20, 30, 100]) },
+    { kind: 'read-burst', atMs: CLIENT_WARM_UP_MS + d.below(3000), durationMs: 0, holder, count: d.pick([200, 800]) },
   )
 }
 
 /** A member fails, and each session-holding client gets its own fault. Most delays are near the longest that a session must survive. */
 function slowReconnects(d: ScenarioDraft): void {
   enableOutageOracles(d)
-  const atMs = WARM_UP_MS + d.below(10_000)
+  const atMs = CLIENT_WARM_UP_MS + d.below(10_000)
   const kind = d.pick(['stop', 'kill', 'kill', 'power-off', 'pause'])
   d.add({ kind, atMs, durationMs: 1000, server: d.server(), isLasting: d.chance(0.5) })
   for (const [holder, { timeoutMs }] of SESSION_HOLDER_PLANS.entries()) {
     const extraMs = Math.floor(timeoutMs * d.pick([0.1, 0.2, 0.3, 0.3, 0.5]))
-    const slow = { ...LASTING_FAULT_TIMING, atMs: WARM_UP_MS, holder, extraMs }
+    const slow = { ...LASTING_FAULT_TIMING, atMs: CLIENT_WARM_UP_MS, holder, extraMs }
     const near = { atMs: atMs - 1000 + d.below(2000), durationMs: extraMs, holder }
     d.add(
       d.chance(0.7)

@@ -1,5 +1,5 @@
 // Changes a few paths again and again, in every way, so that one snapshot overlaps several incarnations of the same node. It checks nothing
-// itself: `ReplayMonitor` replays the snapshots.
+// itself: `SnapshotReplayChecker` replays the snapshots.
 
 import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'

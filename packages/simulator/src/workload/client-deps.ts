@@ -3,7 +3,7 @@ import type { ClientGuarantees } from '../invariants/client-guarantees.ts'
 import type { LockMonitor } from '../invariants/lock-monitor.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
 import type { QueueMonitor } from '../invariants/queue-monitor.ts'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { ZabHistoryMonitor } from '../invariants/replicated-history.ts'
 import type { Machine } from '../world/machine.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { CounterWorkloadDeps } from './counter-workload.ts'
@@ -19,7 +19,7 @@ export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly promises: ClientGuarantees
   readonly locks: LockMonitor
   readonly queue: QueueMonitor
-  readonly history: ReplicatedHistory
+  readonly history: ZabHistoryMonitor
   readonly nodes: NodeHistory
   readonly keeper: KeeperModel
   /** The client watches the whole tree and compares its events with the committed changes. */

@@ -7,7 +7,7 @@ import type { NodeSeenByClient } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { type Operation, type RoamingSessionOperation, SHARED_KEY_COUNT } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import { accessProtectedNode, setRandomAcl } from './acl-workload.ts'
+import { accessAclProtectedNode, setRandomAcl } from './acl-workload.ts'
 import { runNodeChurn } from './churn-workload.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { CounterWorkload } from './counter-workload.ts'
@@ -268,9 +268,9 @@ export class WorkloadClient {
       case 'guard':
         return setRandomAcl(this.deps, session.zk, operation.choice)
       case 'guarded-get':
-        return accessProtectedNode(this.deps, session.zk, null)
+        return accessAclProtectedNode(this.deps, session.zk, null)
       case 'guarded-set':
-        return accessProtectedNode(this.deps, session.zk, this.newValue())
+        return accessAclProtectedNode(this.deps, session.zk, this.newValue())
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':

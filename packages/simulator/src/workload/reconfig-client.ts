@@ -21,7 +21,7 @@ export interface ReconfigClientDeps {
   readonly connectString: string
   readonly scenario: Scenario
   readonly recordEvent: (who: string, what: string) => void
-  /** See `FaultConditions.reconfiguring`. */
+  /** See `FaultConditionTracker.reconfiguring`. */
   readonly onRequest: (voters: readonly number[]) => (server: number | null) => void
   readonly onError: (error: unknown) => void
 }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { ClientTrafficChecker } from '../../src/invariants/client-traffic-checker.ts'
 import { ConnectionRetentionChecker } from '../../src/invariants/connection-retention.ts'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
-import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
+import { ZabHistoryMonitor } from '../../src/invariants/replicated-history.ts'
 import { SessionExpiryChecker } from '../../src/invariants/session-lifetimes.ts'
 import type { TransactionBytes } from '../../src/probe/probe.ts'
 import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
@@ -39,7 +39,7 @@ function frame(write: Write): Uint8Array {
 
 /** A connection of session 7, which transaction 1 has opened. The transactions 2 and 3 have created `/p` and `/p/a`. */
 function setting(isReadOnly = false) {
-  const [history, nodes] = [new ReplicatedHistory(), new NodeHistory()]
+  const [history, nodes] = [new ZabHistoryMonitor(), new NodeHistory()]
   history.onCommitted = (transaction) => nodes.committed(transaction)
   history.beganAlone('server', 0)
   const commit = (bytes: TransactionBytes): void => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CloseReasonChecker, ObservedConnection } from '../../src/invariants/close-reason-checker.ts'
-import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
+import { ZabHistoryMonitor } from '../../src/invariants/replicated-history.ts'
 import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 import type { OptionalScenarioSettings } from '../../src/scenario/scenario.ts'
 import type { ServerNode } from '../../src/world/server-node.ts'
@@ -10,7 +10,7 @@ const REASONS = 'opening local expiring leaderless readOnly master off notServin
 
 /** A connection to server 1, which follows server 3. Its session has a timeout of 9 s. */
 function setting(settings: OptionalScenarioSettings = {}) {
-  const [world, history] = [new World(1), new ReplicatedHistory()]
+  const [world, history] = [new World(1), new ZabHistoryMonitor()]
   const reasons = new CloseReasonChecker(world, { ...scenarioWithFeatures(1), settings }, history)
   history.established('server 3', 1, 0)
   reasons.serving('server 1', 1)

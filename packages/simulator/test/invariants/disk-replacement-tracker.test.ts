@@ -1,7 +1,7 @@
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test } from 'vitest'
 import { type DiskOrigin, DiskReplacementTracker } from '../../src/invariants/disk-replacement-tracker.ts'
-import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
+import { ZabHistoryMonitor } from '../../src/invariants/replicated-history.ts'
 
 /** A disk with a snapshot of `zxid`, whose server has followed in `epoch`. */
 function diskAt(zxid: number, epoch = 1): MemoryDisk {
@@ -26,7 +26,7 @@ function ledgerOf(...disks: readonly MemoryDisk[]): DiskReplacementTracker {
 
 function ledgerWith(disks: readonly MemoryDisk[], areMembersChanged: boolean): DiskReplacementTracker {
   const voters = disks.map((_, index) => String.fromCharCode(97 + index))
-  const history = new ReplicatedHistory()
+  const history = new ZabHistoryMonitor()
   history.committed.push(7)
   return new DiskReplacementTracker({
     voters,

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
+import { ZabHistoryMonitor } from '../../src/invariants/replicated-history.ts'
 import { createBytes, EPOCH, setDataBytes } from './sample-transaction.ts'
 
 /** One leader in epoch 1, which has proposed three transactions. */
-function threeProposed(): ReplicatedHistory {
-  const history = new ReplicatedHistory()
+function threeProposed(): ZabHistoryMonitor {
+  const history = new ZabHistoryMonitor()
   history.established('a', 1, 0)
   for (let counter = 1; counter <= 3; counter++) history.proposed('a', 1, createBytes(EPOCH + counter, `/${counter}`))
   return history
@@ -73,7 +73,7 @@ test('replaying transactions that a snapshot already has does not change the ord
 })
 
 test('a read of a value, node or zxid that no leader has proposed is a violation', () => {
-  const history = new ReplicatedHistory()
+  const history = new ZabHistoryMonitor()
   history.established('a', 1, 0)
   history.proposed('a', 1, createBytes(EPOCH + 1, '/r', '#1'))
   history.proposed('a', 1, setDataBytes(EPOCH + 2, '/r', '#2', 1))
@@ -90,8 +90,8 @@ test('a read of a value, node or zxid that no leader has proposed is a violation
 })
 
 /** A standalone server with four transactions. The first two are synced and so committed. */
-function alone(): ReplicatedHistory {
-  const history = new ReplicatedHistory()
+function alone(): ZabHistoryMonitor {
+  const history = new ZabHistoryMonitor()
   history.beganAlone('a', 0)
   for (let zxid = 1; zxid <= 4; zxid++) history.proposed('a', 0, createBytes(zxid, `/${zxid}`))
   history.leaderCommits('a', 2)

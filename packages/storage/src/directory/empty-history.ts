@@ -15,7 +15,7 @@ const RESERVED_NODE_COUNT = 4
 const EMPTY_SNAPSHOT_BYTES_MAX = 64 * 1024
 
 /** True only if the files are certainly empty. An unreadable file counts as data. */
-export function isEmptyHistory(disk: Disk, snapshots: readonly StoredFile[], logs: readonly StoredFile[]): boolean {
+export function areDataFilesEmpty(disk: Disk, snapshots: readonly StoredFile[], logs: readonly StoredFile[]): boolean {
   return logs.every((log) => isEmptyLog(disk, log)) && snapshots.every((snapshot) => isEmptySnapshot(disk, snapshot))
 }
 

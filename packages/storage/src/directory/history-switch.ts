@@ -33,7 +33,7 @@ import { CLUSTER_ID_FILE } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { updateDiskRecords } from './disk-record.ts'
 import { type EarlierHistory, type HistoryContinuation, readEarlierSegments, writeEarlierHistory } from './earlier-history.ts'
-import { isEmptyHistory } from './empty-history.ts'
+import { areDataFilesEmpty } from './empty-history.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import {
   createQuarantineFolder,
@@ -105,7 +105,7 @@ export function switchHistory(store: HistoryStore, change: HistorySwitch): void 
   const parts = runBlocking(readEarlierSegments(disk, directories))
   // Keep even an empty history if it connects the earlier history segments to the next one.
   const isLink = continuation !== null && parts.length > 0
-  const isEmpty = !isLink && change.cut === undefined && isEmptyHistory(disk, change.snapshots, change.logs)
+  const isEmpty = !isLink && change.cut === undefined && areDataFilesEmpty(disk, change.snapshots, change.logs)
   const folder = isEmpty ? null : makeFolder(store, change)
   const earlier = folder &&
     continuation && {

@@ -32,7 +32,7 @@ export interface QuarantineFolder {
 }
 
 /** A quarantine folder found on disk. */
-export interface QuarantinedHistory {
+export interface QuarantineFolderInfo {
   readonly name: string
   /** The creation time from the name, in milliseconds since 1970. */
   readonly createdMs: number
@@ -138,11 +138,11 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
 }
 
 /** Lists all quarantine folders, oldest first. */
-export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantinedHistory[] {
+export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantineFolderInfo[] {
   return runBlocking(listQuarantineFoldersJob(disk, directories))
 }
 
-export function* listQuarantineFoldersJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
+export function* listQuarantineFoldersJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantineFolderInfo[]> {
   const withData = new Set<string>()
   const found = new Map<string, string[]>()
   for (const base of new Set([dataDir, dataLogDir])) {
@@ -157,7 +157,7 @@ export function* listQuarantineFoldersJob(disk: Disk, { dataDir, dataLogDir }: D
       }
     }
   }
-  const histories: QuarantinedHistory[] = []
+  const histories: QuarantineFolderInfo[] = []
   for (const [name, paths] of found) {
     const createdMs = createdOf(name)
     if (createdMs !== null) histories.push({ name, createdMs, paths, hasData: withData.has(name) })
@@ -178,14 +178,14 @@ function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
 }
 
 /** Like `listQuarantineFolders`, without the folders that hold no data. */
-export function* listQuarantinedHistories(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
+export function* listQuarantinedHistories(disk: Disk, directories: DataDirectories): DiskJob<QuarantineFolderInfo[]> {
   return (yield* listQuarantineFoldersJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 
 /** Lists the files and directories of a folder. Removing the files and then the directories, in order, deletes the folder. */
 export function* listQuarantineContents(
   disk: Disk,
-  { paths }: QuarantinedHistory,
+  { paths }: QuarantineFolderInfo,
 ): DiskJob<{ readonly files: string[]; readonly directories: string[] }> {
   const files: string[] = []
   const directories: string[] = []

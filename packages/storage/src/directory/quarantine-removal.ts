@@ -8,7 +8,7 @@ import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierSegments } from './earlier-history.ts'
 import { type HistoryStore, pendingQuarantineFolder } from './history-switch.ts'
 import type { PurgeResult } from './purge.ts'
-import { listQuarantineContents, listQuarantinedHistories, type QuarantinedHistory } from './quarantine-folder.ts'
+import { listQuarantineContents, listQuarantinedHistories, type QuarantineFolderInfo } from './quarantine-folder.ts'
 import { MEMORY_SNAPSHOT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX } from './quarantine-messages.ts'
 
 /** The default retention period. */
@@ -27,10 +27,10 @@ export interface ExpiryOptions extends HistoryStore {
 
 /** Removes the folders that are older than `retainDays`. */
 export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
-  return runBlocking(removeExpiredHistoryJob(options))
+  return runBlocking(removeExpiredQuarantineFoldersJob(options))
 }
 
-export function* removeExpiredHistoryJob(options: ExpiryOptions): DiskJob<PurgeResult> {
+export function* removeExpiredQuarantineFoldersJob(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
   const earlier = new Set((yield* uninterruptible(readEarlierSegments(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
@@ -93,14 +93,14 @@ export function removableQuarantineBytes(store: HistoryStore, base: string): num
     .reduce((sum, path) => sum + allocatedBytesOf(disk, path), 0)
 }
 
-function expendable(store: HistoryStore): QuarantinedHistory[] {
+function expendable(store: HistoryStore): QuarantineFolderInfo[] {
   return runBlocking(removable(store)).filter(
     ({ name }) => ![MEMORY_SNAPSHOT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX].some((word) => name.includes(`-${word}`)),
   )
 }
 
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
-function* removable({ disk, directories }: HistoryStore): DiskJob<QuarantinedHistory[]> {
+function* removable({ disk, directories }: HistoryStore): DiskJob<QuarantineFolderInfo[]> {
   const open = yield* pendingQuarantineFolder(disk, directories)
   return (yield* listQuarantinedHistories(disk, directories)).filter(({ name }) => name !== open)
 }

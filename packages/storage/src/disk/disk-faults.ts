@@ -39,11 +39,11 @@ export class DiskFaults {
   /** Throws if a fault is due for this operation. */
   check(operation: Fault['operation'], path: string): void {
     const fault = this.take(operation, path)
-    if (fault !== null) throw simulatedError(operation, path, fault.code)
+    if (fault !== null) throw simulatedDiskError(operation, path, fault.code)
   }
 }
 
 /** Creates the error that a real disk would throw. */
-export function simulatedError(operation: string, path: string, code: string): DiskError {
+export function simulatedDiskError(operation: string, path: string, code: string): DiskError {
   return new DiskError(operation, path, Object.assign(new Error(`${code} (simulated)`), { code }))
 }

@@ -85,7 +85,7 @@ export interface Pin extends BackgroundIo {
 }
 
 /** An operation that is pending for this long counts as hung. */
-export const HUNG_THRESHOLD_MS = 5000
+export const DISK_HANG_THRESHOLD_MS = 5000
 
 export interface PendingOperation {
   /** The operation as a noun: `sync`, `write` or `read`. */

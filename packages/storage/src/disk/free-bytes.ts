@@ -1,4 +1,4 @@
-import { type Disk, DiskError, HUNG_THRESHOLD_MS } from './disk.ts'
+import { DISK_HANG_THRESHOLD_MS, type Disk, DiskError } from './disk.ts'
 
 /** The free bytes on the directory's file system; null if the query fails or the disk hangs. */
 export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory: string): number | null {
@@ -15,8 +15,9 @@ export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory
 
 export function isDiskHung(disk: Pick<Disk, 'pending'>, directory: string): boolean {
   return (
-    disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_THRESHOLD_MS && `${path}/`.startsWith(`${directory}/`)) ===
-    true
+    disk.pending?.some(
+      ({ path, durationMs }) => durationMs >= DISK_HANG_THRESHOLD_MS && `${path}/`.startsWith(`${directory}/`),
+    ) === true
   )
 }
 

@@ -5,7 +5,7 @@
 import { DirectoryGuards } from './directory-guards.ts'
 import { type Disk, DiskError, type DiskFile, type Done, type LockAttempt, type Pin } from './disk.ts'
 import { type CrashOptions, discardUnsyncedWrites } from './disk-crash.ts'
-import { DiskFaults, type Fault, simulatedError } from './disk-faults.ts'
+import { DiskFaults, type Fault, simulatedDiskError } from './disk-faults.ts'
 import { invokeMethodByName } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
@@ -189,7 +189,7 @@ export class MemoryDisk implements Disk {
   }
 
   list(path: string): string[] {
-    if (!this.directories.has(path)) throw simulatedError('list', path, 'ENOENT')
+    if (!this.directories.has(path)) throw simulatedDiskError('list', path, 'ENOENT')
     this.faults.check('list', path)
     const prefix = `${path}/`
     return [...this.names.keys(), ...this.directories]
@@ -258,7 +258,7 @@ export class MemoryDisk implements Disk {
    * empty directory is harmless.
    */
   private removeDirectory(path: string): void {
-    if (this.list(path).length > 0) throw simulatedError('remove', path, 'ENOTEMPTY')
+    if (this.list(path).length > 0) throw simulatedDiskError('remove', path, 'ENOTEMPTY')
     this.syncDirectory(path)
     this.directories.delete(path)
     this.newDirectories.delete(path)
@@ -270,7 +270,7 @@ export class MemoryDisk implements Disk {
     this.onChange('rename', from)
     this.faults.check('rename', from)
     const inode = this.inodeAt('rename', from)
-    if (!this.directories.has(directoryOf(to))) throw simulatedError('rename', from, 'ENOENT')
+    if (!this.directories.has(directoryOf(to))) throw simulatedDiskError('rename', from, 'ENOENT')
     this.names.delete(from)
     this.names.set(to, inode)
     // A rename is one atomic change, so a crash cannot lose both names.
@@ -302,7 +302,7 @@ export class MemoryDisk implements Disk {
         for (const change of this.nameChanges) if (begun.has(change)) this.applyNameChange(change)
         this.nameChanges = this.nameChanges.filter((change) => !begun.has(change))
       }
-      done(fault === null ? null : simulatedError('sync', path, fault.code))
+      done(fault === null ? null : simulatedDiskError('sync', path, fault.code))
     })
   }
 
@@ -312,7 +312,7 @@ export class MemoryDisk implements Disk {
     this.faults.check('open', path)
     let inode = this.names.get(path)
     if (mode === 'create') {
-      if (!this.directories.has(directoryOf(path))) throw simulatedError('open', path, 'ENOENT')
+      if (!this.directories.has(directoryOf(path))) throw simulatedDiskError('open', path, 'ENOENT')
       if (inode === undefined) {
         inode = new Inode()
         this.names.set(path, inode)
@@ -321,7 +321,7 @@ export class MemoryDisk implements Disk {
         this.change(inode, { kind: 'truncate', length: 0 })
       }
     }
-    if (inode === undefined) throw simulatedError('open', path, 'ENOENT')
+    if (inode === undefined) throw simulatedDiskError('open', path, 'ENOENT')
     return new MemoryFile(this, path, inode)
   }
 
@@ -429,7 +429,7 @@ export class MemoryDisk implements Disk {
 
   private inodeAt(operation: string, path: string): Inode {
     const inode = this.names.get(path)
-    if (inode === undefined) throw simulatedError(operation, path, 'ENOENT')
+    if (inode === undefined) throw simulatedDiskError(operation, path, 'ENOENT')
     return inode
   }
 }

@@ -1,5 +1,5 @@
 import type { DiskFile, Done } from './disk.ts'
-import { type DiskFaults, simulatedError } from './disk-faults.ts'
+import { type DiskFaults, simulatedDiskError } from './disk-faults.ts'
 import { invokeMethodByName } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
 import { type DiskChange, type Inode, newWriteChange } from './memory-inode.ts'
@@ -60,7 +60,7 @@ export class MemoryFile implements DiskFile {
     const space = fault === null ? this.space(length, position) : Math.min(fault.partialBytes ?? 0, length)
     if (space > 0) this.disk.change(this.inode, newWriteChange(position, bytes.slice(offset, offset + space)))
     if (space === length) return
-    const error = simulatedError('write', this.path, fault?.code ?? 'ENOSPC')
+    const error = simulatedDiskError('write', this.path, fault?.code ?? 'ENOSPC')
     if (!this.disk.full.makeRoomFor(this.path, error)) throw error
     this.write(bytes, offset, length, position)
   }
@@ -111,7 +111,7 @@ export class MemoryFile implements DiskFile {
       if (generation !== this.disk.generation) return
       const fault = this.disk.faults.take('sync', this.path)
       if (fault === null) this.inode.makeDurable(upTo, from)
-      done(fault === null ? null : simulatedError('sync', this.path, fault.code))
+      done(fault === null ? null : simulatedDiskError('sync', this.path, fault.code))
     })
   }
 
@@ -135,6 +135,6 @@ export class MemoryFile implements DiskFile {
   }
 
   private check(operation: string): void {
-    if (this.isClosed || this.generation !== this.disk.generation) throw simulatedError(operation, this.path, 'EBADF')
+    if (this.isClosed || this.generation !== this.disk.generation) throw simulatedDiskError(operation, this.path, 'EBADF')
   }
 }

@@ -10,7 +10,7 @@
 import { readFileSync } from 'node:fs'
 import { setInterval, setTimeout } from 'node:timers'
 import type { MessagePort } from 'node:worker_threads'
-import { HUNG_THRESHOLD_MS, type PendingOperation } from './disk.ts'
+import { DISK_HANG_THRESHOLD_MS, type PendingOperation } from './disk.ts'
 
 /** The watchdog thread starts only after this many blocking writes, so that an idle server does not spend memory on it. */
 const WRITES_BEFORE_WATCHDOG = 8
@@ -49,11 +49,11 @@ setInterval(() => {
   const current = Atomics.load(cells, ${Cell.blocked})
   seconds = current !== 0 && current === serial ? seconds + 1 : 0
   serial = current
-  if (seconds < ${HUNG_THRESHOLD_MS / 1000}) return
+  if (seconds < ${DISK_HANG_THRESHOLD_MS / 1000}) return
   if (Atomics.load(cells, ${Cell.isEnding}) === 1) {
     warn('The process ends without waiting for it')
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), 200)
-  } else if (seconds % 30 === ${HUNG_THRESHOLD_MS / 1000}) warn('Until it returns, the server answers nobody and only SIGKILL stops it: see TskeeperDiskHangs in docs/operating/runbook.md')
+  } else if (seconds % 30 === ${DISK_HANG_THRESHOLD_MS / 1000}) warn('Until it returns, the server answers nobody and only SIGKILL stops it: see TskeeperDiskHangs in docs/operating/runbook.md')
 }, 1000)
 port.on('message', (path) => fs.readFile(path, (error, bytes) => {
   port.postMessage({ path, bytes, error: error && { code: error.code, message: error.message } })
@@ -212,7 +212,7 @@ export class DiskStallDetector {
     let seen: PendingOperation | undefined
     setInterval(() => {
       const [oldest] = this.pending
-      if (oldest !== undefined && oldest === seen && oldest.durationMs >= HUNG_THRESHOLD_MS) {
+      if (oldest !== undefined && oldest === seen && oldest.durationMs >= DISK_HANG_THRESHOLD_MS) {
         report(oldest)
         setTimeout(kill, 200)
       }

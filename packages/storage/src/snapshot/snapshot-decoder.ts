@@ -73,7 +73,7 @@ export class SnapshotDecoder {
 }
 
 /** Decompresses the first bytes of a gzip file. Returns the input unchanged if it is not valid gzip. */
-export function decompressHead(head: Buffer): Buffer {
+export function gunzipFileStart(head: Buffer): Buffer {
   const { gunzipSync, constants } = process.getBuiltinModule('node:zlib')
   try {
     return gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH })

@@ -46,7 +46,7 @@ export async function loadSnapshotStream(
 }
 
 /** The first decompressed bytes after the last section of a valid snapshot. Loading ignores them. */
-export async function trailingBytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+export async function readBytesAfterSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parser = new SnapshotParser(DISCARDING_SNAPSHOT_TARGET)
   await feed(parser, chunks)
   parser.finish(0)

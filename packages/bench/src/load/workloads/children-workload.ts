@@ -1,6 +1,6 @@
 import type { ControlSession } from '../control-session.ts'
 import type { ReplyFrame } from '../reply-frame.ts'
-import { RequestType, readRequestFrame } from '../request-frames.ts'
+import { encodeReadRequestFrame, RequestType } from '../request-frames.ts'
 import type { Session } from '../session.ts'
 import type { Workload, WorkloadParameters } from '../workload.ts'
 
@@ -22,7 +22,7 @@ export class ChildrenWorkload implements Workload {
   constructor(setting: WorkloadParameters, childCount: number) {
     this.root = setting.root
     this.childCount = childCount
-    this.frame = readRequestFrame(RequestType.getChildren, setting.root, false)
+    this.frame = encodeReadRequestFrame(RequestType.getChildren, setting.root, false)
     this.namedBy = new Float64Array(childCount)
   }
 

@@ -2,7 +2,7 @@ import { SeededRandom } from '@tskeeper/protocol/basics'
 import type { ControlSession } from '../control-session.ts'
 import { KeyConsistencyChecker } from '../key-consistency-checker.ts'
 import { type ReplyFrame, STAT_BYTES } from '../reply-frame.ts'
-import { RequestType, readRequestFrame, setDataFramePrefix } from '../request-frames.ts'
+import { encodeReadRequestFrame, RequestType, setDataFramePrefix } from '../request-frames.ts'
 import type { Session } from '../session.ts'
 import type { Workload, WorkloadParameters } from '../workload.ts'
 
@@ -35,7 +35,7 @@ export class RandomKeyWorkload implements Workload {
     this.isRaw = setting.isRaw
     this.chooser = new SeededRandom(setting.seed)
     for (let key = 0; key < this.keys.count; key++) {
-      this.readFrames.push(readRequestFrame(RequestType[mix.read], this.keys.path(key), false))
+      this.readFrames.push(encodeReadRequestFrame(RequestType[mix.read], this.keys.path(key), false))
       this.setPrefixes.push(setDataFramePrefix(this.keys.path(key), setting.payloadBytes))
     }
     const slots = setting.connections * setting.window

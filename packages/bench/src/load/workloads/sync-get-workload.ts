@@ -2,7 +2,7 @@ import { SeededRandom } from '@tskeeper/protocol/basics'
 import type { ControlSession } from '../control-session.ts'
 import { KeyConsistencyChecker } from '../key-consistency-checker.ts'
 import type { ReplyFrame } from '../reply-frame.ts'
-import { encodeStringField, pathRequestFrame, RequestType, readRequestFrame } from '../request-frames.ts'
+import { encodeReadRequestFrame, encodeStringField, pathRequestFrame, RequestType } from '../request-frames.ts'
 import type { Session } from '../session.ts'
 import type { Workload, WorkloadParameters } from '../workload.ts'
 
@@ -24,7 +24,7 @@ export class SyncGetWorkload implements Workload {
     this.chooser = new SeededRandom(setting.seed)
     for (let key = 0; key < keyCount; key++) {
       this.syncFrames.push(pathRequestFrame(RequestType.sync, this.keys.path(key)))
-      this.readFrames.push(readRequestFrame(RequestType.getData, this.keys.path(key), false))
+      this.readFrames.push(encodeReadRequestFrame(RequestType.getData, this.keys.path(key), false))
       this.paths.push(encodeStringField(this.keys.path(key)))
     }
     const slots = setting.connections * setting.window

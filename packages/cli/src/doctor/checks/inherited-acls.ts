@@ -59,7 +59,7 @@ interface OpenNodes {
 }
 
 /** Asks one member to search for nodes with open ACLs below protected nodes. Returns no check if no member can search. */
-export async function openAclChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly DoctorCheck[]> {
+export async function fetchUnprotectedNodeChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly DoctorCheck[]> {
   const able = membersWithDiagnosis(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []

@@ -65,7 +65,7 @@ function percent(share: number): string {
 }
 
 /** Reports empty containers and expired TTL nodes that await deletion. Only a leader or a standalone server has this backlog. */
-export function checkContainerBacklog(info: EnsembleInfo): readonly Finding[] {
+export function checkContainerNodeBacklog(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info)
     .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
     .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit = null } }) => ({
@@ -79,6 +79,6 @@ export function checkContainerBacklog(info: EnsembleInfo): readonly Finding[] {
     }))
 }
 
-export function isContainerBacklogKnown(info: EnsembleInfo): boolean {
+export function isContainerNodeBacklogKnown(info: EnsembleInfo): boolean {
   return membersWithDiagnosis(info).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
 }

@@ -15,7 +15,7 @@ import type {
   ReadCommandContext,
   ShellCommand,
 } from '../command.ts'
-import { changeEachNode } from '../subtree/recursive-change.ts'
+import { applyRecursiveChange } from '../subtree/recursive-change.ts'
 
 export const getAclCommand: ReadCommand = {
   name: 'getAcl',
@@ -77,7 +77,7 @@ async function setAcl(call: CommandInvocation, context: CommandContext): Promise
     const stat = await context.client.setAcl(path, acl, { ...context.operation, version })
     return { out: call.has('s') ? statLines(stat) : [], json: { path, stat: statJson(stat) } }
   }
-  const changed = await changeEachNode(path, context, 'changed the ACLs of', (paths) => ({
+  const changed = await applyRecursiveChange(path, context, 'changed the ACLs of', (paths) => ({
     steps: paths.map((each) => ({ type: 'set-acl', path: each, acl, version })),
     nextStep: `run it again${call.has('v') ? ' without -v' : ''}. That needs the permissions read and admin in the new ACL, too`,
   }))

@@ -2,7 +2,7 @@ import { ShellError } from '../../command/shell-error.ts'
 import { BATCH_SIZE } from '../../subtree/change-plan.ts'
 import { maxArgumentsCheck } from '../argument-count.ts'
 import type { CommandInvocation, CommandResult, SessionCommand, SessionCommandContext } from '../command.ts'
-import { changeEachNode } from '../subtree/recursive-change.ts'
+import { applyRecursiveChange } from '../subtree/recursive-change.ts'
 
 export const deleteAllCommand: SessionCommand = {
   name: 'deleteall',
@@ -18,7 +18,7 @@ async function removeAll(call: CommandInvocation, context: SessionCommandContext
   const batchSize = batchSizeOf(call)
   const { path } = call
   const refusal = new ShellError('Failed to delete some node(s) in the subtree!', { code: 'NOT_EMPTY', path })
-  const deleted = await changeEachNode(path, context, 'deleted', (paths) => ({
+  const deleted = await applyRecursiveChange(path, context, 'deleted', (paths) => ({
     steps: paths.reverse().map((each) => ({ type: 'delete', path: each })),
     batchSize,
     refusal,

@@ -9,7 +9,7 @@ import { textLines } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
 import { type NodeRecord, recordFromJson } from '../../subtree/node-record.ts'
 import type { CommandContext } from '../command.ts'
-import { fileError, openInput } from '../input.ts'
+import { openInput, toShellFileError } from '../input.ts'
 
 /** Writes a temporary file and then renames it, so that a failed export leaves the previous file intact. */
 export async function writeExport(file: string, text: AsyncIterable<string>): Promise<void> {
@@ -21,7 +21,7 @@ export async function writeExport(file: string, text: AsyncIterable<string>): Pr
     // Write in place to pipes, devices, and files in read-only directories, which cannot be replaced.
     else await pipeline(text, createWriteStream(location))
   } catch (error) {
-    throw error instanceof Error && 'syscall' in error ? fileError(error) : error
+    throw error instanceof Error && 'syscall' in error ? toShellFileError(error) : error
   }
 }
 

@@ -6,7 +6,7 @@ import { LOST_REPLY_TEXT } from '../../text/error-text.ts'
 import type { SessionCommandContext } from '../command.ts'
 
 /** Applies the plan for all paths of a subtree, which come parents first. Returns the number of changed nodes. */
-export function changeEachNode(
+export function applyRecursiveChange(
   root: string,
   outer: SessionCommandContext,
   verb: string,

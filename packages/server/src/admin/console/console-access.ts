@@ -8,7 +8,7 @@ import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Random } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { MetricSeries } from '../../telemetry/metrics/metric-series.ts'
-import type { RecentLog } from '../recent-log-buffer.ts'
+import type { RecentLogBuffer } from '../recent-log-buffer.ts'
 
 const SECRET_BYTES = 24
 
@@ -18,7 +18,7 @@ export interface ConsoleServerDeps {
   readonly password: string
   readonly authentication: Authentication
   readonly series: MetricSeries
-  readonly log: RecentLog
+  readonly log: RecentLogBuffer
   readonly database: () => Database
   readonly connections: () => Iterable<ClientConnection>
   /** Attaches an in-process client connection with the given identities. */
@@ -26,7 +26,7 @@ export interface ConsoleServerDeps {
 }
 
 /** A random, URL-safe secret. */
-export function makeSecret(random: Random): string {
+export function generateUrlSafeSecret(random: Random): string {
   return Buffer.from(random.secretBytes(SECRET_BYTES)).toString('base64url')
 }
 

@@ -7,7 +7,7 @@
 import type { Identity } from '@tskeeper/core'
 import type { Clock, Random } from '../../runtime/runtime.ts'
 import { isSameSecret } from '../../security/auth/hash.ts'
-import { makeSecret } from './console-access.ts'
+import { generateUrlSafeSecret } from './console-access.ts'
 
 /** Beyond this number, the least recently used session is ended. */
 const SESSIONS_MAX = 64
@@ -50,7 +50,7 @@ export class ConsoleSessions {
    * id.
    */
   add(resumedId: string | null): ConsoleSession {
-    const id = resumedId ?? makeSecret(this.random)
+    const id = resumedId ?? generateUrlSafeSecret(this.random)
     const lastSeenMs = this.clock.monotonicMs()
     const session: ConsoleSession = {
       id,

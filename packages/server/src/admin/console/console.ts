@@ -12,12 +12,12 @@ import { EditHandlers } from './edit-handlers.ts'
 import { embeddedPage } from './embedded-page.ts'
 import { historyHandlers } from './history/history-handlers.ts'
 import { restoreHandlers } from './history/restore-handlers.ts'
-import { leaderHandlers } from './leader-transfer-handlers.ts'
+import { leaderTransferHandlers } from './leader-transfer-handlers.ts'
 import { MemberQueryClient } from './members/member-query-client.ts'
 import { MemberRpc } from './members/member-rpc.ts'
 import { describeOperatorSession, type OperatorSessionDeps, operatorSessionHandlers } from './operator-session-handlers.ts'
 import { Refused } from './refused-error.ts'
-import { bodyStringField, readBody } from './request-body.ts'
+import { bodyStringField, readJsonBody } from './request-body.ts'
 import { jsonResponse, response, textResponse } from './responses.ts'
 import { serverHandlers } from './server-handlers.ts'
 import { SignIn } from './sign-in.ts'
@@ -61,7 +61,7 @@ export class Console {
       ...serverHandlers(deps, members),
       ...historyHandlers(deps, members),
       ...restoreHandlers(deps, members, edits),
-      ...leaderHandlers(deps, edits),
+      ...leaderTransferHandlers(deps, edits),
     }
   }
 
@@ -91,7 +91,7 @@ export class Console {
     // Abort reads when the client half-closes, so that a closed browser tab stops its queries here and on other members.
     if (method === 'GET' || name === 'POST member') request.endAtHalfClose?.()
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
-    const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
+    const body = method === 'POST' ? await readJsonBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
     if (name === 'POST sign-in') {
       const begun = await this.entrance.signIn(request, bodyStringField(body, 'password'))
       return jsonResponse(200, describeOperatorSession(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })

@@ -6,7 +6,7 @@ import type { EditHandlers } from './edit-handlers.ts'
 import { Refused } from './refused-error.ts'
 import { bodyIntegerField } from './request-body.ts'
 
-export function leaderHandlers({ config, moveLeader, logger }: ConsoleDeps, edits: EditHandlers): ApiHandlers {
+export function leaderTransferHandlers({ config, moveLeader, logger }: ConsoleDeps, edits: EditHandlers): ApiHandlers {
   return {
     'POST move-leader': edits.edit(async ({ name, remoteAddress }, { body }, { access }): Promise<LeaderMove> => {
       // The console must not allow more than the admin command does.

@@ -19,7 +19,7 @@ interface Reader {
   wake: () => void
 }
 
-export class LiveFeed {
+export class LiveMetricsFeed {
   private readonly series: MetricSeries
   private readonly survey: () => Promise<Overview>
   private readonly timers: Timers

@@ -7,7 +7,7 @@ import { Refused } from './refused-error.ts'
 export type RequestBody = Readonly<Record<string, unknown>>
 
 /** Parses the body. Requires the JSON content type, which a cross-origin page cannot send without a CORS preflight. */
-export async function readBody(request: HttpRequest, lengthMax: number): Promise<RequestBody> {
+export async function readJsonBody(request: HttpRequest, lengthMax: number): Promise<RequestBody> {
   if (request.header('content-type')?.startsWith('application/json') !== true)
     throw new Refused('bad request', 'JSON is expected.')
   const decoder = new TextDecoder()

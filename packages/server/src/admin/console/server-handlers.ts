@@ -3,7 +3,7 @@
 import type { MemberReplies } from './api.ts'
 import { type ApiHandlers, type ConsoleDeps, jsonHandler, readOnlyCallOf } from './api-call.ts'
 import { describeConfiguration } from './configuration-view.ts'
-import { LiveFeed } from './live-metrics-feed.ts'
+import { LiveMetricsFeed } from './live-metrics-feed.ts'
 import { LOCAL_QUERY_HANDLERS } from './members/local-query-handlers.ts'
 import type { MemberQueryClient } from './members/member-query-client.ts'
 import { Refused } from './refused-error.ts'
@@ -22,7 +22,7 @@ const GATHERED: readonly (keyof MemberReplies)[] = [
 
 export function serverHandlers(deps: ConsoleDeps, members: MemberQueryClient): ApiHandlers {
   const { config, view, runtime, series } = deps
-  const feed = new LiveFeed(series, () => members.survey(), runtime.timers)
+  const feed = new LiveMetricsFeed(series, () => members.survey(), runtime.timers)
   return {
     'GET live': ({ ended }) => {
       if (feed.isFull) throw new Refused('busy', 'Too many pages of this console are open.')

@@ -117,13 +117,13 @@ export class AdminPorts {
     routes: RouteTable,
   ): Promise<HttpListener | null> {
     const { runtime, logger, view } = this.context
-    const [{ httpTls }, { CertificateExpiryMonitor }, { CertificateReloader }] = await Promise.all([
+    const [{ createHttpTls }, { CertificateExpiryMonitor }, { CertificateReloader }] = await Promise.all([
       import('../../security/tls/http-tls.ts'),
       import('../../security/tls/certificate-expiry-monitor.ts'),
       import('../../security/tls/certificate-reloader.ts'),
     ])
     const warnings = new RateLimitedWarnings(logger, runtime.timers)
-    const https = httpTls(use, settings, runtime.disk, warnings)
+    const https = createHttpTls(use, settings, runtime.disk, warnings)
     const network = await this.listen(address, port, https, routes)
     if (network === null) return null
     const watch = new CertificateExpiryMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })

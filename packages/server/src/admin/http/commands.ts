@@ -18,10 +18,10 @@ import {
 import { dump, hash, lastSnapshot, watches, watchesByPath, watchSummary } from './commands/data-commands.ts'
 import { diagnosis } from './commands/diagnosis.ts'
 import {
-  isReadOnlyCommand,
   leader,
   observerConnectionStatReset,
   observers,
+  readOnlyStatusCommand,
   votingView,
   zabState,
 } from './commands/ensemble-commands.ts'
@@ -47,7 +47,7 @@ export const COMMAND_ACCESS_RULES: ReadonlyMap<Command, AccessRule> = new Map([
   [getTraceMask, 'open'],
   [hash, 'open'],
   [initialConfiguration, 'open'],
-  [isReadOnlyCommand, 'public'],
+  [readOnlyStatusCommand, 'public'],
   [lastSnapshot, 'open'],
   [leader, 'open'],
   [monitor, 'public'],
@@ -81,7 +81,7 @@ const commandsByName: ReadonlyMap<string, { readonly command: Command; readonly 
   ),
 )
 
-export function commandHandler(server: AdminContext, admission: HttpAuthorizer): HttpHandler {
+export function makeAdminCommandHandler(server: AdminContext, admission: HttpAuthorizer): HttpHandler {
   const { commandUrl, rateLimitMs } = server.config.admin
   const context = {
     ...server,

@@ -18,7 +18,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
       prefix: config.admin.commandUrl,
       rule: 'public',
       methods: METHODS,
-      load: async () => (await import('./commands.ts')).commandHandler(context, admission),
+      load: async () => (await import('./commands.ts')).makeAdminCommandHandler(context, admission),
     },
     {
       prefix: '/history',

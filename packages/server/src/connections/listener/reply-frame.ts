@@ -28,7 +28,7 @@ export function endReply(out: ByteWriter, start: number, xid: number, zxid: numb
 }
 
 /** Records a reply in the metrics. */
-export function countReply({ connections, requests }: ServerMetrics, size: number): void {
+export function recordReplyMetrics({ connections, requests }: ServerMetrics, size: number): void {
   connections.packetsSent++
   requests.responseBytes += size
   requests.responseSizes.record(size)

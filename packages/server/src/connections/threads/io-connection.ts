@@ -13,7 +13,7 @@ import { RequestCursor } from '../listener/request-cursor.ts'
 import { PauseReason, SocketPauseState } from '../listener/socket-pause-state.ts'
 import type { RequestTimeBudget } from '../request-time-budget.ts'
 import { ConnectionReadStats } from './connection-read-stats.ts'
-import { IoOutput } from './io-output.ts'
+import { IoThreadOutputBuffer } from './io-output.ts'
 import { IoThreadReadPermit } from './read-permit.ts'
 import type { RecordBatchWriter } from './record-batches.ts'
 import type { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
@@ -77,7 +77,7 @@ export class IoConnection implements ConnectionHandler {
   private readonly socket: NetworkConnection
   private readonly deps: IoConnectionDeps
   private readonly input = new InputBuffer()
-  private readonly output: IoOutput
+  private readonly output: IoThreadOutputBuffer
   readonly permit: IoThreadReadPermit = new IoThreadReadPermit()
   private state: State = State.OPEN
   private readonly readPause = new SocketPauseState()
@@ -108,7 +108,7 @@ export class IoConnection implements ConnectionHandler {
     this.id = id
     this.socket = socket
     this.deps = deps
-    this.output = new IoOutput(socket, deps.buffers)
+    this.output = new IoThreadOutputBuffer(socket, deps.buffers)
     socket.handler = this
   }
 

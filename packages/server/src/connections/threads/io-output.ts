@@ -3,7 +3,7 @@ import type { NetworkConnection } from '../../runtime/network.ts'
 import type { OutputBufferPool } from '../listener/output-buffer-pool.ts'
 
 /** The output of a connection in its I/O thread. While the socket holds one buffer, further output accumulates in the next. */
-export class IoOutput {
+export class IoThreadOutputBuffer {
   private readonly socket: NetworkConnection
   private readonly pool: OutputBufferPool
   private gathered: ByteWriter | null = null

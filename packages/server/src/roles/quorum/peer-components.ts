@@ -71,7 +71,7 @@ export interface QuorumPeerCallbacks extends MemberEffects, LeaderTransferHost {
   fail(error: Error): void
 }
 
-export class PeerComponents implements MemberRuntimeState {
+export class QuorumPeerComponents implements MemberRuntimeState {
   readonly member: MemberLifecycle
   readonly replica: Replica
   readonly serverId: number

@@ -25,7 +25,7 @@ import type { ServerMode } from '../../telemetry/server-view.ts'
 import { LeaderRole } from './leader/leader-role.ts'
 import { LearnerRole } from './learner/learner-role.ts'
 import { peerViewOf } from './peer-admin-view.ts'
-import { PeerComponents, type PeerInitialState, type QuorumPeerCallbacks } from './peer-components.ts'
+import { type PeerInitialState, type QuorumPeerCallbacks, QuorumPeerComponents } from './peer-components.ts'
 import { ReadOnlyService } from './read-only-service.ts'
 import { type Role, reportInvariantViolation, runOrFailServer, SHUTDOWN_REASON, storeOrFailServer } from './role.ts'
 
@@ -62,7 +62,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   private readonly options: ServerDeps
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
-  private readonly components: PeerComponents
+  private readonly components: QuorumPeerComponents
   private readonly endpoints: ServerEndpoints
   readonly member: MemberLifecycle
   role: Role | null = null
@@ -85,7 +85,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     this.closed = new Promise((resolve) => {
       this.settleClosed = resolve
     })
-    this.components = new PeerComponents(start, this)
+    this.components = new QuorumPeerComponents(start, this)
     this.member = this.components.member
     this.endpoints = this.components.endpoints
     this.endpoints.view.role = this.roleView()

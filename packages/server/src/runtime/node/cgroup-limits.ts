@@ -23,7 +23,7 @@ export function readCgroupMemoryBytes(root = ''): number {
 /**
  * The lowest CPU quota of the group and its ancestors, in processors; infinite without one. CPU weights and shares are ignored.
  */
-export function readCgroupProcessors(root = ''): number {
+export function readCgroupCpuLimit(root = ''): number {
   return lowestLimit(root, 'cpu', (directory) => {
     const [quota, period] = readSystemFile(`${directory}/cpu.max`).split(' ')
     return [

@@ -3,7 +3,7 @@ import { arch, availableParallelism, hostname, release, totalmem, type, userInfo
 import { dirname } from 'node:path'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { fsCall } from '@tskeeper/storage/disk/node-fs-calls'
-import { readCgroupMemoryBytes, readCgroupProcessors } from './cgroup-limits.ts'
+import { readCgroupCpuLimit, readCgroupMemoryBytes } from './cgroup-limits.ts'
 
 /** Information about the machine and the process. */
 export interface EnvironmentView {
@@ -95,7 +95,7 @@ export function readMemoryMaxBytes(): number {
 
 /** The number of whole processors that the process may use. */
 export function countProcessors(): number {
-  return Math.max(1, Math.min(availableParallelism(), Math.floor(readCgroupProcessors())))
+  return Math.max(1, Math.min(availableParallelism(), Math.floor(readCgroupCpuLimit())))
 }
 
 /** The number of open file descriptors; null on systems without `/proc`. */

@@ -4,7 +4,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
 import type { HttpTls } from '../../runtime/http.ts'
 import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
-import { loadListenerKeys, type TlsPurpose } from './tls-network-setup.ts'
+import { loadListenerTlsOptions, type TlsPurpose } from './tls-network-setup.ts'
 
 /** The kind of port, which determines the settings that supply its keys. */
 export type HttpPortKind = 'admin' | 'metrics'
@@ -15,9 +15,9 @@ const PURPOSES: Readonly<Record<HttpPortKind, TlsPurpose>> = {
 }
 
 /** Throws a `StartupError` for unusable keys or certificates. */
-export function httpTls(use: HttpPortKind, settings: HttpTlsSettings, disk: Disk, warnings: RateLimitedWarnings): HttpTls {
+export function createHttpTls(use: HttpPortKind, settings: HttpTlsSettings, disk: Disk, warnings: RateLimitedWarnings): HttpTls {
   return {
-    options: loadListenerKeys(settings, PURPOSES[use], disk),
+    options: loadListenerTlsOptions(settings, PURPOSES[use], disk),
     isPlainAccepted: settings.isPlainAccepted,
     gate: {
       // The HTTP listener limits its connections itself.

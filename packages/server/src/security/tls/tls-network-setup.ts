@@ -21,7 +21,7 @@ export interface TlsPurpose {
 }
 
 /** Loads the TLS options of a listener. Throws a `StartupError` if a file is unusable or there is no private key. */
-export function loadListenerKeys(settings: TlsSettings, { need }: Pick<TlsPurpose, 'need'>, disk: Disk): TlsOptions {
+export function loadListenerTlsOptions(settings: TlsSettings, { need }: Pick<TlsPurpose, 'need'>, disk: Disk): TlsOptions {
   const options = loadTlsOptions(settings, disk)
   if (options.identity !== null) return options
   throw new StartupError(
@@ -37,7 +37,7 @@ export async function openSecureNetwork(
   runtime: Runtime,
   gate: HandshakeGate,
 ): Promise<{ readonly network: SecureNetwork; readonly options: TlsOptions }> {
-  const options = loadListenerKeys(settings, purpose, runtime.disk)
+  const options = loadListenerTlsOptions(settings, purpose, runtime.disk)
   if (runtime.tls === undefined)
     throw new StartupError('TLS is configured, but this runtime does not support it', EXIT_BAD_CONFIG)
   const network = await runtime.tls.secure(options, gate).catch((cause: unknown) => {

@@ -30,7 +30,7 @@ export class HistogramCheckpoint {
 }
 
 /** Counts of values by size, for percentiles over the last one to two generations. */
-export class LogHistogram {
+export class LogScaleHistogram {
   /** The right shift that turns the high 32 bits of a double into a bucket number. */
   private readonly shift: number
   /** Subtracted from the shifted bits, so that `VALUE_MIN` falls into bucket 1. Bucket 0 holds smaller values. */

@@ -10,7 +10,7 @@ import { BackgroundTaskMonitor } from '../../runtime/background-task-monitor.ts'
 import { OversizedChildListTracker } from '../oversized-child-lists.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
-import type { SlowRequests } from '../tracing/slow-requests.ts'
+import type { SlowRequestCollector } from '../tracing/slow-requests.ts'
 import { CounterSet, SummarySet } from './keyed-metrics.ts'
 import { NamespaceTraffic } from './namespace-traffic.ts'
 import { LatencyRange, SizeRange, Summary } from './summary.ts'
@@ -253,7 +253,7 @@ export class ServerMetrics {
   readonly quorum: QuorumMetrics = new QuorumMetrics()
   readonly backgroundTasks: BackgroundTaskMonitor = new BackgroundTaskMonitor()
   /** Null unless the server traces requests. */
-  readonly slowRequests: SlowRequests | null
+  readonly slowRequests: SlowRequestCollector | null
   /** Null except in the simulator. */
   readonly stateObserver: StateObserver | null
   /** Null unless `top` is measuring. */
@@ -261,7 +261,7 @@ export class ServerMetrics {
   /** The containers and TTL nodes that were due at the last count, or 0 if their deletion keeps up. */
   containerBacklog = 0
 
-  constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
+  constructor(slowRequests: SlowRequestCollector | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests
     this.backgroundTasks.monitor('tracing', slowRequests)
     this.stateObserver = runtime?.stateObserver ?? null

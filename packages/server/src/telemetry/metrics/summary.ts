@@ -1,4 +1,4 @@
-import { type HistogramCheckpoint, LogHistogram } from './log-histogram.ts'
+import { type HistogramCheckpoint, LogScaleHistogram } from './log-histogram.ts'
 
 /** Percentile precision of a single summary: at most 3 % too low, 6.5 KB per histogram generation (see `rotate`). */
 const SUMMARY_PRECISION_BITS = 5
@@ -18,10 +18,10 @@ export class Summary {
   min: number = Number.POSITIVE_INFINITY
   /** Largest value; 0 while there is none. */
   max: number = 0
-  private readonly histogram: LogHistogram
+  private readonly histogram: LogScaleHistogram
 
   constructor(precisionBits: number = SUMMARY_PRECISION_BITS) {
-    this.histogram = new LogHistogram(precisionBits)
+    this.histogram = new LogScaleHistogram(precisionBits)
   }
 
   /** Adds one value, which must not be negative. */
@@ -56,7 +56,7 @@ export class Summary {
     return value < this.min ? this.min : value
   }
 
-  /** Percentiles of the values since the last call with this mark: see `LogHistogram`. Nothing is written if there are none. */
+  /** Percentiles of the values since the last call with this mark: see `LogScaleHistogram`. Nothing is written if there are none. */
   percentilesSince(mark: HistogramCheckpoint, shares: readonly number[], target: Float64Array, at: number): void {
     this.histogram.percentilesSince(mark, shares, target, at)
   }

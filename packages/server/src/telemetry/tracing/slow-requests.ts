@@ -36,7 +36,7 @@ export interface SlowRequest {
   readonly transaction: { readonly zxid: number; readonly sizeBytes: number; readonly code: number } | null
 }
 
-export class SlowRequests {
+export class SlowRequestCollector {
   /** Set while the traces cannot be exported. */
   problem: string | null = null
   readonly clock: Clock

@@ -8,13 +8,13 @@ import { SERVER_VERSION } from '../../config/version.ts'
 import type { Runtime, TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { EXPORTER_MISSING, EXPORTER_PACKAGE } from './exporter-package.ts'
 import { ExporterThread } from './exporter-thread.ts'
-import { SlowRequests } from './slow-requests.ts'
+import { SlowRequestCollector } from './slow-requests.ts'
 
 const INTERVAL_MS = 1000
 const EXIT_BAD_CONFIG = 2
 
 export class Tracing {
-  readonly requests: SlowRequests
+  readonly requests: SlowRequestCollector
   private readonly exporter: ExporterThread
   private readonly timers: Timers
   private readonly logger: Logger
@@ -39,7 +39,7 @@ export class Tracing {
   }
 
   private constructor(settings: TracingSettings, exporter: ExporterThread, { clock, timers }: Runtime, logger: Logger) {
-    this.requests = new SlowRequests(settings, clock)
+    this.requests = new SlowRequestCollector(settings, clock)
     this.exporter = exporter
     this.timers = timers
     this.logger = logger

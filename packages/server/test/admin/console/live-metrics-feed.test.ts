@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../../protocol/test/basics/manual-runtime.ts'
 import type { Overview } from '../../../src/admin/console/api.ts'
-import { LiveFeed } from '../../../src/admin/console/live-metrics-feed.ts'
+import { LiveMetricsFeed } from '../../../src/admin/console/live-metrics-feed.ts'
 import { MetricSeries } from '../../../src/telemetry/metrics/metric-series.ts'
 import { FakeServerView } from '../fake-server-view.ts'
 
@@ -13,7 +13,7 @@ class Stage {
     timers: new ManualTimers(),
   })
   surveys = 0
-  readonly feed: LiveFeed = new LiveFeed(
+  readonly feed: LiveMetricsFeed = new LiveMetricsFeed(
     this.series,
     async () => {
       this.surveys++

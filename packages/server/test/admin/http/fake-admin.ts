@@ -4,7 +4,7 @@ import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
-import type { BackupControl, RestoreTargetInfo, SnapshotFile } from '../../../src/admin/backup-control.ts'
+import type { BackupControl, OpenSnapshotFile, RestoreTargetInfo } from '../../../src/admin/backup-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
 import { Router, type RouteTable } from '../../../src/admin/http/router.ts'
 import { adminRoutes } from '../../../src/admin/http/routes.ts'
@@ -39,7 +39,7 @@ export class FakeData implements BackupControl {
     return EphemeralChecksums.of(new PreparerFixture().database)
   }
 
-  async takeSnapshot(): Promise<SnapshotFile> {
+  async takeSnapshot(): Promise<OpenSnapshotFile> {
     if (this.failure !== null) throw this.failure
     return {
       zxid: 0x72,

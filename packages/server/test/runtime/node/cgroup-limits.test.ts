@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readCgroupMemoryBytes, readCgroupProcessors } from '../../../src/runtime/node/cgroup-limits.ts'
+import { readCgroupCpuLimit, readCgroupMemoryBytes } from '../../../src/runtime/node/cgroup-limits.ts'
 
 const NONE = Number.POSITIVE_INFINITY
 
@@ -81,5 +81,5 @@ test.each<[string, string, Record<string, string | number>, number]>([
   ['the limit of a container applies', '2:cpuacct,cpu:/docker/c', quota('cpu', 50_000), 0.5],
   ['-1 means no limit', '2:cpu:/', { ...quota('cpu', -1), 'cpu/cpu.shares': 2 }, NONE],
 ])('cgroup CPU quota: %s', (_, own, files, processors) => {
-  expect(readCgroupProcessors(rootWith(own, files))).toBe(processors)
+  expect(readCgroupCpuLimit(rootWith(own, files))).toBe(processors)
 })

@@ -1,18 +1,18 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { LogHistogram } from '../../../src/telemetry/metrics/log-histogram.ts'
+import { LogScaleHistogram } from '../../../src/telemetry/metrics/log-histogram.ts'
 
 const PRECISION_BITS = 5
 
 test('an empty histogram has no percentiles', () => {
-  const histogram = new LogHistogram(PRECISION_BITS)
+  const histogram = new LogScaleHistogram(PRECISION_BITS)
   expect(histogram.count()).toBe(0)
   expect(histogram.percentile(0.5)).toBeNaN()
 })
 
 test('whole numbers below 64 are exact', () => {
   for (let value = 0; value < 64; value++) {
-    const histogram = new LogHistogram(PRECISION_BITS)
+    const histogram = new LogScaleHistogram(PRECISION_BITS)
     histogram.record(value)
     expect(histogram.percentile(1)).toBe(value)
   }
@@ -23,7 +23,7 @@ test('a percentile is at most 1/32 below the exact value at its rank', () => {
   const share = fc.double({ min: 0.001, max: 1, noNaN: true })
   fc.assert(
     fc.property(values, share, (recorded, wanted) => {
-      const histogram = new LogHistogram(PRECISION_BITS)
+      const histogram = new LogScaleHistogram(PRECISION_BITS)
       for (const value of recorded) histogram.record(value)
       const sorted = Float64Array.from(recorded).sort()
       const exact = sorted[Math.max(1, Math.ceil(wanted * sorted.length)) - 1] ?? Number.NaN
@@ -35,21 +35,21 @@ test('a percentile is at most 1/32 below the exact value at its rank', () => {
 })
 
 test.each([0, -1, Number.NaN, 1e-9])('%d counts as zero', (value) => {
-  const histogram = new LogHistogram(PRECISION_BITS)
+  const histogram = new LogScaleHistogram(PRECISION_BITS)
   histogram.record(value)
   expect(histogram.count()).toBe(1)
   expect(histogram.percentile(1)).toBe(0)
 })
 
 test.each([2 ** 40, 1e300, Number.POSITIVE_INFINITY])('%d is capped at the largest bucket', (value) => {
-  const histogram = new LogHistogram(PRECISION_BITS)
+  const histogram = new LogScaleHistogram(PRECISION_BITS)
   histogram.record(value)
   expect(histogram.count()).toBe(1)
   expect(histogram.percentile(1)).toBe(2 ** 40 * (63 / 64))
 })
 
 test('values are dropped at the second rotation, not at the first', () => {
-  const histogram = new LogHistogram(PRECISION_BITS)
+  const histogram = new LogScaleHistogram(PRECISION_BITS)
   for (let i = 0; i < 9; i++) histogram.record(10)
   histogram.rotate()
   histogram.record(40)
@@ -63,7 +63,7 @@ test('values are dropped at the second rotation, not at the first', () => {
 })
 
 test('clear forgets both generations', () => {
-  const histogram = new LogHistogram(PRECISION_BITS)
+  const histogram = new LogScaleHistogram(PRECISION_BITS)
   histogram.record(1)
   histogram.rotate()
   histogram.record(2)

@@ -1,14 +1,14 @@
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { SlowRequests } from '../../../src/telemetry/tracing/slow-requests.ts'
+import { SlowRequestCollector } from '../../../src/telemetry/tracing/slow-requests.ts'
 
-function slowRequests(pathDepth = 1): SlowRequests {
-  return new SlowRequests({ endpoint: '', thresholdMs: 100, maxPerSecond: 3, pathDepth }, new ManualClock())
+function slowRequests(pathDepth = 1): SlowRequestCollector {
+  return new SlowRequestCollector({ endpoint: '', thresholdMs: 100, maxPerSecond: 3, pathDepth }, new ManualClock())
 }
 
 /** Returns whether a trace was built for the request. */
-function offer(slow: SlowRequests, durationMs: number, path = '/'): boolean {
+function offer(slow: SlowRequestCollector, durationMs: number, path = '/'): boolean {
   if (!slow.wants(durationMs)) return false
   slow.add({ op: Op.getData, xid: 1, arrivedMs: 0, stages: [['read', durationMs]], client: null, path, transaction: null })
   return true

@@ -12,9 +12,9 @@ import type { Runtime } from '../../../runtime/runtime.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import { PasswordThrottle } from '../../password-throttle.ts'
 import type { ConsoleDeps } from '../api-call.ts'
-import { makeSecret } from '../console-access.ts'
+import { generateUrlSafeSecret } from '../console-access.ts'
 import { Refused } from '../refused-error.ts'
-import { bodyStringField, readBody } from '../request-body.ts'
+import { bodyStringField, readJsonBody } from '../request-body.ts'
 import { textResponse } from '../responses.ts'
 import { type PortAddress, tcpRequest } from '../tcp-request.ts'
 import type { TokenSigner } from '../token-signer.ts'
@@ -65,7 +65,7 @@ export class MemberRpc {
     ended: AbortSignal,
   ): Promise<MemberQueryReplies[Name]> {
     const { random, clock, timers } = this.deps.runtime
-    const envelope: Envelope = { ...memberQuery, nonce: makeSecret(random), sentMs: clock.nowMs() }
+    const envelope: Envelope = { ...memberQuery, nonce: generateUrlSafeSecret(random), sentMs: clock.nowMs() }
     const body = JSON.stringify({ sealed: await this.signer.seal(`question to ${id}`, JSON.stringify(envelope), random) })
     // With HTTP/1.0 the response is not chunked, and ends when the connection closes.
     const head = `POST /console/api/member HTTP/1.0\r\nHost: ${addressText(address)}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
@@ -85,7 +85,7 @@ export class MemberRpc {
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const { view, runtime } = this.deps
-    const sealed = bodyStringField(await readBody(request, QUERY_BYTES_MAX), 'sealed')
+    const sealed = bodyStringField(await readJsonBody(request, QUERY_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.passwordThrottle.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)

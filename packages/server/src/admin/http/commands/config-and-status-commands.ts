@@ -1,6 +1,6 @@
 // Commands that describe the machine, the process and its configuration.
 
-import { hidePropertySecrets, hideSecrets } from '../../../config/secret-redaction.ts'
+import { hidePropertySecrets, redactConfigText } from '../../../config/secret-redaction.ts'
 import { environmentEntries } from '../../four-letter-words/status.ts'
 import { readinessProblem } from '../../why-not-serving.ts'
 import { type Command, commandResponse, defineCommand } from '../command.ts'
@@ -27,7 +27,7 @@ export const initialConfiguration: Command = defineCommand(
   'initial_configuration',
   ['icfg'],
   'the text of the configuration file as it was at the start, without its secrets',
-  ({ config }) => ({ initial_configuration: hideSecrets(config.configText) }),
+  ({ config }) => ({ initial_configuration: redactConfigText(config.configText) }),
 )
 
 export const systemProperties: Command = defineCommand(

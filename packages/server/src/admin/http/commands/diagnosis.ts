@@ -2,7 +2,7 @@
 
 import { formatMembership } from '@tskeeper/core'
 import { listQuarantinedHistories } from '@tskeeper/storage/directory/quarantine-folder'
-import { type Disk, DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
+import { DISK_HANG_THRESHOLD_MS, type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, nullOnError } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { logReserveBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
@@ -122,7 +122,7 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: RestorableTimeRang
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const files = { hung_disk: null, disks: lastKnownDisks(config, view), set_aside: [], is_set_aside_read: false }
   const oldest = disk.pending?.[0]
-  if (oldest !== undefined && oldest.durationMs >= HUNG_THRESHOLD_MS) {
+  if (oldest !== undefined && oldest.durationMs >= DISK_HANG_THRESHOLD_MS) {
     const { operation, path, durationMs } = oldest
     return { ...files, hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [] }
   }

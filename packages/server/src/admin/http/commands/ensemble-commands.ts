@@ -8,7 +8,7 @@ import type { JsonObject, JsonValue } from '../json-format.ts'
 
 const ANY_ADDRESS = '0.0.0.0'
 
-export const isReadOnlyCommand: Command = defineCommand(
+export const readOnlyStatusCommand: Command = defineCommand(
   'is_read_only',
   ['isro'],
   'whether the server is read-only',

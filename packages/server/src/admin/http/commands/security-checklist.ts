@@ -4,7 +4,7 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { mayHoldSecret } from '../../../config/secret-redaction.ts'
 import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/system-info.ts'
-import { readAuthOptions, remoteBackupCommands } from '../../../security/auth/auth-options.ts'
+import { exposedBackupCommands, readAuthOptions } from '../../../security/auth/auth-options.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 
@@ -44,7 +44,7 @@ export function* securityChecklist(config: ServerConfig, view: ServerView): Disk
   const schemes = readAuthOptions(config).mandatorySchemes
   const needsCertificate = config.clientPort === null && clientTls.clientCertificate === 'need'
   const admitsAnonymous = !needsCertificate && (schemes.length === 0 || schemes.includes('ip') || schemes.includes('digest'))
-  const freeCommands = isRootAdministered || config.skipAcl ? remoteBackupCommands(config) : []
+  const freeCommands = isRootAdministered || config.skipAcl ? exposedBackupCommands(config) : []
   const areLinksClosed = (peerTls?.isSpoken === true && !peerTls.isPortUnified) || sasl.quorum?.serverRequires === true
   return {
     'restore without login': freeCommands.map((command) => `${command} on ${admin.address}`),

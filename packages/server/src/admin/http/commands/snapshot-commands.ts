@@ -2,7 +2,7 @@
 
 import { hasScheme, SESSION_CLOSE_POLICIES, skippedEpochsProblem } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
-import { LISTED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
+import { MISSING_ACL_PATHS_LISTED_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { CallerPermissions } from '../../../security/auth/access-control.ts'
@@ -102,7 +102,7 @@ export const restore: Command = {
       const isRepeatForced = request.query.get('anew')?.toLowerCase() === 'true'
       const lastZxid = await data.restore(bodyOf(request, access), { isAnew: isRepeatForced, ending: closePolicy, skippedEpochs })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
-      const named = data.describe().pathsWithoutAcl.slice(0, LISTED_PATHS_MAX)
+      const named = data.describe().pathsWithoutAcl.slice(0, MISSING_ACL_PATHS_LISTED_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.
       return commandResponse('restore', { last_zxid: lastZxid, ...(named.length > 0 && { nodes_without_acl: named }) })
     } catch (error) {

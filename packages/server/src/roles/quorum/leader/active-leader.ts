@@ -13,13 +13,13 @@ import {
   type TransactionPreparer,
 } from '@tskeeper/core'
 import { DecodeError, ErrorCode, ReservedPath, readReconfigRequest, utf8Bytes } from '@tskeeper/protocol/server'
-import { DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
+import { DISK_HANG_THRESHOLD_MS, DiskError } from '@tskeeper/storage/disk/disk'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import { Scheduler } from '../../../runtime/scheduler.ts'
 import type { ServingStack } from '../../../serving/serving-stack.ts'
-import { AppliedWaiters } from '../../../writes/applied-waiters.ts'
+import { AppliedWriteWaiters } from '../../../writes/applied-waiters.ts'
 import { ContainerReaper } from '../../../writes/container-reaper.ts'
 import type { ForwardedRequests, RequestSender } from '../../../writes/forwarded-requests.ts'
 import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
@@ -60,7 +60,7 @@ export class ActiveLeader {
   private readonly joins: ServerJoinTimes<QuorumLink>
   private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
-  private readonly renewals = new AppliedWaiters()
+  private readonly renewals = new AppliedWriteWaiters()
   /** Whether all members seen by this leader and the previous one preserve session idle times across a failover: see `SessionIdleTimes`. */
   private isVouching: boolean
   private isSendScheduled = false
@@ -364,7 +364,7 @@ export class ActiveLeader {
     if (!this.preparer.mayReconfigure(request)) return false
     if (this.skipsEpochs()) return true
     const limitMs = this.needsLocalDisk(request)
-      ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_THRESHOLD_MS)
+      ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, DISK_HANG_THRESHOLD_MS)
       : DISK_PROBE_TIMEOUT_MS
     // Later writes wait too, because each member expects its writes in order.
     diskProbe.run(limitMs, this.pipeline.pause())

@@ -7,7 +7,7 @@
 // stalling writes.
 
 import type { Leader } from '@tskeeper/core'
-import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
+import { DISK_HANG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
@@ -76,16 +76,16 @@ export class LeaderDiskCheck {
     const isBehind = this.leader.lastProposed > this.syncedZxid && this.canOthersGoOn()
     this.checkBacklog(isBehind)
     this.proposedZxid = this.leader.lastProposed
-    if (isBehind && ++this.behindCount > HUNG_THRESHOLD_MS / INTERVAL_MS)
+    if (isBehind && ++this.behindCount > DISK_HANG_THRESHOLD_MS / INTERVAL_MS)
       this.resign(
-        `its disk has not finished a sync for ${HUNG_THRESHOLD_MS} ms or more, although a quorum's disks have. Another server takes over`,
+        `its disk has not finished a sync for ${DISK_HANG_THRESHOLD_MS} ms or more, although a quorum's disks have. Another server takes over`,
       )
   }
 
   private checkBacklog(isBehind: boolean): void {
     const { lastCommitted, lastProposed } = this.leader
     const isStalled = isBehind && lastCommitted === lastProposed && this.log.isBacklogged(lastCommitted)
-    if (lastCommitted < this.proposedZxid) this.stallScore = -HUNG_THRESHOLD_MS / INTERVAL_MS
+    if (lastCommitted < this.proposedZxid) this.stallScore = -DISK_HANG_THRESHOLD_MS / INTERVAL_MS
     else if (isStalled || this.stallScore < 0) this.stallScore++
     else this.stallScore = Math.max(0, this.stallScore - 0.5)
     if (this.stallScore >= STALLS_MAX)

@@ -1,7 +1,7 @@
 // Complete elections over in-memory links: their results, and how listeners and links follow a change of membership.
 
 import {
-  type CurrentVote,
+  type DecidedVote,
   type ElectionConfiguration,
   type Membership,
   makeQuorumVerifier,
@@ -68,7 +68,7 @@ class Server implements ElectionEvents {
     this.service.lookForLeader(this.zxid, this.epoch)
   }
 
-  decided(state: PeerState, vote: CurrentVote, supporters: ReadonlySet<number>): void {
+  decided(state: PeerState, vote: DecidedVote, supporters: ReadonlySet<number>): void {
     const name = Object.keys(PeerState)[state]
     this.outcomes.push(`${name} ${vote.leader} by ${[...supporters].sort((a, b) => a - b).join()}`)
   }
