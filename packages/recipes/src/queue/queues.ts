@@ -30,6 +30,7 @@ export interface TakeSide {
    * Waits for an entry and takes it: `acknowledge` it when the work is done.
    *
    * Cancel the call and await it before you close the client, or its claim may count as an attempt.
+   * As between clients, a simultaneous call may get a later entry while a cancelled one gives the first back.
    */
   take(options?: WaitOptions): Promise<TakenEntry>
   /** Takes the first entry, or gives null if none is available now. */
