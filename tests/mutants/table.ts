@@ -107,7 +107,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'truncate-error-ignored',
     file: FILE,
     text: 'runBlocking(this.jobs.truncate(length))',
-    replacement: 'runBlocking(orNull(this.jobs.truncate(length)))',
+    replacement: 'runBlocking(nullOnError(this.jobs.truncate(length)))',
     finder: { file: DISK_TESTS, tests: /by truncate/ },
   },
   {
