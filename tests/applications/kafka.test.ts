@@ -63,7 +63,8 @@ test.each([
 
   load.stdin?.end('\n')
   await programs.until('all messages are read', () => load.exitCode === 0)
-  expect(reported('not sent')).toEqual([])
+  // Whole lines, so that a failure shows the producer's errors.
+  expect(programs.output('load').match(/^not sent .*/gm) ?? []).toEqual([])
   expect(reported('read').sort()).toEqual(reported('sent').sort())
   const topics = await (await ensemble.connect(1)).getChildren('/kafka/brokers/topics')
   expect(topics).toEqual(expect.arrayContaining(reported('created')))
