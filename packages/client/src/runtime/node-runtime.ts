@@ -48,13 +48,15 @@ const LOOKUP_REPEAT_MS = 1_000
 const resolver: Resolver = {
   resolve(host, done) {
     if (isIP(host) !== 0) return done(null, [host])
+    // Another client's lookup may answer. The socket, and so every callback of this client, would inherit its `AsyncLocalStorage`.
+    const bound = process.getBuiltinModule('node:async_hooks').AsyncResource.bind(done)
     const pending = lookups.get(host) ?? []
     const newest = pending.at(-1)
     if (newest !== undefined && clock.monotonicMs() - newest.startedMs < LOOKUP_REPEAT_MS * 4 ** (pending.length - 1)) {
-      newest.callbacks.push(done)
+      newest.callbacks.push(bound)
       return
     }
-    const thisLookup: Lookup = { startedMs: clock.monotonicMs(), callbacks: [done] }
+    const thisLookup: Lookup = { startedMs: clock.monotonicMs(), callbacks: [bound] }
     pending.push(thisLookup)
     lookups.set(host, pending)
     process.getBuiltinModule('node:dns').lookup(host, { all: true }, (error, found) => {

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { nodeRuntime, ZooKeeper } from '../../src/index.ts'
@@ -55,6 +56,12 @@ test('callers share a pending lookup, which is repeated with backoff until the f
   resolve()
   asked[3]?.answer(null, [{ address: '127.0.0.3' }])
   expect(results).toEqual(['127.0.0.3'])
+})
+
+test('callers that share a lookup keep their own AsyncLocalStorage', async () => {
+  const storage = new AsyncLocalStorage<string>()
+  const lookUp = () => new Promise((resolve) => nodeRuntime().resolver.resolve('localhost', () => resolve(storage.getStore())))
+  expect(await Promise.all([storage.run('a', lookUp), storage.run('b', lookUp), lookUp()])).toEqual(['a', 'b', undefined])
 })
 
 test("a timer longer than Node's maximum delay does not fire immediately", async () => {
