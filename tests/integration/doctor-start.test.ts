@@ -1,8 +1,10 @@
 // `doctor --config` must predict the real start, for configurations with ordinary mistakes.
 
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import fs, { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
 import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
@@ -195,4 +197,19 @@ test('doctor --config blames a running server only for changed settings, and nob
   const withLine = await startServer(loadConfig('zoo.cfg', { ...sources, properties: new Map() }), options)
   onTestFinished(() => withLine.stop())
   expect(await severityOf('all are rejected')).toBe('error')
+})
+
+test("doctor --config only notes a file that Apache's running server may have in its container", async () => {
+  const [directory, port] = [createServerDirectory(), await freePort()]
+  onTestFinished(() => removeServerDirectory(directory))
+  const report = 'Zookeeper version: 3.9.5-0, built on 2026-01-01 00:00 UTC\nZxid: 0x1\nMode: standalone\nNode count: 5\n'
+  const apache = createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(report)))
+  await once(apache.listen(port, '127.0.0.1'), 'listening')
+  onTestFinished(() => void apache.close())
+  const lines = `dataDir=./data clientPort=${port} clientPortAddress=127.0.0.1 admin.enableServer=false ${SASL} ${JAAS}=gone.conf`
+  writeFileSync(join(directory, 'zoo.cfg'), lines.replaceAll(' ', '\n'))
+  const environment = new FakeEnvironment({}, directory)
+  await runCommand(['doctor', '--json', '--config', 'zoo.cfg'], environment)
+  const findings: { problem: string }[] = JSON.parse(environment.stdout).findings
+  expect(findings.filter(({ problem }) => problem.includes('gone.conf'))).toMatchObject([{ severity: 'note' }])
 })

@@ -54,8 +54,8 @@ export async function passedStartupChecks(
 ): Promise<LocalCheck[]> {
   const localMember =
     members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
-  // A running Apache server does not prove that tskeeper would start.
-  if (localMember === undefined || !softwareVersionOf(localMember)?.startsWith('tskeeper')) return []
+  // Apache's server counts too, so that monitoring outside its container keeps its exit code. `--pid` checks a migration.
+  if (localMember === undefined || softwareVersionOf(localMember) === null) return []
   const {
     running: [started = settings],
     fileKeys,
