@@ -227,6 +227,8 @@ export class EntryWriter {
     for (const entry of this.#pending) {
       byteCount += byteCountMax(entry.data)
       if (batch.length === countMax || (batch.length > 0 && byteCount > BATCH_BYTES_MAX)) break
+      // Entries without a key must not wait for the reads and the turn that a later entry's key needs.
+      if (entry.key !== null && batch[0]?.key === null) break
       batch.push(entry)
       this.#pending.delete(entry)
     }

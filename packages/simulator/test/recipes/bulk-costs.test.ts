@@ -247,3 +247,22 @@ test('a worker needs two round trips for each job of a backlog', async () => {
   })
   expect(Math.round(((starts[3] ?? 0) - (starts[2] ?? 0)) / roundTripMs)).toBe(2)
 })
+
+test.each([key(1), LATER, {}])('a put takes no longer if one with %o follows it', async (options) => {
+  const [lab, roundTripMs] = [new RecipeFixture(), 1_000]
+  await lab.run(async () => {
+    const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
+    const queue = new recipes.FifoQueue(zk, PATH)
+    await queue.put('creates the queue')
+    link.replyDelayMs = roundTripMs
+    const roundTripsOfPut = async () => {
+      const startMs = lab.world.nowMs
+      // The first is sent at once, so only the second can share a batch.
+      await Promise.all([queue.put('first'), queue.put('second')])
+      return Math.round((lab.world.nowMs - startMs) / roundTripMs)
+    }
+    const alone = await roundTripsOfPut()
+    const [followed] = await Promise.all([roundTripsOfPut(), queue.put('third', options)])
+    expect(followed).toBe(alone)
+  })
+})
