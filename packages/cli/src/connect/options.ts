@@ -78,9 +78,8 @@ const SERVERS_OF_SERVICE = 5
 /** How many servers a connect string names. */
 export function serverCount(servers: string): number {
   if (servers.startsWith('dns-srv://')) return SERVERS_OF_SERVICE
-  const slash = servers.indexOf('/')
-  const hosts = (slash < 0 ? servers : servers.slice(0, slash)).split(',')
-  return Math.max(1, hosts.filter((host) => host.trim() !== '').length)
+  const [hosts = ''] = servers.replaceAll(/\w+:\/\//g, '').split('/')
+  return hosts.match(/[^,;\s]+/g)?.length ?? 1
 }
 
 /** Puts the connect string's chroot in front of a path. */

@@ -59,6 +59,8 @@ test.each([
   ['a:1', 1],
   ['a:1,b:2,c:3/x,y', 3],
   ['[::1]:2181,b', 2],
+  ['zk://a:1,b:2,c:3/app', 3],
+  ['a:1;b:2', 2],
   ['dns-srv://zk.example.com/app', 5],
 ])('%s names %i servers', (servers, count) => {
   expect(serverCount(servers)).toBe(count)
