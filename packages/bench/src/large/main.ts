@@ -24,8 +24,9 @@ Measures ensembles of three: latencies at a steady load, trees of two sizes, and
   --repeat N        runs of each system and part (3)
   --nodes N         the tree of latency and small; that of large has ten times as many (1000000)
   --clients N       of crowd; each member and each of three load processes needs half as many open files (30000)
+  --rate N          requests a second of the steady load; choose one that both systems keep up with (1100)
   --duration S      of the steady load (60)
-  --snap-count N    snapCount during latency, so that several snapshots fall into it (15000)
+  --snap-count N    snapCount during latency, so that several snapshots fall into it (3000)
   --seeds DIR       keeps the generated trees for later runs; on the file system of the temporary directory`
 
 const MEMBERS = 3
@@ -44,6 +45,7 @@ const options = {
   repeat: text,
   nodes: text,
   clients: text,
+  rate: text,
   duration: text,
   'snap-count': text,
   seeds: text,
@@ -54,8 +56,9 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => ({
   repeats: numberOption(values, 'repeat', 3, integerAtLeast(1)),
   nodes: numberOption(values, 'nodes', 1_000_000, integerAtLeast(1000)),
   clients: numberOption(values, 'clients', 30_000, integerAtLeast(MEMBERS)),
+  rate: numberOption(values, 'rate', 1100, integerAtLeast(1)),
   durationS: numberOption(values, 'duration', 60, integerAtLeast(1)),
-  snapCount: numberOption(values, 'snap-count', 15_000, integerAtLeast(100)),
+  snapCount: numberOption(values, 'snap-count', 3000, integerAtLeast(100)),
   seeds: textOption(values, 'seeds', null),
 }))
 const directory = createScratchDirectory('bench-large')
@@ -88,7 +91,7 @@ async function measure(target: BenchmarkTarget, part: Part): Promise<NamedMetric
     const startedMs = performance.now()
     await ensemble.start(ensemble.members.map(() => config))
     const startS = (performance.now() - startedMs) / 1000
-    if (part === 'latency') return await measureLatency(ensemble, plan.durationS)
+    if (part === 'latency') return await measureLatency(ensemble, plan.rate, plan.durationS)
     if (part === 'crowd') return await measureManyClients(ensemble, plan.clients)
     return { [`${nodes} nodes: all members start, s`]: startS, ...(await measureMemoryAndRecovery(ensemble, `${nodes} nodes`)) }
   } finally {

@@ -11,20 +11,21 @@ import { runWorkload } from './seed-data.ts'
 /** Measured values, keyed by the name of their table row. */
 export type NamedMetrics = Record<string, number>
 
-/** 5,000 reads and 500 writes a second. `--window` is large enough that a stalled member's requests are not sent to other members. */
-const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
+/** Ten reads for each write. `--window` is large enough that a stalled member's requests are not sent to other members. */
+const STEADY = 'mix --read-share 0.909 --connections 500 --window 128'
 const CATCH_UP_S = 15
 const SNAPSHOT_TIMEOUT_MS = 120_000
 const WARMUP_S = 4
 
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
-export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<NamedMetrics> {
+export async function measureLatency(ensemble: MeasuredEnsemble, rate: number, durationS: number): Promise<NamedMetrics> {
+  const load = `${STEADY} --rate ${rate}`
   await warmUpUntilSteady(ensemble, WARMUP_S)
-  await runWorkload(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
+  await runWorkload(ensemble, `${load} --warmup 0 --duration ${2 * WARMUP_S}`)
   await settle()
   const leader = await ensemble.leader()
   const before = leader.snapshots().size
-  const steady = await percentiles(ensemble, `--warmup 2 --duration ${durationS}`, 'steady load')
+  const steady = await percentiles(ensemble, `${load} --warmup 2 --duration ${durationS}`, 'steady load')
   const snapshotCount = leader.snapshots().size - before
   const follower = await followerOf(ensemble)
   await follower.stop()
@@ -37,14 +38,14 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
     groupIds: others.flatMap((member) => member.groupIds),
   }
   const [catchingUp] = await Promise.all([
-    percentiles(rest, `--warmup 1 --duration ${CATCH_UP_S}`, 'an empty member catches up'),
+    percentiles(rest, `${load} --warmup 1 --duration ${CATCH_UP_S}`, 'an empty member catches up'),
     sleep(3000).then(() => ensemble.revive(follower)),
   ])
   return { ...steady, "steady load: the leader's snapshots": snapshotCount, ...catchingUp }
 }
 
-async function percentiles(server: ServerUnderLoad, interval: string, title: string): Promise<NamedMetrics> {
-  const { mixedUs } = (await runWorkload(server, `${STEADY} ${interval}`)).outcome
+async function percentiles(server: ServerUnderLoad, load: string, title: string): Promise<NamedMetrics> {
+  const { mixedUs } = (await runWorkload(server, load)).outcome
   const figures: NamedMetrics = {}
   for (const [kind, { p50, p99, p999 }] of Object.entries(mixedUs ?? {})) {
     figures[`${title}: ${kind}, median, ms`] = p50 / 1000
