@@ -328,8 +328,8 @@ export class ServerSelector {
         this.handshakeMs = durationMs
         // After a slow TLS handshake, allow more time for the connect response. A slow TCP handshake only shows that SYNs were lost.
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
-        // Only the first round guesses. Repeating a wait that was too short would use up the session.
-        const allowedMs = this.#hosts.roundsBefore === 0 ? 2 * durationMs : this.#shareMs
+        // It doubles with each round, because repeating a wait that was too short would use up the session.
+        const allowedMs = 2 * durationMs * 2 ** this.#hosts.roundsBefore
         const predictedMs = isSlow ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN

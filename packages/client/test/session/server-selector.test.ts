@@ -326,10 +326,11 @@ test('after a slow TLS handshake, the client waits longer for the answer', () =>
   expect([scene.untilConnected(), scene.sockets.length]).toEqual([9_000, 4])
 })
 
-test('after slow TLS handshakes, any answer within the share of a server connects at the start of the second round', () => {
+test('after slow TLS handshakes, an answer that takes up to four times as long connects at the start of the second round', () => {
   const shareMs = TIMEOUT_MS / 3
   fc.assert(
-    fc.property(seeds, fc.integer({ min: 1_000, max: 2_000 }), upTo(7_900), (seed, handshakeMs, answerMs) => {
+    fc.property(seeds, fc.integer({ min: 1_000, max: 2_000 }), upTo(399), (seed, handshakeMs, percent) => {
+      const answerMs = (handshakeMs * percent) / 100
       const scene = new Scene(seed, alike(3, { handshakeMs, answerMs }), undefined, { tls: {} })
       const firstRoundMs = 3 * (handshakeMs + 2 * handshakeMs)
       expect(scene.untilConnected()).toBeLessThan(firstRoundMs + shareMs)
