@@ -159,11 +159,13 @@ test('remove reports success only after a later transaction, also with local ses
   expect(await lastZxid()).toBe(before + 3)
 })
 
-test('remove works if the leader serves no clients', { timeout: 60_000 }, async () => {
-  const { json, start } = await setUp(3, (text) => `${text}leaderServes=no\n`)
+test('remove works if the leader serves no clients, but not for the last member that does', { timeout: 120_000 }, async () => {
+  const { run, json, start, kill } = await setUp(3, (text) => `${text}leaderServes=no\n`)
   await start()
   await json('move-leader 3')
   expect(await json('member remove 2')).toMatchObject({ outcome: 'done', voters: { count: 2 } })
+  await kill(2, 2)
+  expect(await run('member remove 1')).toEqual(refusal('no server granted a session'))
 })
 
 test('a member moves to a new address with its disk', { timeout: 60_000 }, async () => {

@@ -122,9 +122,9 @@ export async function openOperatorSession(id: number, { status }: PolledEnsemble
   const endpoints = status.members
     .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
-    .toSorted((one, other) => Number(one.info.id === id) - Number(other.info.id === id))
     // A leader with leaderServes=no is up, but refuses sessions.
     .toSorted((one, other) => Number(other.info.client.kind === 'report') - Number(one.info.client.kind === 'report'))
+    .toSorted((one, other) => Number(one.info.id === id) - Number(other.info.id === id))
     .map(({ info }) => info.endpoint)
   // If the user named a TLS port, use TLS for the session, although discovery finds the other members at their plain-text ports.
   const tlsPorts = ({ client, secure }: Endpoint): HostPort[] =>
