@@ -1,5 +1,7 @@
 // Compares today's public surface with the built releases, because the checked-in record could be overwritten.
 
+import { join } from 'node:path'
+import { rules } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { losses, readSurface } from '../../scripts/surface/surface.ts'
 import { checkoutOf, RELEASES, REPOSITORY, type Version } from './releases.ts'
@@ -30,4 +32,10 @@ test.each(RELEASES)('the public surface of $version is still available', async (
   const lost = losses(await readSurface(checkoutOf(version)), await readSurface(REPOSITORY))
   expect(lost.filter((loss) => !KNOWN[version].some((known) => known.test(loss)))).toEqual([])
   expect(KNOWN[version].filter((known) => !lost.some((loss) => known.test(loss)))).toEqual([])
+})
+
+// The surface omits this namespace, and the first two releases lack it.
+test.each(RELEASES.slice(0, -2))('`rules` still has the names of $version', async ({ version }) => {
+  const released = await import(join(checkoutOf(version), 'packages/protocol/dist/basics/index.js'))
+  expect(Object.keys(released.rules).filter((name) => !(name in rules))).toEqual([])
 })

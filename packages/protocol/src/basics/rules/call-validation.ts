@@ -39,9 +39,9 @@ export function createValidator<Owner>(
       if (!(error instanceof ValidationFailure)) throw error
       const path = values[names.indexOf('path')]
       const isPath = typeof path === 'string'
-      const subject = `${names[index] ?? `argument ${index + 1}`}${error.location}`
+      const subject = `${names[index] ?? `argument ${index + 1}`}${error.place}`
       // An argument of the wrong type may be in the wrong position, so show the parameter order.
-      const isMisplaced = index >= parts.length || (parts.length > 1 && error.location === '' && error.message.startsWith('is '))
+      const isMisplaced = index >= parts.length || (parts.length > 1 && error.place === '' && error.message.startsWith('is '))
       const usage = isMisplaced ? `. The call is ${call}(${names.join(', ')})` : ''
       throw reporter.error(
         `${call}${isPath ? ` ${shownText(path.slice(0, 200))}` : ''}: ${subject} ${error.message}${usage}`,

@@ -31,9 +31,9 @@ export interface Rule {
   readonly ignoresSurplus?: boolean
 }
 
-/** A validation error. `message` describes the value, and the enclosing rules build its path in `location`, such as `.auth[0]`. */
+/** A validation error. `message` describes the value, and the enclosing rules build its path in `place`, such as `.auth[0]`. */
 export class ValidationFailure extends Error {
-  location = ''
+  place = ''
 }
 
 /** Creates the error for a value that is not of the expected `form`. */
@@ -199,7 +199,7 @@ export function lenient(name: string, inner: Rule): Rule {
         return inner.check(value, warn)
       } catch (error) {
         if (!(error instanceof ValidationFailure)) throw error
-        warn(`${name}${error.location} is ignored: it ${error.message}`)
+        warn(`${name}${error.place} is ignored: it ${error.message}`)
         return undefined
       }
     },
@@ -247,12 +247,11 @@ export function list(form: string, item: Rule): Rule {
 }
 
 /** Checks a field or an element of a value. */
-export function checkField(location: string | number, part: Rule, value: unknown, warn: Warn): unknown {
+export function checkField(place: string | number, part: Rule, value: unknown, warn: Warn): unknown {
   try {
     return part.check(value, warn)
   } catch (error) {
-    if (error instanceof ValidationFailure)
-      error.location = (typeof location === 'number' ? `[${location}]` : `.${location}`) + error.location
+    if (error instanceof ValidationFailure) error.place = (typeof place === 'number' ? `[${place}]` : `.${place}`) + error.place
     throw error
   }
 }
