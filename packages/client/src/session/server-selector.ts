@@ -78,6 +78,8 @@ export class ServerSelector {
   #deadlineMs: number | null = null
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
+  /** Whether a server has opened quickly in this search, but not answered in time. Long waits for others would delay its next turn. */
+  #needsLaterRound = false
   #pause: TimerHandle | null = null
   #probe: WritableServerProbe | null = null
 
@@ -113,9 +115,12 @@ export class ServerSelector {
   /** Tries another address of a server that did not answer. Returns false if there is none. */
   tryNextAddress(failed: Connection): boolean {
     const attempt = this.#current
-    // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
     const isTimedOut = attempt !== null && attempt.endMs - this.#nowMs < ATTEMPT_MS_MIN
-    if (isTimedOut && attempt.socket?.wasUsed) this.#oldestTo(attempt.socket.target)?.discard()
+    if (isTimedOut && attempt.socket?.wasUsed) {
+      // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
+      this.#oldestTo(attempt.socket.target)?.discard()
+      this.#needsLaterRound ||= attempt.socket.handshakeMs < FIRST_ATTEMPT_MS
+    }
     if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
     this.#attempt()
@@ -138,6 +143,7 @@ export class ServerSelector {
   /** Called when a server has granted a session. */
   onSessionGranted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
+    this.#needsLaterRound = false
     this.#sessionTimeoutMs = sessionTimeoutMs
     this.#service?.race.cancel()
     this.#keepDials([])
@@ -330,7 +336,7 @@ export class ServerSelector {
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
         // It doubles with each round, because repeating a wait that was too short would use up the session.
         const allowedMs = 2 * durationMs * 2 ** this.#hosts.roundsBefore
-        const predictedMs = isSlow ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
+        const predictedMs = isSlow && !this.#needsLaterRound ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)

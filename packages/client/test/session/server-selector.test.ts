@@ -338,3 +338,25 @@ test('after slow TLS handshakes, an answer that takes up to four times as long c
     RUNS,
   )
 })
+
+test('a silent server with a slow TLS handshake does not use up the session while the others are slow to answer', () => {
+  const between = (min: number, max: number) => fc.noBias(fc.integer({ min, max }))
+  const kinds = fc.constantFrom('healthy', 'dead', 'partitioned', 'not serving')
+  fc.assert(
+    fc.property(seeds, between(1_000, 6_000), between(1_000, 3_900), kinds, (seed, handshakeMs, answerMs, kind) => {
+      const members = [...alike(1, { kind: 'paused', handshakeMs }), ...alike(1, { answerMs }), ...alike(1, { kind })]
+      if (kind === 'healthy') members.fill({ ...QUICK, answerMs }, 1)
+      expect(new Scene(seed, members, undefined, { tls: {} }).untilConnected()).toBeLessThan(TIMEOUT_MS)
+    }),
+    RUNS,
+  )
+})
+
+test('a slow answer during one search does not shorten the waits of the next', () => {
+  const members = alike(3, { answerMs: 1_500 })
+  const scene = new Scene(1, members, undefined, { tls: {} })
+  scene.untilConnected()
+  members.fill({ ...QUICK, handshakeMs: 4_500, answerMs: 4_500 })
+  scene.disconnect()
+  expect(scene.untilConnected()).toBeLessThan(9_100)
+})
