@@ -78,7 +78,7 @@ export class ServerSelector {
   #deadlineMs: number | null = null
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
-  /** Whether a server has opened quickly in this search, but not answered in time. Long waits for others would delay its next turn. */
+  /** Whether a server has opened quickly in this search, but not answered in time. See `QUICK_ROUNDS`. */
   #needsLaterRound = false
   #pause: TimerHandle | null = null
   #probe: WritableServerProbe | null = null
@@ -119,7 +119,7 @@ export class ServerSelector {
     if (isTimedOut && attempt.socket?.wasUsed) {
       // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
       this.#oldestTo(attempt.socket.target)?.discard()
-      this.#needsLaterRound ||= attempt.socket.handshakeMs < FIRST_ATTEMPT_MS
+      this.#needsLaterRound ||= failed.isUnanswered && attempt.socket.handshakeMs < FIRST_ATTEMPT_MS
     }
     if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
@@ -336,7 +336,8 @@ export class ServerSelector {
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
         // It doubles with each round, because repeating a wait that was too short would use up the session.
         const allowedMs = 2 * durationMs * 2 ** this.#hosts.roundsBefore
-        const predictedMs = isSlow && !this.#needsLaterRound ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
+        const isHurried = this.#needsLaterRound && this.#hosts.roundsBefore < QUICK_ROUNDS
+        const predictedMs = isSlow && !isHurried ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)
@@ -405,6 +406,11 @@ function attemptPauseMs(roundsFailed: number, wasEstablished: boolean, sessionTi
 /** The timeout of an attempt in the first round, if there are several servers. */
 const FIRST_ATTEMPT_MS = 1_000
 const ATTEMPT_MS_MIN = 50
+/**
+ * A server that opens quickly but answers slowly needs the longer attempts of a later round. Once there is one, slow TLS handshakes earn
+ * no longer wait in this many rounds. Afterwards they do, because that server may never answer.
+ */
+const QUICK_ROUNDS = 2
 
 /** The inputs of an attempt's timeout. */
 interface AttemptConditions {

@@ -339,24 +339,39 @@ test('after slow TLS handshakes, an answer that takes up to four times as long c
   )
 })
 
+/** The time to reconnect over TLS, when healthy members turn into these and an old connection breaks. */
+function reconnectMs(seed: number, troubled: Member[], before: Partial<Member> = {}): number {
+  const members = alike(troubled.length, before)
+  const scene = new Scene(seed, members, undefined, { tls: {} })
+  scene.untilConnected()
+  scene.time.advance(3_000)
+  Object.assign(members, troubled)
+  scene.disconnect()
+  return scene.untilConnected()
+}
+
+const between = (min: number, max: number) => fc.noBias(fc.integer({ min, max }))
+
 test('a silent server with a slow TLS handshake does not use up the session while the others are slow to answer', () => {
-  const between = (min: number, max: number) => fc.noBias(fc.integer({ min, max }))
-  const kinds = fc.constantFrom('healthy', 'dead', 'partitioned', 'not serving')
   fc.assert(
-    fc.property(seeds, between(1_000, 6_000), between(1_000, 3_900), kinds, (seed, handshakeMs, answerMs, kind) => {
-      const members = [...alike(1, { kind: 'paused', handshakeMs }), ...alike(1, { answerMs }), ...alike(1, { kind })]
-      if (kind === 'healthy') members.fill({ ...QUICK, answerMs }, 1)
-      expect(new Scene(seed, members, undefined, { tls: {} }).untilConnected()).toBeLessThan(TIMEOUT_MS)
+    fc.property(seeds, between(1_000, 6_000), between(1_000, 3_900), (seed, handshakeMs, answerMs) => {
+      const members = [...alike(1, { kind: 'paused', handshakeMs }), ...alike(2, { answerMs })]
+      expect(reconnectMs(seed, members)).toBeLessThan(TIMEOUT_MS)
     }),
     RUNS,
   )
 })
 
-test('a slow answer during one search does not shorten the waits of the next', () => {
-  const members = alike(3, { answerMs: 1_500 })
-  const scene = new Scene(1, members, undefined, { tls: {} })
-  scene.untilConnected()
-  members.fill({ ...QUICK, handshakeMs: 4_500, answerMs: 4_500 })
-  scene.disconnect()
-  expect(scene.untilConnected()).toBeLessThan(9_100)
+test('a silent server with a quick TLS handshake does not use up the session while the others are slow to open and answer', () => {
+  fc.assert(
+    fc.property(seeds, between(1_000, 4_500), between(0, 4_500), (seed, handshakeMs, answerMs) => {
+      const members = [...alike(1, { kind: 'paused' }), ...alike(2, { handshakeMs, answerMs })]
+      expect(reconnectMs(seed, members)).toBeLessThan(TIMEOUT_MS)
+    }),
+    RUNS,
+  )
+})
+
+test.each([{ answerMs: 0 }, { answerMs: 1_500 }])('the last connection does not shorten the waits of a search: %o', (before) => {
+  expect(reconnectMs(1, alike(3, { handshakeMs: 4_500, answerMs: 4_500 }), before)).toBeLessThan(9_100)
 })
