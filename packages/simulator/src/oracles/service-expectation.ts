@@ -42,7 +42,9 @@ export interface EnsembleConditions {
 
 export type ServiceExpectation =
   | { readonly kind: 'serve'; readonly quorums: readonly (readonly number[])[]; readonly limitMs: number }
-  | { readonly kind: 'refuse' | 'wait' }
+  /** `syncing` has the members that can sync, which are no quorum. */
+  | { readonly kind: 'refuse'; readonly syncing: readonly number[] }
+  | { readonly kind: 'wait' }
 
 /** The guaranteed upper bound for a failover. */
 const FAILOVER_MS = 5000
@@ -52,7 +54,8 @@ const ROUND_TRIPS = 12
 export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExpectation {
   const { members, lists } = conditions
   const syncing = members.filter(({ isRunning, syncMs }) => isRunning && Number.isFinite(syncMs))
-  if (!lists.some((list) => isQuorumIn(list, syncing, conditions))) return { kind: 'refuse' }
+  if (!lists.some((list) => isQuorumIn(list, syncing, conditions)))
+    return { kind: 'refuse', syncing: syncing.map(({ id }) => id) }
   const voters = members.filter(({ id }) => lists.some((list) => list.voters.includes(id)))
   const healthy = subsetsOf(voters.filter(({ stores }) => stores === 'data').map(({ id }) => id))
     .map((ids) => voters.filter(({ id }) => ids.has(id)))

@@ -45,6 +45,8 @@ export class WriteAvailabilityOracle {
   private verdict: ServiceExpectation = { kind: 'wait' }
   /** The time at which the `ServiceExpectation` or its quorums last changed. */
   private changedMs = 0
+  /** When a member last became able to sync. A write from before may get a quorum of members that never sync at the same time. */
+  private recoveredMs = 0
   private checkedMs = 0
   /** The start of the run, and the time of each acknowledgement. */
   private readonly writeTimes = [0]
@@ -105,6 +107,9 @@ export class WriteAvailabilityOracle {
       this.changedMs = nowMs
       this.deps.recordEvent('service', describe(verdict))
     }
+    const before = this.verdict
+    if (before.kind === 'refuse' && verdict.kind === 'refuse' && verdict.syncing.some((id) => !before.syncing.includes(id)))
+      this.recoveredMs = nowMs
     this.verdictMs[this.verdict.kind] += nowMs - this.checkedMs
     this.verdict = verdict
     this.checkedMs = nowMs
@@ -122,7 +127,7 @@ export class WriteAvailabilityOracle {
   private written(write: AcknowledgedWrite): void {
     const { world } = this.deps.network
     this.check()
-    if (this.verdict.kind === 'refuse' && write.sentMs > this.changedMs)
+    if (this.verdict.kind === 'refuse' && write.sentMs > Math.max(this.changedMs, this.recoveredMs))
       world.fail(new Violation('no write without a quorum', `server ${write.server} has acknowledged "${write.data}"`))
     if (epochOf(write.zxid) !== this.epoch) this.disturbedMs = world.nowMs
     this.epoch = epochOf(write.zxid)

@@ -18,7 +18,7 @@ function verdict(members: Members, more: Partial<EnsembleConditions> = {}) {
 
 test.each<[string, Members, object]>([
   ['one member down', [DOWN], { kind: 'serve', quorums: [[2, 3]], limitMs: 5000 }],
-  ['one down and one hung', [DOWN, { syncMs: NEVER }], { kind: 'refuse' }],
+  ['one down and one hung', [DOWN, { syncMs: NEVER }], { kind: 'refuse', syncing: [3] }],
   ['one down and one full', [DOWN, { stores: 'epoch' }], { kind: 'wait' }],
   ['a new disk beside an absent voter', [DOWN, { disk: 'new' }], { kind: 'wait' }],
   ['a new disk beside a full one', [{ stores: 'epoch', restartMs: 3000 }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
