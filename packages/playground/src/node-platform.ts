@@ -9,6 +9,11 @@ import * as path from 'pathe'
 
 export { Buffer }
 
+// Node's method accepts any Uint8Array, but the package's throws unless it gets a Buffer.
+Buffer.prototype.equals = function (this: Buffer, other: Uint8Array): boolean {
+  return Buffer.compare(this, other) === 0
+}
+
 /** A substitute, because pages without cross-origin isolation lack shared memory. Simulated threads take turns, so they need none. */
 export const SharedArrayBuffer: ArrayBufferConstructor = ArrayBuffer
 
