@@ -54,8 +54,7 @@ const ROUND_TRIPS = 12
 export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExpectation {
   const { members, lists } = conditions
   const syncing = members.filter(({ isRunning, syncMs }) => isRunning && Number.isFinite(syncMs))
-  if (!lists.some((list) => isQuorumIn(list, syncing, conditions)))
-    return { kind: 'refuse', syncing: syncing.map(({ id }) => id) }
+  if (!containsQuorum(syncing, conditions)) return { kind: 'refuse', syncing: syncing.map(({ id }) => id) }
   const voters = members.filter(({ id }) => lists.some((list) => list.voters.includes(id)))
   const healthy = subsetsOf(voters.filter(({ stores }) => stores === 'data').map(({ id }) => id))
     .map((ids) => voters.filter(({ id }) => ids.has(id)))
@@ -68,6 +67,11 @@ export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExp
     quorums: healthy.map(({ quorum }) => quorum.map(({ id }) => id)),
     limitMs: Math.min(...healthy.map(({ limitMs }) => limitMs)),
   }
+}
+
+/** Whether these members are a quorum of any possible voter list. */
+export function containsQuorum(members: readonly MemberConditions[], conditions: EnsembleConditions): boolean {
+  return conditions.lists.some((list) => isQuorumIn(list, members, conditions))
 }
 
 /**

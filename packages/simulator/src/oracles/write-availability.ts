@@ -7,7 +7,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import { type EnsembleConditions, type ServiceExpectation, serviceExpectationOf } from './service-expectation.ts'
+import { containsQuorum, type EnsembleConditions, type ServiceExpectation, serviceExpectationOf } from './service-expectation.ts'
 
 const WRITE_INTERVAL_MS = 500
 const CHECK_INTERVAL_MS = 100
@@ -45,8 +45,8 @@ export class WriteAvailabilityOracle {
   private verdict: ServiceExpectation = { kind: 'wait' }
   /** The time at which the `ServiceExpectation` or its quorums last changed. */
   private changedMs = 0
-  /** When a member last became able to sync. A write from before may get a quorum of members that never sync at the same time. */
-  private recoveredMs = 0
+  /** The last time at which each member could sync while no quorum could. */
+  private readonly syncingUntilMs = new Map<number, number>()
   private checkedMs = 0
   /** The start of the run, and the time of each acknowledgement. */
   private readonly writeTimes = [0]
@@ -107,9 +107,8 @@ export class WriteAvailabilityOracle {
       this.changedMs = nowMs
       this.deps.recordEvent('service', describe(verdict))
     }
-    const before = this.verdict
-    if (before.kind === 'refuse' && verdict.kind === 'refuse' && verdict.syncing.some((id) => !before.syncing.includes(id)))
-      this.recoveredMs = nowMs
+    for (const each of [this.verdict, verdict])
+      if (each.kind === 'refuse') for (const id of each.syncing) this.syncingUntilMs.set(id, nowMs)
     this.verdictMs[this.verdict.kind] += nowMs - this.checkedMs
     this.verdict = verdict
     this.checkedMs = nowMs
@@ -127,13 +126,20 @@ export class WriteAvailabilityOracle {
   private written(write: AcknowledgedWrite): void {
     const { world } = this.deps.network
     this.check()
-    if (this.verdict.kind === 'refuse' && write.sentMs > Math.max(this.changedMs, this.recoveredMs))
+    if (this.verdict.kind === 'refuse' && write.sentMs > this.changedMs && !this.couldQuorumSync(write.sentMs))
       world.fail(new Violation('no write without a quorum', `server ${write.server} has acknowledged "${write.data}"`))
     if (epochOf(write.zxid) !== this.epoch) this.disturbedMs = world.nowMs
     this.epoch = epochOf(write.zxid)
     this.writeTimes.push(world.nowMs)
     this.limitMs = 0
     this.deps.onWritten(write)
+  }
+
+  /** The members of a quorum can sync a write one after another, without ever being able to at the same time. */
+  private couldQuorumSync(sinceMs: number): boolean {
+    const conditions = this.deps.conditions()
+    const members = conditions.members.filter(({ id }) => (this.syncingUntilMs.get(id) ?? 0) >= sinceMs)
+    return containsQuorum(members, conditions)
   }
 }
 

@@ -1,20 +1,23 @@
 import { expect, test } from 'vitest'
 import { type EnsembleConditions, type MemberConditions, serviceExpectationOf } from '../../src/oracles/service-expectation.ts'
 import { mustSessionSurvive } from '../../src/oracles/sessions.ts'
+import { WriteAvailabilityOracle } from '../../src/oracles/write-availability.ts'
 
 type Members = Partial<MemberConditions>[]
 const NEVER = Number.POSITIVE_INFINITY
 const HEALTHY = { isRunning: true, restartMs: 0, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
 const DOWN = { isRunning: false }
 
-function verdict(members: Members, more: Partial<EnsembleConditions> = {}) {
-  return serviceExpectationOf({
+function conditionsOf(members: Members, more: Partial<EnsembleConditions> = {}): EnsembleConditions {
+  return {
     members: [1, 2, 3].map((id) => ({ id, ...HEALTHY, ...members[id - 1] })),
     lists: [{ voters: [1, 2, 3] }],
     ...{ roundTripMs: () => 0, hierarchy: null, tickMs: 2000, syncCount: 8, transferMs: 0 },
     ...more,
-  })
+  }
 }
+
+const verdict = (members: Members, more?: Partial<EnsembleConditions>) => serviceExpectationOf(conditionsOf(members, more))
 
 test.each<[string, Members, object]>([
   ['one member down', [DOWN], { kind: 'serve', quorums: [[2, 3]], limitMs: 5000 }],
@@ -26,6 +29,27 @@ test.each<[string, Members, object]>([
   ['a slow majority', [{ syncMs: 600 }, { syncMs: 100 }], { kind: 'serve', limitMs: 5800 }],
 ])('the verdict for %s', (_, members, expected) => {
   expect(verdict(members)).toMatchObject(expected)
+})
+
+test.each([
+  { syncing: [1, 1, 1], violations: 1 },
+  { syncing: [0, 0, 1], violations: 1 },
+  { syncing: [2, 1, 1], violations: 1 },
+  { syncing: [2, 2, 1], violations: 0 },
+])('a write is sent in the second of three periods in which only one member syncs: $syncing', ({ syncing, violations }) => {
+  const failures: Error[] = []
+  const world = { nowMs: 0, fail: (error: Error) => failures.push(error) }
+  let members: Members = []
+  const deps = { network: { world }, conditions: () => conditionsOf(members), onWritten() {}, recordEvent() {} }
+  // An oracle without writers judges nothing.
+  const oracle = Object.assign(new WriteAvailabilityOracle(deps as never), { ['writers' as string]: [null] })
+  for (const only of syncing) {
+    world.nowMs += 100
+    members = [1, 2, 3].map((id) => (id === only ? {} : { syncMs: NEVER }))
+    oracle.check()
+  }
+  oracle['written']({ server: 1, sentMs: 250, path: '/a', data: 'a', zxid: 1 })
+  expect(failures).toHaveLength(violations)
 })
 
 test('only members that reach each other form a quorum', () => {
