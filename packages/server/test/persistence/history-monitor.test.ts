@@ -44,6 +44,29 @@ class ScaledDisk extends MemoryDisk {
   override freeBytes(): number {
     return this.sizes.disk - this.files('log').length * this.sizes.log - this.files('snapshot').length * this.sizes.snapshot
   }
+
+  /** A start needs the snapshots from this zxid on, and their logs. */
+  neededZxid(): number {
+    return listStoredFiles(this, DIRECTORY, 'snapshot').at(-3)?.zxid ?? 0
+  }
+
+  /** The files that only the retention keeps. */
+  surplus(): string[] {
+    const older = (prefix: string) => listStoredFiles(this, DIRECTORY, prefix).filter(({ zxid }) => zxid < this.neededZxid())
+    return [...older('snapshot'), ...older('log').slice(0, -1)].map(({ path }) => path)
+  }
+
+  surplusBytes(): number {
+    return this.surplus().reduce((sum, path) => sum + this.allocatedBytes(path), 0)
+  }
+
+  /**
+   * A server exits if the files that it needs fill the disk, as they do after many missing snapshots. Its operator then adds just
+   * enough for one more snapshot and log: the server must still delete the surplus to write them.
+   */
+  growForNeededFiles(): void {
+    this.sizes.disk += Math.max(0, this.sizes.snapshot + this.sizes.log + MIB - this.freeBytes() - this.surplusBytes())
+  }
 }
 
 class Life {
@@ -161,14 +184,11 @@ test.each(['nothing', 'a small disk', 'lost files'])(
           const [snapshot, log] = [treeMib * MIB, logMib * MIB]
           disk.sizes = { snapshot, log, disk: (trouble === 'a small disk' ? 6 : 1000) * (snapshot + 1.5 * log) }
           for (const [index, step] of steps.entries()) {
+            disk.growForNeededFiles()
             // Only the record of a real server shows the loss of an epoch's end: the simulator's tests of archives cover that.
             life.write(step.hours, step.fuzz, !step.lacksSnapshot, step.isNewEpoch && trouble !== 'lost files')
             if (step.restarts) await life.restart()
-            const neededFrom = (count: number): number => listStoredFiles(disk, DIRECTORY, 'snapshot').at(-count)?.zxid ?? 0
-            const older = (prefix: string, zxid: number) =>
-              listStoredFiles(disk, DIRECTORY, prefix).filter((file) => file.zxid < zxid)
-            const surplus = () => [...older('snapshot', neededFrom(3)), ...older('log', neededFrom(3)).slice(0, -1)]
-            const victim = surplus()[step.victim % 60]?.path
+            const victim = disk.surplus()[step.victim % 60]
             if (trouble === 'lost files' && victim !== undefined) {
               if (index % 3 === 0) disk.remove(victim)
               else if (index % 3 === 1) disk.writeFile(victim, disk.readFile(victim).slice().fill(7, 105, 106))
@@ -176,14 +196,14 @@ test.each(['nothing', 'a small disk', 'lost files'])(
             }
             if (step.skipsPurge) continue
             life.purge()
-            const retainedBytes = surplus().reduce((sum, { path }) => sum + disk.allocatedBytes(path), 0)
+            const retainedBytes = disk.surplusBytes()
             if (retainedBytes > 0) expect(retainedBytes).toBeLessThanOrEqual(0.7 * (disk.freeBytes() + retainedBytes))
             if (trouble === 'nothing') {
               const epochCount = steps.filter(({ isNewEpoch }) => isNewEpoch).length
               const logBytes = disk.files('log').length * log
               expect(retainedBytes).toBeLessThanOrEqual(1.5 * logBytes + (3 + 2 * epochCount) * snapshot)
               // Beyond the snapshots that a start needs, the history lasts about two periods at most.
-              const neededMs = life.writes.find(({ zxid }) => zxid > neededFrom(3))?.time ?? 0
+              const neededMs = life.writes.find(({ zxid }) => zxid > disk.neededZxid())?.time ?? 0
               expect(life.report().oldestMs).toBeGreaterThan(neededMs - 3 * WEEK_MS)
             }
             if (index % 5 === 0 && (await life.checkReport())) lossCount++
@@ -232,6 +252,19 @@ test('a full disk costs only as much history as it must', async () => {
   replica.snapshots.checkDisk(false, MIB)
   expect(life.report().oldestMs).toBe(life.writes[3]?.time)
   expect(await life.checkReport()).toBe(true)
+})
+
+test('logs without snapshots displace all history before they fill the disk', async () => {
+  const life = await lifeOf(6)
+  const { disk } = life
+  disk.sizes.disk -= disk.freeBytes() - MIB
+  const needed = [...disk.files('snapshot'), ...disk.files('log')].filter((path) => !disk.surplus().includes(path))
+  const roomForLogs = Math.floor(disk.surplusBytes() / disk.sizes.log)
+  expect(roomForLogs).toBeGreaterThan(5)
+  for (let count = 0; count < roomForLogs; count++) life.write(1, 0, false)
+  expect(() => life.write(1, 0, false)).toThrow('ENOSPC')
+  expect(disk.surplus()).toEqual([])
+  expect([...disk.files('snapshot'), ...disk.files('log')]).toEqual(expect.arrayContaining(needed))
 })
 
 test('an unreadable snapshot stays for its period, and stops no purge', async () => {
