@@ -4,14 +4,14 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { LeaderDiskCheck } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
-import type { ServerNode } from '../src/world/server-node.ts'
+import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, sync } from './raw-client.ts'
 import { createVirtualServers } from './virtual-servers.ts'
 
 const HANG_MS = 40_000
 
-async function ensemble(seed: number, size = 3) {
+async function ensemble(seed: number, size = 3, clockRates: readonly number[] = []) {
   const world = new World(seed)
   const lines: string[] = []
   const recordEvent = (message: string) => void lines.push(message)
@@ -20,6 +20,7 @@ async function ensemble(seed: number, size = 3) {
     loggerOf: () => ({ trace: recordEvent, debug: recordEvent, info: recordEvent, warn: recordEvent, error: recordEvent }),
   })
   Object.assign(network.weather, { splitRate: 0 })
+  for (const { id, machine } of nodes) machine.clockRate = clockRates[id - 1] ?? 1
   const serving = () => nodes.filter(({ server }) => server?.mode != null)
   const leader = () => nodes.find(({ server }) => server?.mode === 'leader')
   for (const node of nodes) world.after(0, () => node.start())
@@ -29,6 +30,7 @@ async function ensemble(seed: number, size = 3) {
   const writes: { path: string; client: RawClient }[] = []
   const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
   return {
+    network,
     first,
     others,
     leader,
@@ -89,6 +91,19 @@ test.each([
     expect(scene.first.server?.mode).toBe('follower')
     for (const node of [scene.first, ...scene.others]) expect(await scene.missingAt(node, scene.acknowledged())).toEqual([])
     expect(scene.transferCount()).toBe(1)
+  },
+)
+
+// The former leader cannot vote, but confirms that the winner is silent. So the other voter may give up before the winner's own wait ends.
+test.each(['refused', 'dropped', 'mute'].flatMap((way) => [0.95, 0.99, 1, 1.01].map((clockRate) => ({ way, clockRate }))))(
+  'a successor whose port is $way follows the only other voter, if its clock runs at $clockRate',
+  async ({ way, clockRate }) => {
+    const scene = await ensemble(1, 3, [1, clockRate, 1])
+    const [voter, winner] = scene.others
+    scene.network.block(serverAddress(winner.id), 2888, way)
+    syncsTake(scene.first, HANG_MS)
+    await scene.write(15_000)
+    expect([voter.server?.mode, winner.server?.mode]).toEqual(['leader', 'follower'])
   },
 )
 

@@ -347,7 +347,8 @@ export class FastLeaderElection {
     }
     if (notification.state === PeerState.looking && this.excludedCandidates.voterIsLooking(from, nowMs))
       this.withdrawFromPassedOver(nowMs)
-    if (notification.state === PeerState.looking && this.isBehind(notification)) this.replyLate(from)
+    if (notification.state === PeerState.looking && (this.isBehind(notification) || this.hasJustResigned(from, notification)))
+      this.replyLate(from)
     this.peers.absent.delete(from)
     const { leader, zxid, electionEpoch: round, peerEpoch, version, state } = notification
     this.receive({ from, vote: { leader, zxid, round, peerEpoch, version, state } })
@@ -481,6 +482,15 @@ export class FastLeaderElection {
     if (electionEpoch !== this.roundNumber) return electionEpoch < this.roundNumber
     const isCounted = this.electorate.voters.has(leader) && zxid !== VoteZxidSentinel.abstains
     return isCounted && this.electorate.prefers(this.proposal, { leader, zxid, peerEpoch })
+  }
+
+  /**
+   * Whether an excluded winner has begun to look, too. While it led, it dropped this server's proposal, to which it would now yield. The
+   * next repetition may come after the exclusion has ended, and it would win again. True only once in a search, because a candidate that
+   * does not yield answers each worse proposal.
+   */
+  private hasJustResigned(from: number, { electionEpoch, leader }: ElectionNotification): boolean {
+    return leader === from && electionEpoch === this.roundNumber && this.excludedCandidates.has(from) && this.peers.mayRetry(from)
   }
 
   /** Whether this server prefers the candidate of `challenger`, and may vote for it. */

@@ -33,6 +33,19 @@ test('a later round of a passed-over voter does not take a server away from its 
   expect(effects.take().at(-1)).toBe('FOLLOWING 3 round 1 by 1,2,3')
 })
 
+test('a server repeats its vote once for a passed-over winner that has resigned', () => {
+  const { election, effects } = makeElection(1, majorityOf(3))
+  election.excludeCandidate(3)
+  election.lookForLeader(0, 0, 0)
+  effects.take()
+  election.notification(3, notify(3, { state: PeerState.leading, electionEpoch: 0 }), 1)
+  expect(effects.take()).toEqual([])
+  election.notification(3, notify(3), 10)
+  expect(effects.take()).toEqual(['to 3: LOOKING 1 zxid 0 epoch 0 round 1'])
+  election.notification(3, notify(3), 20)
+  expect(effects.take()).toEqual([])
+})
+
 test('a server soon votes for a passed-over voter if the others are not a quorum', () => {
   const subject = withoutThree()
   runUntil(subject, 400)

@@ -64,4 +64,5 @@ export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'reset-links+pause@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
   { cell: 'hung-disk@follower+reset-links', seed: 1, mutant: 'winner-awaits-hung-follower' },
   { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
+  { cell: 'blocked-port@follower+hung-disk@leader', seed: 113003, mutant: 'resigned-winner-misses-vote' },
 ]

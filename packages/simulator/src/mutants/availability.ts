@@ -55,6 +55,13 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     nothing,
   ),
   methodMutant(
+    'resigned-winner-misses-vote',
+    'a winner that resigns hears no rival before its exclusion ends',
+    FastLeaderElection,
+    'hasJustResigned',
+    () => () => false,
+  ),
+  methodMutant(
     'reply-before-activation',
     'a member answers reconfig before it has stored the list',
     ClientFrontend,
