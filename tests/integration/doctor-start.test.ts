@@ -105,8 +105,9 @@ test.skipIf(process.platform === 'win32')(
   'doctor --config reports an error exactly if the start fails or admits nobody',
   async () => {
     const places = fc.constantFrom('zoo.cfg', 'java.env', 'zookeeper-env.sh')
+    // Without the first feature, the server is standalone, and ignores the settings for the quorum.
     const examples = MISTAKES.flatMap((mistake) =>
-      [[], FEATURES].map((features): Parameters<typeof compare> => [features, [mistake], 'java.env']),
+      [[], FEATURES, FEATURES.slice(1)].map((features): Parameters<typeof compare> => [features, [mistake], 'java.env']),
     )
     const property = fc.asyncProperty(fc.subarray(FEATURES), fc.subarray(MISTAKES, { maxLength: 2 }), places, compare)
     await fc.assert(property, { examples, numRuns: examples.length + 40 })

@@ -76,7 +76,7 @@ export async function examineKeytabs(config: ServerConfig, environment: Environm
   }
 }
 
-function kerberosUse({ sasl }: ServerConfig): KerberosUse | LoginFileError | null {
+function kerberosUse({ sasl, isDistributed }: ServerConfig): KerberosUse | LoginFileError | null {
   try {
     if (sasl.loginFile === null) return null
     const { loginFile, serverSection, quorum } = sasl
@@ -90,7 +90,8 @@ function kerberosUse({ sasl }: ServerConfig): KerberosUse | LoginFileError | nul
     const logins =
       file.sections.has(serverSection) || sasl.isServerSectionNamed ? checked(serverSection, checkAcceptingLogin) : []
     const isForClients = logins.length > 0
-    if (quorum !== null)
+    // A standalone server does not read the sections for the quorum.
+    if (quorum !== null && isDistributed)
       logins.push(...checked(quorum.serverSection, checkAcceptingLogin), ...checked(quorum.learnerSection, checkConnectingLogin))
     const keys = logins.flatMap(({ section, usesKeytab, principal, keytab }) => {
       const canLogIn = !file.sections.get(section)?.some(({ options }) => options.get('isInitiator')?.toLowerCase() === 'false')
