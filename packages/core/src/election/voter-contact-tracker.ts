@@ -39,7 +39,10 @@ export class VoterContactTracker {
     return true
   }
 
-  /** Whether to resend the proposal to a voter that may have missed it. Returns true only once for each voter in a search. */
+  /**
+   * Whether to resend the proposal to a voter that may have missed it, because its link broke or it still led. Returns true only once for
+   * each voter in a search, whatever the reason.
+   */
   mayRetry(serverId: number): boolean {
     if (this.retried.has(serverId)) return false
     this.retried.add(serverId)
