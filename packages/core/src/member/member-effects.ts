@@ -50,7 +50,7 @@ export interface RunningElection {
   standForElection(lastZxid: number, currentEpoch: number): void
   approveNewDisk(): void
   synchronised(epoch: number): void
-  announceLeadership(formerLeaderIds: Iterable<number>): void
+  announceLeadership(formerLeaderIds: Iterable<number>, expectsReply?: boolean): void
   configure(configuration: ElectionConfiguration): void
   restart(configuration: ElectionConfiguration): void
 }

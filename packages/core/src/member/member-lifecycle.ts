@@ -293,10 +293,10 @@ export class MemberLifecycle {
 
   /**
    * Tells the voters that this server won the election. Used when it needs a voter that has not joined, such as a former leader that still
-   * seems to be syncing a follower.
+   * seems to be syncing a follower. The link to that voter has been idle, so it may be dead: it is replaced unless the voter reacts.
    */
   announceWin(): void {
-    this.info.election.announceLeadership(this.info.configuration.committed.voters)
+    this.info.election.announceLeadership(this.info.configuration.committed.voters, true)
   }
 
   /** A quorum has lost the leader. The role ends next. */

@@ -121,6 +121,14 @@ test.each([
   expect(found && runSchedule(found, { voterCount }).failure).toBeNull()
 })
 
+test.each([121730, 132315])('a winner reaches the former leader although their election link is dead (schedule %i)', (seed) => {
+  const lines: string[] = []
+  const { ensemble, failure } = runSchedule(seed, { print: (line) => lines.push(line) })
+  expect(ensemble.settings.features).toContain('forgotten-links')
+  expect(lines.join('\n')).toContain('PAIR isolateLeaderOfCopiedDisk')
+  expect(failure).toBeNull()
+})
+
 test.each([123838, 126747])('a member that a replaced leader has refused takes part in later elections (schedule %i)', (seed) => {
   const lines: string[] = []
   expect(runSchedule(seed, { print: (line) => lines.push(line) }).failure).toBeNull()

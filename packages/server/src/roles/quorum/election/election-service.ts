@@ -181,13 +181,17 @@ export class ElectionService {
 
   /**
    * Announces this leader to the observers, which may still follow a silent former leader, and to former leaders themselves, which may
-   * only be paused.
+   * only be paused. With `expectsReply`, a voter's link is replaced if it stays silent.
    */
-  announceLeadership(formerLeaderIds: Iterable<number>): void {
+  announceLeadership(formerLeaderIds: Iterable<number>, expectsReply = false): void {
     const frame = frameOf(this.machine.outcomeNotification)
     const { observers, voters } = this.configuration.committed
     for (const observer of observers) this.links.send(observer, frame)
-    for (const id of formerLeaderIds) if (id !== this.serverId && voters.has(id)) this.links.send(id, frame)
+    for (const id of formerLeaderIds) {
+      if (id === this.serverId || !voters.has(id)) continue
+      if (expectsReply) this.links.sendExpectingReply(id, frame)
+      else this.links.send(id, frame)
+    }
   }
 
   /**
