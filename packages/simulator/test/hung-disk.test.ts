@@ -95,17 +95,16 @@ test.each([
 )
 
 // The former leader cannot vote, but confirms that the winner is silent. So the other voter may give up before the winner's own wait ends.
-test.each(['refused', 'dropped', 'mute'].flatMap((way) => [0.95, 0.99, 1, 1.01].map((clockRate) => ({ way, clockRate }))))(
-  'a successor whose port is $way follows the only other voter, if its clock runs at $clockRate',
-  async ({ way, clockRate }) => {
-    const scene = await ensemble(1, 3, [1, clockRate, 1])
-    const [voter, winner] = scene.others
-    scene.network.block(serverAddress(winner.id), 2888, way)
-    syncsTake(scene.first, HANG_MS)
-    await scene.write(15_000)
-    expect([voter.server?.mode, winner.server?.mode]).toEqual(['leader', 'follower'])
-  },
-)
+test.each(
+  (['refused', 'dropped', 'mute'] as const).flatMap((way) => [0.95, 0.99, 1, 1.01].map((clockRate) => ({ way, clockRate }))),
+)('a successor whose port is $way follows the only other voter, if its clock runs at $clockRate', async ({ way, clockRate }) => {
+  const scene = await ensemble(1, 3, [1, clockRate, 1])
+  const [voter, winner] = scene.others as [ServerNode, ServerNode]
+  scene.network.block(serverAddress(winner.id), 2888, way)
+  syncsTake(scene.first, HANG_MS)
+  await scene.write(15_000)
+  expect([voter.server?.mode, winner.server?.mode]).toEqual(['leader', 'follower'])
+})
 
 test('a leader stays while its disk is slow but finishes its syncs', async () => {
   const scene = await ensemble(1)
