@@ -1,71 +1,96 @@
 // Runs schedules of elections and Zab from seeds. See docs/internals/consensus-schedules.md, or --help.
 
+import { fileURLToPath } from 'node:url'
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
+import { failureKindOf } from './failure-groups.ts'
+import { runSeedSeries, type SeedOutcome, type SeedSeriesOptions, serveSeeds } from './seed-series.ts'
 
 const USAGE = `usage: sim:consensus [options]
 
   --seed N          runs one schedule, and prints its transcript
-  --seeds COUNT     runs COUNT schedules (1000); stops at the first failure
+  --seeds COUNT     runs COUNT schedules (1000)
   --minutes M       runs schedules for M minutes, by default from a new seed
   --from N          the first seed of a series (1)
+  --jobs COUNT      the number of processes for a series (1)
   --voters COUNT    the number of voters, which the seed chooses otherwise
   --plant NAME      plants one of these bugs first: ${Object.keys(PLANTED_BUGS).join(', ')}
-  --mutants         plants each bug in turn, and fails unless its series finds it`
+  --mutants         plants each bug in turn, and fails unless its series finds it
+
+A series goes on after a failure, groups the failures by invariant, and exits with 1.`
 
 const text = { type: 'string' } as const
 const flag = { type: 'boolean' } as const
 const options = parseOptions({
-  options: { seed: text, seeds: text, minutes: text, from: text, voters: text, plant: text, mutants: flag, help: flag },
+  options: {
+    seed: text,
+    seeds: text,
+    minutes: text,
+    from: text,
+    jobs: text,
+    voters: text,
+    plant: text,
+    mutants: flag,
+    help: flag,
+    worker: flag,
+  },
 })
-validateNumberOptions(options, { seed: 0, seeds: 1, minutes: 0, from: 0, voters: 1 })
-validateIntegerOptions(options, ['seed', 'seeds', 'from', 'voters'])
+validateNumberOptions(options, { seed: 0, seeds: 1, minutes: 0, from: 0, jobs: 1, voters: 1 })
+validateIntegerOptions(options, ['seed', 'seeds', 'from', 'jobs', 'voters'])
+if (options.plant !== undefined && !Object.hasOwn(PLANTED_BUGS, options.plant))
+  exitWithUsageError(`--plant ${options.plant}: one of ${Object.keys(PLANTED_BUGS).join(', ')} is expected`)
 const voterCount = options.voters === undefined ? undefined : Number(options.voters)
 
 if (options.help === true) console.log(USAGE)
-else if (options.mutants === true) {
-  const missed = Object.keys(PLANTED_BUGS).filter((name) => withBug(name, runSeries))
+else if (options.worker === true) {
+  plantBug()
+  serveSeeds(runInSeries)
+} else if (options.mutants === true) {
+  const missed: string[] = []
+  for (const name of Object.keys(PLANTED_BUGS)) if (await runSeries(name, () => true)) missed.push(name)
   console.log(missed.length === 0 ? 'all bugs were found' : `NOT FOUND: ${missed.join(', ')}`)
   process.exitCode = missed.length === 0 ? 0 : 1
-} else process.exitCode = withBug(options.plant, options.seed === undefined ? runSeries : runOne) ? 0 : 1
+} else process.exitCode = (options.seed === undefined ? await runSeries(options.plant, () => false) : runOne()) ? 0 : 1
 
-function withBug(name: string | undefined, run: (words: string) => boolean): boolean {
-  const words = voterCount === undefined ? '' : ` --voters ${voterCount}`
-  if (name === undefined) return run(words)
-  if (!Object.hasOwn(PLANTED_BUGS, name))
-    exitWithUsageError(`--plant ${name}: one of ${Object.keys(PLANTED_BUGS).join(', ')} is expected`)
-  const remove = PLANTED_BUGS[name]?.()
-  const hasPassed = run(`${words} --plant ${name}`)
-  remove?.()
-  return hasPassed
+function plantBug(): void {
+  if (options.plant !== undefined) PLANTED_BUGS[options.plant]?.()
 }
 
 function runOne(): boolean {
+  plantBug()
   const { ensemble, failure } = runSchedule(Number(options.seed), { voterCount, print: console.log })
   console.log(`${describeSchedule(ensemble)}\n${failure?.stack ?? 'passed'}`)
   return failure === null
 }
 
-/** `words` are the command-line options that reproduce a failure. */
-function runSeries(words: string): boolean {
-  const isTimed = options.minutes !== undefined
-  const from = Number(options.from ?? (isTimed ? Date.now() : 1))
-  const countMax = Number(options.seeds ?? (isTimed ? Number.POSITIVE_INFINITY : 1000))
-  const endMs = performance.now() + Number(options.minutes ?? Number.POSITIVE_INFINITY) * 60_000
+function runInSeries(seed: number): SeedOutcome {
   const before = process.cpuUsage()
-  let count = 0
-  let epochCount = 0
-  for (; count < countMax && performance.now() < endMs; count++) {
-    const { ensemble, failure } = runSchedule(from + count, { voterCount })
-    epochCount += ensemble.ledger.epochs.size
-    if (failure === null) continue
-    console.log(`${failure.message}\n  ${describeSchedule(ensemble)}`)
-    console.log(`  repeat it with: npm run sim:consensus -- --seed ${from + count}${words}`)
-    return false
-  }
+  const { ensemble, failure } = runSchedule(seed, { voterCount })
   const { user, system } = process.cpuUsage(before)
-  const rate = Math.round((count * 1e6) / Math.max(user + system, 1))
-  console.log(`${count} schedules from seed ${from} on passed, with ${epochCount} epochs: ${rate} per second of processor time`)
-  return true
+  return {
+    failure: failure && { kind: failureKindOf(failure), report: `${failure.message}\n  ${describeSchedule(ensemble)}` },
+    counts: { schedules: 1, epochs: ensemble.ledger.epochs.size, cpuMicros: user + system },
+  }
+}
+
+/** Returns whether all schedules passed with the planted `bug`. */
+function runSeries(bug: string | undefined, endsAt: NonNullable<SeedSeriesOptions['endsAt']>): Promise<boolean> {
+  const isTimed = options.minutes !== undefined
+  const words = [
+    ...(voterCount === undefined ? [] : ['--voters', `${voterCount}`]),
+    ...(bug === undefined ? [] : ['--plant', bug]),
+  ]
+  return runSeedSeries({
+    noun: 'schedules',
+    from: Number(options.from ?? (isTimed ? Date.now() : 1)),
+    count: Number(options.seeds ?? (isTimed ? Number.POSITIVE_INFINITY : 1000)),
+    limitMs: Number(options.minutes ?? Number.POSITIVE_INFINITY) * 60_000,
+    jobs: Number(options.jobs ?? 1),
+    program: { path: fileURLToPath(import.meta.url), arguments: ['--worker', ...words] },
+    commandOf: (seed) => ['npm run sim:consensus -- --seed', seed, ...words].join(' '),
+    describe: ({ schedules = 0, epochs = 0, cpuMicros = 0 }) =>
+      `${epochs} epochs, ${Math.round((schedules * 1e6) / Math.max(cpuMicros, 1))} schedules per second of processor time`,
+    endsAt,
+  })
 }

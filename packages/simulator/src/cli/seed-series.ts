@@ -1,90 +1,106 @@
-// Runs many seeds, in small batches.
+// Runs many seeds, and goes on after failures. The seeds always run in worker processes, so that one that crashes ends only its worker.
 
-import { simulate } from '../run/simulation.ts'
-import type { Scenario } from '../scenario/scenario.ts'
-import { formatRunSummary } from './run-summary.ts'
-import { serveWorkerTasks, type WorkerOptions, type WorkerTaskRunner, withWorkers } from './workers.ts'
+import { setImmediate } from 'node:timers/promises'
+import { asError } from '@tskeeper/protocol/basics'
+import { FailureGroups, failureKindOf, type SeedFailure } from './failure-groups.ts'
+import { serveWorkerTasks, WorkerProcess, type WorkerProgram } from './workers.ts'
 
-/** The number of seeds in a batch: about a second of work. */
-const SEEDS_PER_BATCH = 20
+/** Time between two progress lines, in milliseconds. */
+const PROGRESS_INTERVAL_MS = 10_000
 
-/** The results of a batch of seeds, which a worker process sends to its parent. */
-export interface SeedBatchOutcome {
-  readonly from: number
-  /** The number of seeds that were run: all of them, or those up to the first failure. */
-  readonly done: number
-  readonly commits: number
-  readonly epochs: number
-  readonly virtualMs: number
-  /** The number of calls that were pending when a connection was lost. See `InterruptedCallCounts`. */
-  readonly interrupted: number
-  readonly unknown: number
-  /** The first run that failed; null for none. */
-  readonly failed: { readonly seed: number; readonly summary: string } | null
+/** Figures of a run, such as its commits, which a series sums up by name. */
+export type SeedCounts = Readonly<Record<string, number>>
+
+export interface SeedOutcome {
+  readonly failure: SeedFailure | null
+  readonly counts: SeedCounts
 }
 
-/** Runs some seeds in this process. */
-export async function runSeedBatch(
-  from: number,
-  count: number,
-  scenarioOf: (seed: number) => Scenario,
-): Promise<SeedBatchOutcome> {
-  const sum = emptyRow(from)
-  for (let seed = from; seed < from + count && sum.failed === null; seed++) {
-    const outcome = await simulate(scenarioOf(seed))
-    const { committedCount: commits, epochCount: epochs, virtualMs, calls } = outcome
-    const failed = outcome.failure === null ? null : { seed, summary: formatRunSummary(outcome) }
-    add(sum, { from: seed, done: 1, commits, epochs, virtualMs, ...calls, failed })
-  }
-  return sum
+interface SeedTask {
+  readonly seed: number
 }
 
-function emptyRow(from: number): SeedBatchOutcome {
-  return { from, done: 0, commits: 0, epochs: 0, virtualMs: 0, interrupted: 0, unknown: 0, failed: null }
+interface SeedReply extends SeedOutcome {
+  /** The run did not end normally. It may have left patched methods behind, so its process must not run another seed. */
+  readonly hasCrashed?: true
 }
 
-interface Batch {
+export interface SeedSeriesOptions {
   readonly from: number
   readonly count: number
+  /** No seed starts after this time. */
+  readonly limitMs: number
+  /** The number of worker processes. */
+  readonly jobs: number
+  /** A program that calls `serveSeeds`. */
+  readonly program: WorkerProgram
+  /** What a seed stands for, in the plural. */
+  readonly noun: string
+  /** The command that repeats a seed. */
+  readonly commandOf: (seed: number) => string
+  /** More figures for the last line. */
+  readonly describe?: (sums: SeedCounts) => string
+  /** Whether a failure ends the series. By default none does. */
+  readonly endsAt?: (failure: SeedFailure, seed: number) => boolean
+  readonly print?: (text: string) => void
 }
 
-export interface SeedSeriesOptions extends WorkerOptions {
-  readonly from: number
-  readonly count: number
-  /** Called before each group of seeds; false ends the series. */
-  readonly mayGoOn: () => boolean
-  readonly onProgress: (done: number, upTo: number) => void
-  readonly scenarioOf: (seed: number) => Scenario
-}
+/** Prints each failure, and then a summary. Returns whether all seeds passed. */
+export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean> {
+  const { from, count, limitMs, noun, print = console.log } = options
+  const failures = new FailureGroups(options.commandOf, print)
+  const sums: Record<string, number> = {}
+  const beganMs = performance.now()
+  let [next, end, done, reportedMs] = [from, from + count, 0, beganMs]
+  const rate = (): string => `${((done / (performance.now() - beganMs)) * 1000).toFixed(1)} runs/s`
 
-/** Runs all seeds, or up to a failure. If several fail at the same time, it reports the first one. */
-export async function runSeedSeries(options: SeedSeriesOptions): Promise<SeedBatchOutcome> {
-  const { from, scenarioOf } = options
-  const sum = emptyRow(from)
-  let next = from
-  const work = async (run: WorkerTaskRunner<Batch, SeedBatchOutcome>): Promise<void> => {
-    while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
-      const first = next
-      next = Math.min(first + SEEDS_PER_BATCH, from + options.count)
-      add(sum, await run({ from: first, count: next - first }))
-      options.onProgress(sum.done, next - 1)
+  const work = async (worker: WorkerProcess<SeedTask, SeedReply>): Promise<void> => {
+    while (next < end && performance.now() - beganMs < limitMs) {
+      const seed = next++
+      const { failure, counts, hasCrashed } = await worker.run({ seed }).catch((error: unknown) => exitReply(seed, error))
+      if (hasCrashed) worker.stop()
+      done++
+      for (const [name, value] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + value
+      if (failure !== null) failures.add(seed, failure)
+      if (failure !== null && options.endsAt?.(failure, seed) === true) end = next
+      if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue
+      reportedMs = performance.now()
+      print(`${done} ${noun}, up to ${next - 1}, ${failures.count} failed, ${rate()}`)
     }
+    worker.stop()
   }
-  await withWorkers(options, (batch) => runSeedBatch(batch.from, batch.count, scenarioOf), work)
-  return sum
+  await Promise.all(Array.from({ length: options.jobs }, () => work(new WorkerProcess(options.program))))
+
+  const series = `${done} ${noun} from seed ${from} on`
+  const figures = options.describe === undefined ? '' : `; ${options.describe(sums)}`
+  print(`${failures.count === 0 ? `${series} passed` : `${failures.count} of ${series} FAILED`} (${rate()})${figures}`)
+  failures.printSummary()
+  return failures.count === 0
 }
 
-function add(sum: { -readonly [K in keyof SeedBatchOutcome]: SeedBatchOutcome[K] }, row: SeedBatchOutcome): void {
-  sum.done += row.done
-  sum.commits += row.commits
-  sum.epochs += row.epochs
-  sum.virtualMs += row.virtualMs
-  sum.interrupted += row.interrupted
-  sum.unknown += row.unknown
-  if (row.failed !== null && (sum.failed === null || row.failed.seed < sum.failed.seed)) sum.failed = row.failed
+/** Runs seeds for the series of the parent process. */
+export function serveSeeds(run: (seed: number) => SeedOutcome | Promise<SeedOutcome>): void {
+  let onUncaught: (error: unknown) => void
+  // Node raises an unhandled rejection as an uncaught exception, too.
+  process.on('uncaughtException', (error) => onUncaught(error))
+  const runToEnd = async (seed: number): Promise<SeedOutcome> => {
+    const outcome = await run(seed)
+    // Node reports unhandled rejections after the pending microtasks. They must count for this seed, and not for the next.
+    await setImmediate()
+    return outcome
+  }
+  serveWorkerTasks(({ seed }: SeedTask) =>
+    new Promise<SeedReply>((resolve, reject) => {
+      onUncaught = reject
+      runToEnd(seed).then(resolve, reject)
+    }).catch((error: unknown) => ({ failure: seedFailureOf(seed, asError(error)), counts: {}, hasCrashed: true })),
+  )
 }
 
-/** Runs seeds for the parent process until the parent exits. */
-export function runSeedWorker(scenarioOf: (seed: number) => Scenario): void {
-  serveWorkerTasks(({ from, count }: Batch) => runSeedBatch(from, count, scenarioOf))
+export function seedFailureOf(seed: number, error: Error | null): SeedFailure | null {
+  return error && { kind: failureKindOf(error), report: `seed ${seed} FAILS: ${error.stack ?? error.message}` }
+}
+
+function exitReply(seed: number, error: unknown): SeedReply {
+  return { failure: { kind: 'the worker process exited', report: `seed ${seed} FAILS: ${asError(error).message}` }, counts: {} }
 }
