@@ -6,7 +6,7 @@ replicas: 3
 
 image:
   # localhost/tskeeper is an image that you build and load into the cluster yourself; it is never pulled.
-  # The chart in a release's archive names the published image instead. See docs/operating/kubernetes.md.
+  # For another cluster, push the image to your registry and name it here. See docs/operating/kubernetes.md.
   repository: localhost/tskeeper
   # Defaults to the chart's version.
   tag: ""

@@ -87,7 +87,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
   gauge(
     'memory_limit',
     'every server',
-    'memory limit of the process, bytes; the server refuses new data at 85 %',
+    'memory limit of the process, bytes; the server refuses new data when only its reserve is left: usually 15 %, at most 1 GiB',
     (_, r) => r.memory?.limitBytes ?? null,
   ),
   gauge('uptime', 'every server', 'time since this server started to serve in its current role, ms', (_, r) => r.uptimeMs),
