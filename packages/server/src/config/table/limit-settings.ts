@@ -33,7 +33,7 @@ export const limitSettings: ConfigSection = {
     setting(
       'jute.maxbuffer.others',
       'integer',
-      "The `jute.maxbuffer` of members that do not announce it: Apache's servers, and tskeeper 0.1.0. The server refuses writes that are too long for them. If this is not set, the server probes whether a 0.1.0 member accepts its own limit. Apache's servers read `jute.maxbuffer` only from the system property, not from the file.",
+      "The `jute.maxbuffer` of members that do not announce it, such as Apache's servers. The server refuses writes that are too long for them. Apache's servers read `jute.maxbuffer` only from the system property, not from the file.",
       {
         property: true,
         defaultNote: 'the system property `jute.maxbuffer` of this server, else 1048575',
