@@ -8,7 +8,7 @@ import { type ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 /**
- * The number of disk syncs per operation, from "Slow disks" in ensemble.md. `failover` adds up two pending syncs, the failover itself, and
+ * The number of disk syncs per operation, from "Slow disks" in data.md. `failover` adds up two pending syncs, the failover itself, and
  * a client's session resumption and write.
  */
 const SYNCS = { failover: 2 + 4 + 2, clusterId: 4, reconfiguration: 7 + 5, truncation: 24 }
