@@ -42,7 +42,7 @@ import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
 /** These add delayed jobs, an ensemble that awaits its restore, and the folders `saved` and `swapped`. */
-const WITH_DELAYS = ['0.7.0']
+const WITH_DELAYS = ['0.7.0', '0.8.0']
 /** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
 const WITH_RECORD = ['0.6.0', ...WITH_DELAYS]
 /** These add what failures leave behind, and the records of `lock --once-per`. */

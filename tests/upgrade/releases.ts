@@ -12,6 +12,7 @@ export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The newest comes first. `reports` is the version that the release's servers report. */
 export const RELEASES = [
+  { version: '0.8.0', reports: '0.8.0', commit: '90bdf65ceed4c3e84d3e1939f3f91b32ee185463' },
   { version: '0.7.0', reports: '0.7.0', commit: 'fa9aef20a7fcd6a1a9b528b7d0086e6ec9238ccc' },
   { version: '0.6.0', reports: '0.6.0', commit: '588a4778ce9b7faac4bda65378df610f8755e611' },
   { version: '0.5.0', reports: '0.5.0', commit: '3e6a64bbbe30351bf343375fbbf761309474c825' },

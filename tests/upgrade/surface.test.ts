@@ -26,6 +26,7 @@ const KNOWN: Record<Version, readonly RegExp[]> = {
   '0.5.0': [],
   '0.6.0': [],
   '0.7.0': [],
+  '0.8.0': [],
 }
 
 test.each(RELEASES)('the public surface of $version is still available', async ({ version }) => {
