@@ -31,6 +31,7 @@ const POSIX_TESTS = [
 const COMPILE = 'tests/support/compile.ts'
 const PACK = 'tests/support/pack.ts'
 const APACHE_SERVER = 'tests/support/apache-server.ts'
+const FIXED_DRAWS = ['--import', new URL('tests/support/fixed-draws.mjs', import.meta.url).href]
 const MINUTE_MS = 60_000
 
 type Settings = NonNullable<TestProjectInlineConfiguration['test']>
@@ -49,8 +50,7 @@ const COMMON: Settings = {
     // The simulations make much short-lived garbage.
     '--min-semi-space-size=32',
     '--max-semi-space-size=32',
-    '--import',
-    new URL('tests/support/fixed-draws.mjs', import.meta.url).href,
+    ...FIXED_DRAWS,
   ],
   // Modules are loaded once for all files of a worker, which takes half of the processor time away: nothing in them outlives a test.
   isolate: false,
@@ -164,6 +164,7 @@ const test: TestUserConfig = {
       name,
       include: [`tests/${name}/**/*.test.ts`],
       globalSetup: [COMPILE],
+      execArgv: FIXED_DRAWS,
       server: { deps: { external: [/\/packages\/[^/]+\/dist\//, /\/dist\/recipes\//] } },
       // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
       // server that a test starts again finds its own port taken.

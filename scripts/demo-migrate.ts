@@ -7,6 +7,7 @@ import { judgeHistory } from '../tests/support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../tests/support/ensemble-load.ts'
 import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
 import type { ServerTarget } from '../tests/support/server-process.ts'
+import { seededDraws } from '../tests/support/test-seed.ts'
 
 const MEMBERS = 3
 const SESSION_TIMEOUT_MS = 10_000
@@ -48,7 +49,7 @@ async function migrate(ensemble: ProcessEnsemble, say: (text: string) => void): 
     ports: ensemble.clientPorts,
     writers,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
-    random: Math.random,
+    random: seededDraws(),
     isSyncWeak: (port) => ensemble.targetOfPort(port) === 'apache',
     pauseMs: 2,
   })

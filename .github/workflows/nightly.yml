@@ -48,7 +48,7 @@ jobs:
           # The earlier releases come from the history.
           fetch-depth: 0
       - id: seed
-        run: echo "seed=$((GITHUB_RUN_NUMBER * 100000))" >> "$GITHUB_OUTPUT"
+        run: echo "seed=$((GITHUB_RUN_NUMBER * 1000000))" >> "$GITHUB_OUTPUT"
       - if: matrix.suite.hasSetUp
         uses: mamba-org/setup-micromamba@v2
         with:

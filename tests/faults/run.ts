@@ -11,6 +11,7 @@ import {
   UsageError,
 } from '../../packages/bench/src/command-line.ts'
 import { ServerStartError, type ServerTarget } from '../support/server-process.ts'
+import { TEST_SEED } from '../support/test-seed.ts'
 import { sideJobsSuite } from './background-tasks.ts'
 import { ensembleSuite } from './ensemble.ts'
 import { ensembleLinksSuite } from './ensemble-links.ts'
@@ -66,7 +67,7 @@ Kills, fills, fuzzes and stalls a real server, and prints one line for each case
   --size SIZE       quick or full (full)
   --quick           the same as --size quick
   --rounds N        rounds of cases that consist of them (as many as the size has)
-  --seed N          of all that is left to chance (another one each time)
+  --seed N          of all that is left to chance (TSKEEPER_SEED, or 1)
   --target SERVER   ours or apache (ours)`
 
 interface SelectedCase {
@@ -96,7 +97,7 @@ function readSelection(): Selection {
       size: values.quick === true ? 'quick' : choiceOption(values, 'size', 'full', ['quick', 'full']),
       selected: selectCases(values, target),
       rounds: numberOption(values, 'rounds', null, integerAtLeast(1)),
-      seed: numberOption(values, 'seed', Date.now() % 1_000_000, integerAtLeast(0)),
+      seed: numberOption(values, 'seed', TEST_SEED, integerAtLeast(0)),
       isListing: values.list === true,
     }
   })

@@ -191,6 +191,7 @@ const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
 
 /** These run each night with a new seed, on each supported version of Node. Servers have I/O threads only with TLS or `node: 'threads'`. */
 export const NIGHTLY_SUITES: readonly Suite[] = [
+  { name: 'new seeds for all tests', command: 'npm run test:all' },
   { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
   { name: 'fault matrix', command: 'npm run sim:matrix -- --seed "$TSKEEPER_SEED"' },
   { name: 'storms of clients', command: 'npm run sim -- --storms 20 --from "$TSKEEPER_SEED"' },

@@ -50,6 +50,7 @@ export class EnsembleCommand implements AsyncDisposable {
    */
   static async start(program: string, args: readonly string[], temporary: string): Promise<EnsembleCommand> {
     for (let attempt = 1; ; attempt++) {
+      // oxlint-disable-next-line no-restricted-properties -- processes that run at the same time must try different ports
       const port = FIRST_PORT_MIN + Math.floor(Math.random() * (FIRST_PORT_MAX - FIRST_PORT_MIN))
       const started = new EnsembleCommand(program, [...args, '--base-port', String(port)], temporary)
       await until(() => started.#isReady || started.hasExited, 'the command is ready or has ended', PATIENCE_MS)

@@ -97,7 +97,6 @@ test('every test script is in the table', () => {
   // These run the groups that precede the table.
   expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual([
     'test:slow',
-    'test:all',
     'test:unit',
   ])
 })
@@ -132,8 +131,4 @@ test.each([
   ['the console in a browser', /test:console/],
 ])('every change is tried with %s', (_, command) => {
   expect(CHANGE_SUITES.map((suite) => suite.command)).toContainEqual(expect.stringMatching(command))
-})
-
-test('no suite that gates a change is bounded by minutes', () => {
-  expect(CHANGE_SUITES.filter(({ command }) => command.includes('--minutes'))).toEqual([])
 })

@@ -3,6 +3,7 @@
 import { silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, onTestFinished, test } from 'vitest'
 import { removeServerDirectory, startServer } from '../support/server-process.ts'
+import { seededDraws } from '../support/test-seed.ts'
 import { until } from '../support/waiting.ts'
 import { checkoutOf, type Libraries, librariesOf, RELEASES, REPOSITORY } from './releases.ts'
 
@@ -54,12 +55,13 @@ test.each(VERSIONS)('each member keeps its shards during a deploy from %s', asyn
 test.each(VERSIONS)('a schedule with jitter runs each period once, in turns with %s', async (version) => {
   const connect = await serve()
   const LENGTH_MS = 100
+  const draw = seededDraws()
   const periods: number[] = []
   for (let turn = 0; turn < 8; turn++) {
     const isOld = turn % 2 === 0
     const libraries = librariesOf(isOld ? checkoutOf(version) : REPOSITORY)
     // 0.4.0 skips a period if its own draw is earlier than the recorded one. So the old release always draws the longest delay.
-    const delayMs = (): number => (isOld ? 50 : Math.random() * 50)
+    const delayMs = (): number => (isOld ? 50 : draw() * 50)
     const schedule = (after: Date): number => (Math.floor(after.getTime() / LENGTH_MS) + 1) * LENGTH_MS + delayMs()
     await using zk = await connect(libraries)
     const shutdown = new AbortController()

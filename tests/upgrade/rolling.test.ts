@@ -8,6 +8,7 @@ import { judgeHistory } from '../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../support/ensemble-load.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { fourLetterWord } from '../support/server-process.ts'
+import { seededDraws } from '../support/test-seed.ts'
 import { checkoutOf, IS_SHORT, RELEASES, REPOSITORY } from './releases.ts'
 
 const MAX_BUFFER = 4 * 1024 * 1024
@@ -42,7 +43,7 @@ test.each(WAYS)(
       writers: 4,
       sessionTimeoutMs: 10_000,
       pauseMs: 20,
-      random: Math.random,
+      random: seededDraws(),
     })
     try {
       for (const checkout of [REPOSITORY, checkoutOf(version)]) {

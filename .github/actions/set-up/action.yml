@@ -6,8 +6,8 @@ inputs:
     description: The version of Node. Without it, the version in .nvmrc.
     default: ''
   seed:
-    description: The seed of random choices. Without it, the seed follows from the commit, as in .ci/run.
-    default: ''
+    description: The seed of random choices. Changes use a fixed one, as in .ci/run.
+    default: '1'
 
 runs:
   using: composite
@@ -22,5 +22,5 @@ runs:
       run: |
         # In a container the checkout belongs to another user, and Git refuses to read it. The suites have home directories of their own.
         if [ "$(id -u)" = 0 ]; then git config --system --add safe.directory '*'; fi
-        echo "TSKEEPER_SEED=${SEED:-$((16#$(git rev-parse --short=7 HEAD)))}" | tee -a "$GITHUB_ENV"
+        echo "TSKEEPER_SEED=$SEED" | tee -a "$GITHUB_ENV"
         npm ci

@@ -11,6 +11,7 @@ import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { ConnectionClosedError } from '../../support/raw-connection.ts'
 import type { ServerConfig, ServerTarget } from '../../support/server-process.ts'
+import { seededDraws } from '../../support/test-seed.ts'
 import { check, checkEqual, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
 import { letLastLead, planOf } from './mixed-plans.ts'
@@ -164,7 +165,7 @@ async function comeBackUnderLoad(mix: string): Promise<unknown> {
     writers: 8,
     window: 8,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
-    random: Math.random,
+    random: seededDraws(),
   })
   const follower = ensemble.ids.find((id) => id !== leader) ?? 0
   for (let round = 0; round < COME_BACKS; round++) {
@@ -220,7 +221,7 @@ async function killLeaders(mix: string): Promise<unknown> {
     ports: ensemble.clientPorts,
     writers: 3,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
-    random: Math.random,
+    random: seededDraws(),
     isSyncWeak: (port) => ensemble.targetOfPort(port) === 'apache',
     pauseMs: 5,
   })

@@ -146,6 +146,7 @@ async function measure(ensemble: FailingEnsemble, steps: readonly Step[]): Promi
     const writers = clients.filter((client) => client.isWriter)
     for (const writer of writers) void writer.writeUntilClosed()
     // Otherwise each run would fail at the same point between two pings.
+    // oxlint-disable-next-line no-restricted-properties -- only a benchmark runs this
     await delay(WARM_UP_MS + Math.random() * TICK_MS)
     const leader = await members.whenServing(members.ids)
     const roles = [leader, ...members.ids.filter((id) => id !== leader)]
