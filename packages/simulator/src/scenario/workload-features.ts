@@ -17,19 +17,20 @@ type Maker = (draft: ScenarioDraft, waitMs: number, client: number) => Operation
 function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): ScenarioFeature {
   const add = (d: ScenarioDraft): void => {
     Object.assign(d.traits, traits)
-    const times = (): number[] => d.workTimes(OPERATIONS_MIN + d.below(OPERATIONS_MAX - OPERATIONS_MIN))
-    d.clients.push(...d.some(clientCount, clientCount + 1, (client) => times().flatMap((waitMs) => make(d, waitMs, client))))
+    addClients(d, clientCount, make)
   }
   return [rate, add]
+}
+
+function addClients(d: ScenarioDraft, clientCount: number, make: Maker): void {
+  const times = (): number[] => d.workTimes(OPERATIONS_MIN + d.below(OPERATIONS_MAX - OPERATIONS_MIN))
+  d.clients.push(...d.some(clientCount, clientCount + 1, (client) => times().flatMap((waitMs) => make(d, waitMs, client))))
 }
 
 export const WORKLOAD_FEATURES: ScenarioFeatures = {
   watches: load(0.1, 2, (d, waitMs, client) => ({ waitMs, kind: client === 1 ? 'set' : 'get-watched', key: key(d) })),
   mixed: load(0.35, 2, mixed),
-  // Only client 0 writes, because a write to a partitioned member would block its client's later reads.
-  reads: load(0.12, 3, (d, waitMs, client) => {
-    return { waitMs, kind: client === 0 ? 'set' : d.pick(['get', 'sync-get', 'linearizable-get']), key: 0 }
-  }),
+  reads: [0.12, reads],
   ephemerals: load(0.18, 2, (d, waitMs) => ({ waitMs, kind: d.chance(0.1) ? 'close' : 'create-ephemeral' })),
   large: load(0.05, 1, (d, waitMs) => ({ waitMs, kind: 'create-large', bytes: d.below(7 * SMALLEST_REQUEST_LIMIT_BYTES) })),
   counting: load(0.1, 1, (d, waitMs) => d.some(1, 3, () => count(d, waitMs)), { areWritesRetried: true }),
@@ -85,6 +86,33 @@ function mixed(d: ScenarioDraft, waitMs: number): Operation {
   if (dice < 86) return { waitMs, kind: d.pick(['get', 'get-watched', 'sync-get', 'linearizable-get']), key: first }
   if (dice < 98) return { waitMs, kind: 'multi', keys: [first, (first + 1) % SHARED_KEY_COUNT], fails: d.chance(0.25) }
   return { waitMs, kind: 'close' }
+}
+
+function reads(d: ScenarioDraft): void {
+  // Only client 0 writes, because a write to a partitioned member would block its client's later reads.
+  addClients(d, 3, (_, waitMs, client) => {
+    return { waitMs, kind: client === 0 ? 'set' : d.pick(['get', 'sync-get', 'linearizable-get']), key: 0 }
+  })
+  const lags = d.servers.length > 1 ? d.faults.filter((fault) => fault.kind === 'lag') : []
+  if (lags.length > 0) d.clients.push(lags.flatMap((lag, index) => readBehindLag(d, lag, 2 * index)))
+}
+
+/**
+ * One session syncs and reads at a lagging member, just after another has written elsewhere. Only such a read shows whether a sync waits
+ * for the leader, and clients that choose their own servers and times rarely make one.
+ */
+function readBehindLag(d: ScenarioDraft, { server, atMs, durationMs }: Fault & { kind: 'lag' }, session: number): Operation[] {
+  const [writer, reader] = [{ session }, { session: session + 1 }]
+  const pair = (waitMs: number): Operation[] => [
+    { ...writer, kind: 'roam-set', key: 0, waitMs },
+    { ...reader, kind: 'roam-sync-get', key: 0, waitMs: waitMs + 10 + d.below(20) },
+  ]
+  const waitMs = Math.max(0, atMs - 100)
+  return [
+    { ...writer, kind: 'roam-connect', server: d.server(server), waitMs },
+    { ...reader, kind: 'roam-connect', server, waitMs },
+    ...d.some(2, 4, () => pair(atMs + d.below(durationMs))).flat(),
+  ]
 }
 
 function count(d: ScenarioDraft, waitMs: number): Operation {
@@ -190,7 +218,19 @@ function roaming(d: ScenarioDraft): void {
     reader.push(arrival, ...steps('roam-sync-get', 40, 120))
     d.add(...partitionWithLinkReset(d, from, atMs, 150 + d.below(200)).slice(0, d.chance(0.8) ? undefined : 1))
   }
+  if (d.chance(0.5)) mover.push(...writeLateAfterFailover(d, Math.max(...mover.map(({ waitMs }) => waitMs)) + 400))
   d.clients.push(mover, reader)
+}
+
+/** A session moves, the leader dies, and the abandoned connection writes. The next leader does not know which member has the session. */
+function writeLateAfterFailover(d: ScenarioDraft, atMs: number): Operation[] {
+  const from = d.server()
+  d.add({ kind: 'depose', way: 'kill', atMs: atMs + 40, durationMs: 100 + d.below(200) })
+  return [
+    { kind: 'roam-connect', server: from, waitMs: atMs - 80 },
+    { kind: 'roam-connect', server: d.server(from), waitMs: atMs },
+    ...d.some(1, 3, (): Operation => ({ kind: 'roam-late-set', key: key(d), waitMs: atMs + 40 + d.below(100) })),
+  ]
 }
 
 /** Sessions that send no pings. Each takes a few steps, at once or near the end of its lease or timeout, and then expires. */
