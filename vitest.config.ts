@@ -82,7 +82,7 @@ const INTEGRATION = [
   'packages/cli/test/pod/*.test.ts',
   'packages/server/test/{connections/threads,runtime/node,security/tls}/*.test.ts',
   'packages/storage/test/disk/node-file-lock.test.ts',
-  'tests/unit/{suite-shell,test-scripts}.test.ts',
+  'tests/unit/{suite-parts,suite-shell,test-scripts}.test.ts',
 ]
 
 /** The groups of `npm run test:all`. They take turns, and the quickest comes first. */

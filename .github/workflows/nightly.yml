@@ -1,4 +1,4 @@
-# The long suites of tests/suites/table.ts, each night with a new seed and on each supported version of Node.
+# The long suites of tests/suites/table.ts, each night with new seeds. The table gives the parts of each, and their versions of Node.
 name: Nightly
 
 on:
@@ -24,10 +24,11 @@ jobs:
           echo "suites=$suites" >> "$GITHUB_OUTPUT"
 
   suites:
-    name: ${{ matrix.suite.name }}, Node ${{ matrix.node }}
+    name: ${{ matrix.suite.name }}, Node ${{ matrix.suite.nodeVersion }}
     needs: table
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    # The suite's own limit is an hour. The rest is for the installation.
+    timeout-minutes: 100
     # Debian 12 has the version of Apache's server that the suites expect. Some suites mount file systems and need root.
     container:
       image: buildpack-deps:bookworm
@@ -38,7 +39,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
         suite: ${{ fromJSON(needs.table.outputs.suites) }}
     env:
       SUITE: ${{ matrix.suite.name }}
@@ -55,7 +55,7 @@ jobs:
           init-shell: none
       - uses: ./.github/actions/set-up
         with:
-          node-version: ${{ matrix.node }}
+          node-version: ${{ matrix.suite.nodeVersion }}
           seed: ${{ steps.seed.outputs.seed }}
       - run: npx tsx tests/suites/run.ts install "$SUITE"
       - run: npx tsx tests/suites/run.ts run "$SUITE"

@@ -13,6 +13,7 @@ import {
   textOption,
   UsageError,
 } from '../../packages/bench/src/command-line.ts'
+import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
 import type { ServerTarget } from '../support/server-process.ts'
 import { APACHE_LINES, fetchApacheRelease } from './apache-release.ts'
 import { expectedDifferences } from './expected-differences.ts'
@@ -82,6 +83,7 @@ Plays the same cases with software that other people wrote against our server an
   --only TEXT,...   suites with one of these in their name (all of them)
   --except TEXT,... leaves out those with one of these in their name
   --case PATTERN    cases whose names this regular expression finds (all of them)
+  --shard I/N       runs only the I-th of N parts of the chosen suites
   --list            prints the suites, and runs nothing
   --target SERVER   ours, apache or both (both)
   --apache LINE     the newest release of ${APACHE_LINES.join(' or ')}, fetched with Maven (Debian's 3.8)
@@ -98,6 +100,7 @@ const options = {
   only: text,
   except: text,
   case: text,
+  shard: text,
   target: text,
   apache: text,
   seed: text,
@@ -111,8 +114,11 @@ const { chosen, casePattern, targets, apacheLine, seed, steps, isListing, isVerb
   ({ values }) => {
     const target = choiceOption(values, 'target', 'both', ['ours', 'apache', 'both'])
     const excepted = values.except === undefined ? [] : suitesCalled(textOption(values, 'except', ''), 'except')
+    const named = [...new Set(suitesCalled(textOption(values, 'only', '')))].filter((suite) => !excepted.includes(suite))
+    const chosen = itemsOfShard(named, textOption(values, 'shard', '1/1'))
+    if (chosen.length === 0) throw new UsageError('--only, --except and --shard leave no suite')
     return {
-      chosen: [...new Set(suitesCalled(textOption(values, 'only', '')))].filter((suite) => !excepted.includes(suite)),
+      chosen,
       casePattern: patternOption(textOption(values, 'case', '')),
       targets: target === 'both' ? BOTH : [target],
       apacheLine: choiceOption(values, 'apache', null, APACHE_LINES),

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join, relative, sep } from 'node:path'
 import { parseOptions, validateNumberOptions } from '../../packages/simulator/src/cli/command-options.ts'
 import { REASONS } from './reasons.ts'
@@ -17,6 +17,7 @@ const FOLDERS = [
   'storage/src/directory',
   'server/src/roles',
 ]
+const JOBS = ['--jobs', `${availableParallelism()}`]
 const USAGE = `usage: sim:coverage [options]
 
 Lists the branches that no seed reaches in ${FOLDERS.join(', ')}.
@@ -51,8 +52,8 @@ function measure(): Record<string, FileCoverage> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-coverage-'))
   const counts = join(directory, 'counts')
   try {
-    runNode(['packages/simulator/dist/cli/main.js', '--seeds', options.seeds], { NODE_V8_COVERAGE: counts })
-    runNode(['packages/simulator/dist/cli/run-consensus.js', '--seeds', options.schedules], { NODE_V8_COVERAGE: counts })
+    runNode(['packages/simulator/dist/cli/main.js', '--seeds', options.seeds, ...JOBS], { NODE_V8_COVERAGE: counts })
+    runNode(['packages/simulator/dist/cli/run-consensus.js', '--seeds', options.schedules, ...JOBS], { NODE_V8_COVERAGE: counts })
     const included = FOLDERS.map((folder) => `--include=packages/${folder.replace('/src/', '/dist/')}/**`)
     runNode([
       require.resolve('c8/bin/c8.js'),
@@ -68,7 +69,7 @@ function measure(): Record<string, FileCoverage> {
   }
 }
 
-/** After a failing seed, the report still shows what the seeds before it have reached. */
+/** After a failing seed, the report still shows what the other seeds have reached. */
 function runNode(words: readonly string[], variables: NodeJS.ProcessEnv = {}): void {
   if (spawnSync(process.execPath, words, { stdio: 'inherit', env: { ...process.env, ...variables } }).status !== 0)
     process.exitCode = 1

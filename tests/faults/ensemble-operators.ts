@@ -8,7 +8,7 @@ import { runSequence } from './operators/sequence.ts'
 import { type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
 
 /** A sequence takes about a minute. */
-const SEQUENCES = { quick: 1, full: 50 }
+export const SEQUENCES = { quick: 1, full: 50 }
 
 export const ensembleOperatorsSuite: FaultSuite = {
   name: 'ensemble-operators',

@@ -8,7 +8,7 @@ import { delay, expect, type FaultContext, type FaultSuite } from './suite.ts'
 
 const PAUSE_MS_MAX = 500
 /** A pause and the time until the next one take about 1.4 s. */
-const PAUSES = { quick: 5, full: 2600 }
+export const PAUSES = { quick: 5, full: 2600 }
 
 export const ensemblePausesSuite: FaultSuite = {
   name: 'ensemble-pauses',

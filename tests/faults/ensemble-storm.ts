@@ -34,7 +34,7 @@ const SESSION_TIMEOUT_MS = 10_000
 const WRITERS = 5
 const PAUSE_MS = 80
 /** A round takes about 12 s. */
-const ROUNDS = { quick: 10, full: 300 }
+export const ROUNDS = { quick: 10, full: 300 }
 const FAULTS_PER_STORM = 5
 /** All members recover in the end, but on a busy machine that may take long. */
 const PATIENCE_MS = 180_000

@@ -10,6 +10,7 @@ import {
   textOption,
   UsageError,
 } from '../../packages/bench/src/command-line.ts'
+import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
 import { ServerStartError, type ServerTarget } from '../support/server-process.ts'
 import { TEST_SEED } from '../support/test-seed.ts'
 import { sideJobsSuite } from './background-tasks.ts'
@@ -63,6 +64,7 @@ Kills, fills, fuzzes and stalls a real server, and prints one line for each case
 
   --only NAME,...   cases of these suites, or with this in their name (all of them)
   --except NAME,... leaves out what --only would choose
+  --shard I/N       runs only the I-th of N parts of the chosen cases
   --list            prints the names of suites and cases, and runs nothing
   --size SIZE       quick or full (full)
   --quick           the same as --size quick
@@ -89,7 +91,7 @@ interface Selection {
 function readSelection(): Selection {
   const text = { type: 'string' } as const
   const flag = { type: 'boolean' } as const
-  const options = { only: text, except: text, rounds: text, seed: text, target: text, size: text }
+  const options = { only: text, except: text, shard: text, rounds: text, seed: text, target: text, size: text }
   return readCommandLine(USAGE, { options: { ...options, quick: flag, list: flag } }, ({ values }) => {
     const target = choiceOption(values, 'target', 'ours', ['ours', 'apache'])
     return {
@@ -105,9 +107,10 @@ function readSelection(): Selection {
 
 function selectCases(values: OptionValues, target: ServerTarget): readonly SelectedCase[] {
   const excepted = casesCalled(values, 'except', [])
-  const selected = casesCalled(values, 'only', allCases).filter(
+  const chosen = casesCalled(values, 'only', allCases).filter(
     (each) => !excepted.includes(each) && (each.faultCase.only ?? target) === target,
   )
+  const selected = itemsOfShard(chosen, textOption(values, 'shard', '1/1'))
   if (selected.length === 0) throw new UsageError(`no case for --target ${target} is left`)
   return selected
 }

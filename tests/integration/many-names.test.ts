@@ -1,7 +1,7 @@
 // A program may use a recipe for each order or customer. Nothing but stored values and bounded caches may stay of those names.
 //
 // The server is a process of its own, so a name in this process's heap is one that the client has kept. TSKEEPER_NAMES sets the
-// number of names for each recipe, for example to 100000.
+// number of names for each recipe, for example to 100000. TSKEEPER_SHARD=I/N selects the I-th of N parts of the recipes.
 
 import { text } from 'node:stream/consumers'
 import { getHeapSnapshot } from 'node:v8'
@@ -9,6 +9,7 @@ import { connect, isZooKeeperError, OPEN_ACL, silentLogger, type ZooKeeper } fro
 import * as recipes from '@tskeeper/recipes'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { RECIPE_TABLE } from '../../packages/recipes/test/table/recipe-table.ts'
+import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
 import { fourLetterWord, removeServerDirectory, type ServerProcess, startServer } from '../support/server-process.ts'
 
 const NAMES = Number(process.env['TSKEEPER_NAMES'] ?? 120)
@@ -198,7 +199,9 @@ test('each recipe has a use', () => {
   expect(Object.keys(USES)).toEqual(Object.keys(RECIPE_TABLE))
 })
 
-test.each(Object.entries(USES))('many names of a %s leave no nodes or watches in the server', async (recipe, use) => {
+const CHOSEN_USES = itemsOfShard(Object.entries(USES), process.env['TSKEEPER_SHARD'])
+
+test.each(CHOSEN_USES)('many names of a %s leave no nodes or watches in the server', async (recipe, use) => {
   const zk = await connect(`127.0.0.1:${server.port}`, { logger: silentLogger })
   clients.push(zk)
   const [root, watchesBefore] = [await zk.create(`/${recipe}`), await watchCount()]

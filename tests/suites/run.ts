@@ -6,16 +6,17 @@ import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installRuntime, NEWEST_NODE, NODE_24, SOURCES } from '../runtimes/runtimes.ts'
 import { forwardSignals, type Outcome, runShell } from './shell.ts'
-import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite } from './table.ts'
+import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_JOBS, NIGHTLY_SUITES, type NightlySuite, partsOf, type Suite } from './table.ts'
 
 const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
 
-  list change|nightly   prints the suites as JSON, for the matrix of a workflow
+  list change|nightly   prints the jobs as JSON, for the matrix of a workflow
   install [NAME]        installs what a suite needs; without a name, what all suites of a change need (Debian, root)
-  run NAME              runs one suite; \`npm run suite NAME\` does the same, and lists the names without one
+  run NAME              runs one suite, or one part of it such as 'history 2/4'; \`npm run suite NAME\` does the same,
+                        and lists the names without one
   all                   runs all suites of a change
 
-TSKEEPER_SEED sets the seed (default: 1). A suite that exceeds its time limit is ended, and fails.`
+TSKEEPER_SEED sets the seed (default: 1). A suite or part that exceeds its time limit is ended, and fails.`
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SEED = process.env['TSKEEPER_SEED'] ?? '1'
@@ -26,8 +27,8 @@ const PORTS_PER_LANE = 3_900
 const FAILURE_LINES = 25
 /** The slowest suite of a change needs about half of this on two busy cores. */
 const CHANGE_LIMIT_MINUTES = 15
-/** Below the limit of the nightly workflow's jobs, which also install. */
-const NIGHTLY_LIMIT_MINUTES = 165
+/** For each part. A suite that needs longer must be split, so that people can still run it. */
+const NIGHTLY_LIMIT_MINUTES = 60
 const INSTALL_LIMIT_MINUTES = 15
 
 interface Result {
@@ -52,7 +53,7 @@ function run(
 }
 
 function limitMinutesOf(suite: Suite): number {
-  return NIGHTLY_SUITES.includes(suite) ? NIGHTLY_LIMIT_MINUTES : CHANGE_LIMIT_MINUTES
+  return CHANGE_SUITES.some(({ name }) => name === suite.name) ? CHANGE_LIMIT_MINUTES : NIGHTLY_LIMIT_MINUTES
 }
 
 function timeoutLine(suite: Suite): string {
@@ -70,7 +71,7 @@ async function install(suites: readonly Suite[]): Promise<boolean> {
   const packages = [...new Set(suites.flatMap((suite) => suite.packages?.split(' ') ?? []))].join(' ')
   const apt = `apt-get update -qq && apt-get install -y -qq --no-install-recommends ${packages}`
   const commands = packages === '' ? [] : [`dpkg -s ${packages} >/dev/null 2>&1 || { ${apt}; }`]
-  for (const command of [...commands, ...suites.flatMap((suite) => suite.setUp ?? [])]) {
+  for (const command of [...commands, ...new Set(suites.flatMap((suite) => suite.setUp ?? []))]) {
     const outcome = await run(command, { DEBIAN_FRONTEND: 'noninteractive' }, INSTALL_LIMIT_MINUTES)
     if (outcome === 'passed') continue
     console.error(`This step of the installation ${outcome}: ${command}`)
@@ -126,11 +127,34 @@ function printSummary(results: readonly Result[]): void {
   }
 }
 
-function suiteNamed(name: string | undefined): Suite {
-  const suite = [...CHANGE_SUITES, ...NIGHTLY_SUITES].find((each) => each.name === name)
-  const namesOf = (suites: readonly Suite[]): string => suites.map((each) => `'${each.name}'`).join(', ')
+/** A failed part does not stop the others. */
+async function runParts(parts: readonly Suite[]): Promise<boolean> {
+  const failed: string[] = []
+  for (const part of parts) {
+    const startMs = performance.now()
+    const outcome = await run(part.command, environmentOf(part), limitMinutesOf(part))
+    if (outcome === 'timed out') console.error(timeoutLine(part))
+    if (outcome !== 'passed') failed.push(part.name)
+    console.log(`== ${part.name}: ${outcome} after ${Math.round((performance.now() - startMs) / 1000)} s`)
+  }
+  for (const name of failed) console.log(`FAILED. To repeat it: TSKEEPER_SEED=${SEED} npm run suite '${name}'`)
+  return failed.length === 0
+}
+
+/** All parts of a suite, or the one part with this name. */
+function partsNamed(name: string | undefined): Suite[] {
+  const parts = [...CHANGE_SUITES, ...NIGHTLY_SUITES].flatMap((suite) =>
+    partsOf(suite).filter((part) => suite.name === name || part.name === name),
+  )
+  if (parts.length > 0) return parts
   const problem = name === undefined ? 'Name a suite.' : `There is no suite '${name}'.`
-  return suite ?? refuse(`${problem}\n\nFor each change: ${namesOf(CHANGE_SUITES)}\n\nEach night: ${namesOf(NIGHTLY_SUITES)}`)
+  return refuse(`${problem}\n\nFor each change: ${namesOf(CHANGE_SUITES)}\n\nEach night: ${namesOf(NIGHTLY_SUITES)}`)
+}
+
+function namesOf(suites: readonly NightlySuite[]): string {
+  return suites
+    .map(({ name, command }) => `'${name}'${typeof command === 'string' ? '' : ` (${command.length} parts)`}`)
+    .join(', ')
 }
 
 function refuse(message: string): never {
@@ -141,20 +165,17 @@ function refuse(message: string): never {
 async function main([command, argument, ...rest]: readonly string[]): Promise<boolean> {
   if (rest.length > 0) refuse(USAGE)
   if (command === 'all' && argument === undefined) return runAll()
-  if (command === 'run') {
-    const suite = suiteNamed(argument)
-    const outcome = await run(suite.command, environmentOf(suite), limitMinutesOf(suite))
-    if (outcome === 'timed out') console.error(timeoutLine(suite))
-    return outcome === 'passed'
-  }
+  if (command === 'run') return runParts(partsNamed(argument))
   if (command === 'install') {
-    if (argument !== undefined) return install([suiteNamed(argument)])
+    if (argument !== undefined) return install(partsNamed(argument))
     for (const source of SOURCES) installRuntime(source)
     return install(CHANGE_SUITES)
   }
   if (command === 'list' && (argument === 'change' || argument === 'nightly')) {
-    const suites = argument === 'change' ? CHANGE_SUITES : NIGHTLY_SUITES
-    console.log(JSON.stringify(suites.map(({ name, setUp }) => ({ name, hasSetUp: setUp !== undefined }))))
+    const jobs: readonly (Suite & { readonly nodeVersion?: number })[] = argument === 'change' ? CHANGE_SUITES : NIGHTLY_JOBS
+    console.log(
+      JSON.stringify(jobs.map(({ name, setUp, nodeVersion }) => ({ name, hasSetUp: setUp !== undefined, nodeVersion }))),
+    )
     return true
   }
   return refuse(USAGE)

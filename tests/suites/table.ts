@@ -1,6 +1,7 @@
 // The suites that follow `npm run test:all`. `.ci/run` and the GitHub workflows read this table through `run.ts`.
 
 import { RELEASES } from '../upgrade/releases.ts'
+import { bySeed, byShard, byTestName, SEEDS_PER_NIGHT } from './parts.ts'
 
 export interface Suite {
   readonly name: string
@@ -20,6 +21,13 @@ export interface ChangeSuite extends Suite {
   readonly lane: number
 }
 
+export interface NightlySuite extends Omit<Suite, 'command'> {
+  /** One command, or one for each part. Each must finish within an hour on two cores: see README.md. */
+  readonly command: string | readonly string[]
+  /** The result depends on the runtime, so the workflow runs the suite on each supported version of Node, and not only on 24. */
+  readonly onEachNode?: true
+}
+
 const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
 const KERBEROS = `${APACHE} krb5-kdc krb5-admin-server krb5-user python3-kazoo python3-pure-sasl python3-kerberos`
@@ -27,7 +35,8 @@ const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo python3-pure-sasl 
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
-const FAULTS = 'npm run --silent test:faults -- --seed "$TSKEEPER_SEED"'
+const FAULTS_PROGRAM = 'npm run --silent test:faults --'
+const FAULTS = `${FAULTS_PROGRAM} --seed "$TSKEEPER_SEED"`
 const QUICK_FAULTS = `${FAULTS} --size quick`
 
 /** These repeat the cases of other mixed ensembles with more members or in another order, so they run only at night. */
@@ -189,46 +198,83 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
 
 const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
 
-/** These run each night with a new seed, on each supported version of Node. Servers have I/O threads only with TLS or `node: 'threads'`. */
-export const NIGHTLY_SUITES: readonly Suite[] = [
+/** These fault suites consist of one long case. */
+const LONG_FAULTS = 'ensemble-pauses,ensemble-storm,ensemble-operators'
+
+function roundsOf(suite: string, partCount: number, rounds: number): string[] {
+  return bySeed(partCount, rounds, (seed, share) => `${FAULTS_PROGRAM} --only ${suite} --seed ${seed} --rounds ${share}`)
+}
+
+/** These run each night with new seeds. Servers have I/O threads only with TLS or `node: 'threads'`. */
+export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   { name: 'new seeds for all tests', command: 'npm run test:all' },
-  { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
-  { name: 'fault matrix', command: 'npm run sim:matrix -- --seed "$TSKEEPER_SEED"' },
-  { name: 'storms of clients', command: 'npm run sim -- --storms 20 --from "$TSKEEPER_SEED"' },
-  { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --from "$TSKEEPER_SEED"' },
-  { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },
-  { name: 'elections and Zab', command: 'npm run sim:consensus -- --minutes 20 --from "$TSKEEPER_SEED"' },
-  { name: 'planted bugs of elections and Zab', command: 'npm run sim:consensus -- --mutants --seeds 100000' },
-  { name: 'large models', packages: 'spin gcc libc6-dev', command: 'npm run test:models -- --nightly' },
+  {
+    name: 'long simulation',
+    command: bySeed(2, SEEDS_PER_NIGHT, (seed, share) => `npm run sim -- --minutes 30 --jobs 4 --from ${seed} --seeds ${share}`),
+  },
+  { name: 'fault matrix', command: byShard(2, (shard) => `npm run sim:matrix -- --seed "$TSKEEPER_SEED" --shard ${shard}`) },
+  { name: 'storms of clients', command: 'npm run sim -- --storms 20 --jobs 2 --from "$TSKEEPER_SEED"' },
+  { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --jobs 2 --from "$TSKEEPER_SEED"' },
+  { name: 'new thread races', command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },
+  {
+    name: 'planted bugs from scratch',
+    command: byShard(3, (shard) => `npm run sim:mutants -- --only "$(npx tsx tests/suites/planted-bug-names.ts ${shard})"`),
+  },
+  {
+    name: 'elections and Zab',
+    command: `npm run sim:consensus -- --minutes 20 --jobs 2 --from "$TSKEEPER_SEED" --seeds ${SEEDS_PER_NIGHT}`,
+  },
+  { name: 'planted bugs of elections and Zab', command: 'npm run sim:consensus -- --mutants --seeds 100000 --jobs 2' },
+  {
+    name: 'large models',
+    packages: 'spin gcc libc6-dev',
+    command: byShard(2, (shard) => `npm run test:models -- --nightly --shard ${shard}`),
+  },
   { name: 'unreached branches', command: 'npm run sim:coverage' },
-  { name: 'history', command: 'TSKEEPER_HISTORIES=2000 npx vitest run packages/simulator/test/history' },
+  {
+    name: 'history',
+    command: bySeed(
+      4,
+      2000,
+      (seed, share) => `TSKEEPER_SEED=${seed} TSKEEPER_HISTORIES=${share} npx vitest run packages/simulator/test/history`,
+    ),
+  },
   { name: 'changed directories', command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },
-  { name: 'whole client', packages: APACHE, command: 'npm run test:client' },
-  { name: 'compatibility', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --except configuration` },
+  { name: 'whole client', onEachNode: true, packages: APACHE, command: 'npm run test:client' },
+  {
+    name: 'compatibility',
+    packages: NIGHTLY_PACKAGES,
+    command: byShard(3, (shard) => `${COMPAT} --except configuration --shard ${shard}`),
+  },
   {
     name: 'compatibility with 3.9',
     packages: NIGHTLY_PACKAGES,
-    command: `${COMPAT} --only configuration,mixed,admin-server,tls,sasl --apache 3.9`,
+    command: byShard(2, (shard) => `${COMPAT} --only configuration,mixed,admin-server,tls,sasl --apache 3.9 --shard ${shard}`),
   },
   {
     name: 'compatibility with 3.10',
     packages: NIGHTLY_PACKAGES,
-    command: `${COMPAT} --except mixed,configuration --apache 3.10`,
+    command: byShard(2, (shard) => `${COMPAT} --except mixed,configuration --apache 3.10 --shard ${shard}`),
   },
   { name: 'mixed ensembles with 3.10', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --only mixed --apache 3.10` },
   { name: 'recipes with 3.4 and 3.5', packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
   // This includes `scale`, which compares measured speeds and therefore does not gate a change.
-  { name: 'faults', packages: NIGHTLY_PACKAGES, command: `${FAULTS} --except ensemble-pauses,ensemble-storm,ensemble-operators` },
+  {
+    name: 'faults',
+    packages: NIGHTLY_PACKAGES,
+    command: byShard(3, (shard) => `${FAULTS} --except ${LONG_FAULTS} --shard ${shard}`),
+  },
   {
     name: 'faults with threads',
     node: 'threads',
     packages: NIGHTLY_PACKAGES,
-    command: `${FAULTS} --except ensemble-storm,ensemble-operators,ensemble-pauses,scale`,
+    command: byShard(3, (shard) => `${FAULTS} --except ${LONG_FAULTS},scale --shard ${shard}`),
   },
-  { name: 'long storm', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
-  { name: 'long storm with threads', node: 'threads', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
-  { name: 'long pauses', packages: DISKS, command: `${FAULTS} --only ensemble-pauses` },
-  { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
+  { name: 'memory under faults', onEachNode: true, command: `${FAULTS} --only non-reader,fuzz` },
+  { name: 'long storm', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
+  { name: 'long storm with threads', node: 'threads', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
+  { name: 'long pauses', packages: DISKS, command: roundsOf('ensemble-pauses', 2, 2600) },
+  { name: 'operators', packages: DISKS, command: roundsOf('ensemble-operators', 3, 50) },
   { name: 'loss of all voters', packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
   { name: 'bad day', packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
   { name: 'migration', packages: APACHE, command: 'npm run demo:migrate' },
@@ -238,18 +284,34 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
   { name: 'image', packages: 'buildah debootstrap iproute2', command: 'npm run test:image' },
   { name: 'git dependencies', command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
-  { name: 'other installs', command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
+  { name: 'other installs', onEachNode: true, command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
   { name: 'whole integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
   {
     name: 'jobs and schedules',
-    command: 'TSKEEPER_JOB_RUNS=100 TSKEEPER_OWNER_SEEDS=30 npx vitest run packages/simulator/test/jobs',
+    command: bySeed(
+      2,
+      100,
+      (seed, share) =>
+        `TSKEEPER_SEED=${seed} TSKEEPER_JOB_RUNS=${share} TSKEEPER_OWNER_SEEDS=15 npx vitest run packages/simulator/test/jobs`,
+    ),
   },
   {
     name: 'recipes in trouble',
     command: 'TSKEEPER_RECIPE_SEEDS=3 TSKEEPER_RECIPE_CYCLES=1000 npx vitest run packages/simulator/test/recipes',
   },
-  { name: 'many names', command: 'TSKEEPER_NAMES=100000 npx vitest run many-names' },
-  { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
+  {
+    name: 'many names',
+    command: byShard(6, (shard) => `TSKEEPER_NAMES=100000 TSKEEPER_SHARD=${shard} npx vitest run many-names`),
+  },
+  // A new release adds a part, and lengthens none. The last part has the first release.
+  {
+    name: 'earlier releases',
+    packages: NIGHTLY_PACKAGES,
+    command: byTestName(
+      RELEASES.slice(0, -1).map(({ version }) => version),
+      'npm run test:upgrade --',
+    ),
+  },
   { name: 'performance regressions', command: 'npx tsx tests/upgrade/compare-speed.ts' },
   {
     name: 'applications',
@@ -260,6 +322,18 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
     name: 'Kubernetes',
     packages: 'iproute2',
     setUp: 'tests/operations/install.sh /usr/local/bin helm kubernetes',
-    command: 'npm run test:kubernetes',
+    command: byTestName(['an installation of'], 'npm run test:kubernetes --'),
   },
 ]
+
+/** The parts of a suite, with names such as `history 2/4`. A suite of one part keeps its name. */
+export function partsOf(suite: NightlySuite): Suite[] {
+  const { name, command } = suite
+  if (typeof command === 'string') return [{ ...suite, command }]
+  return command.map((each, index) => ({ ...suite, name: `${name} ${index + 1}/${command.length}`, command: each }))
+}
+
+/** The jobs of the nightly workflow. */
+export const NIGHTLY_JOBS: readonly (Suite & { readonly nodeVersion: number })[] = NIGHTLY_SUITES.flatMap((suite) =>
+  (suite.onEachNode ? [20, 22, 24, 26] : [24]).flatMap((nodeVersion) => partsOf(suite).map((part) => ({ ...part, nodeVersion }))),
+)

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { GROUPS, PROJECTS } from '../../vitest.config.ts'
-import { CHANGE_SUITES, NIGHTLY_SUITES } from '../suites/table.ts'
+import { CHANGE_SUITES, NIGHTLY_SUITES, partsOf } from '../suites/table.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string): string => readFileSync(`${root}${path}`, 'utf8')
@@ -86,14 +86,14 @@ test('a script and a file that do not exist are noticed', () => {
 })
 
 test('each suite of the table has a name of its own, and its scripts and files exist', () => {
-  const suites = [...CHANGE_SUITES, ...NIGHTLY_SUITES]
+  const suites = [...CHANGE_SUITES, ...NIGHTLY_SUITES].flatMap(partsOf)
   expect(new Set(suites.map(({ name }) => name)).size).toBe(suites.length)
   expect(suites.flatMap(({ command, setUp = '' }) => missingIn(`${command} ${setUp}`))).toEqual([])
 })
 
 test('every test script is in the table', () => {
   const { scripts } = JSON.parse(read('package.json')) as { readonly scripts: object }
-  const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].map(({ command }) => command).join('\n')
+  const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].flatMap(({ command }) => command).join('\n')
   // These run the groups that precede the table.
   expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual([
     'test:slow',

@@ -9,6 +9,7 @@ import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../matrix/known-failures.ts
 import { classifyCellResult, describeCellResult, summariseMatrixResults } from '../matrix/report.ts'
 import { type CellResult, type MatrixCellAndSeed, runCell } from '../matrix/run-cell.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
+import { itemsOfShard } from './shard.ts'
 import { serveWorkerTasks, withWorkers } from './workers.ts'
 
 const USAGE = `usage: sim:matrix [options]
@@ -71,17 +72,16 @@ function keyOf(run: MatrixCellAndSeed): string {
 }
 
 function selectRuns(): MatrixCellAndSeed[] {
-  const [, shard = 0, shardCount = 0] = /^(\d+)\/(\d+)$/.exec(options.shard ?? '1/1')?.map(Number) ?? []
-  if (shard < 1 || shard > shardCount)
-    exitWithUsageError(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
   const runs = [
     ...REGRESSION_CELLS,
     ...ACCEPTED_FAILURES.map(({ example }) => example),
     ...sampleMatrixCells(seed, Number(options.pairs ?? MATRIX_CELLS.size)).map(({ name }) => ({ cell: name, seed })),
   ]
-  const selected = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
-    .filter(({ cell }) => cell.includes(options.only ?? ''))
-    .filter((_, index) => index % shardCount === shard - 1)
+  const distinct = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
+  const selected = itemsOfShard(
+    distinct.filter(({ cell }) => cell.includes(options.only ?? '')),
+    options.shard,
+  )
   return selected.length > 0
     ? selected
     : exitWithUsageError(`${process.argv.slice(2).join(' ')}: this selects none of the cells in --list`)
