@@ -167,6 +167,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'failures and pairs',
     command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 100 --jobs 2',
   },
+  { stage: 3, lane: 5, name: 'lasting states', command: 'nice -n 10 npm run --silent sim:states -- --quick' },
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
@@ -213,6 +214,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     command: bySeed(2, SEEDS_PER_NIGHT, (seed, share) => `npm run sim -- --minutes 30 --jobs 4 --from ${seed} --seeds ${share}`),
   },
   { name: 'fault matrix', command: byShard(2, (shard) => `npm run sim:matrix -- --seed "$TSKEEPER_SEED" --shard ${shard}`) },
+  { name: 'all lasting states', command: 'npm run sim:states' },
   { name: 'storms of clients', command: 'npm run sim -- --storms 20 --jobs 2 --from "$TSKEEPER_SEED"' },
   { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --jobs 2 --from "$TSKEEPER_SEED"' },
   { name: 'new thread races', command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },

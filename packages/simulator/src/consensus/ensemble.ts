@@ -196,6 +196,7 @@ export class ConsensusServer implements DurableMemberState {
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   diskBusyUntilMs = 0
+  diskDelayMs = 0
   syncFailure: LearnerSyncFailureMode | null = null
   member: SimulatedMemberProcess | null = null
   startedAtMs = 0

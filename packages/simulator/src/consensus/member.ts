@@ -44,6 +44,8 @@ export interface DurableMemberState {
   lastSeen: QuorumVerifier
   /** Disk operations stall until this time. */
   readonly diskBusyUntilMs: number
+  /** Added to each disk operation. */
+  readonly diskDelayMs: number
   readonly syncFailure: LearnerSyncFailureMode | null
   /** Kills the process, and starts it again after a while. */
   exit(): never
@@ -210,7 +212,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
   afterDisk(action: () => void): void {
     const { role, runtime, shared } = this
     const busyMs = Math.max(this.home.diskBusyUntilMs - runtime.clock.monotonicMs(), 0)
-    runtime.timers.after(busyMs + shared.random.next() * shared.settings.syncMs, () => {
+    runtime.timers.after(busyMs + this.home.diskDelayMs + shared.random.next() * shared.settings.syncMs, () => {
       if (this.role !== role) return
       action()
       if (role instanceof SimulatedLearnerRole) role.wire?.read()

@@ -90,7 +90,7 @@ export function randomSettings(
   }
   const faults = all.filter((name) => features.has(name))
   const observerCount = voterCount === 1 ? 1 : random.pick(features.has('reconfiguration') ? [0, 1, 2] : [0, 0, 0, 1])
-  const ids = Array.from({ length: voterCount + observerCount }, (_, index) => index + 1)
+  const ids = idsUpTo(voterCount + observerCount)
   const voters = ids.slice(0, voterCount)
   return {
     features,
@@ -129,6 +129,29 @@ export function randomReplacedDiskSettings(random: SeededRandom, voterCount: num
     favouredId: null,
     writePauseMs: 500,
   }
+}
+
+/** No random durations or choices, and the default timeouts unless others are given. Epochs are stored in the background, as on a real server. */
+export function steadySettings(voterCount: number, timeouts: Readonly<Record<string, number>> = {}): ScheduleSettings {
+  return {
+    features: new Set(['slow-disk']),
+    faults: [],
+    members: quorumVerifierFromIds(idsUpTo(voterCount), []),
+    config: configOf({ tickTime: 2000, ...timeouts }),
+    favouredId: null,
+    windowEntries: 500,
+    latencyMs: 0.1,
+    syncMs: 0,
+    chunkMs: 0,
+    writePauseMs: 0,
+    burstShare: 0,
+    snapshotShare: 0,
+    clientShare: 1,
+  }
+}
+
+export function idsUpTo(count: number): number[] {
+  return Array.from({ length: count }, (_, index) => index + 1)
 }
 
 function drawGroups(random: SeededRandom, voters: readonly number[]): string[] {
