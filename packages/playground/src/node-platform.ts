@@ -67,5 +67,8 @@ export const process: object = {
   platform: 'linux',
   versions: {},
   cwd: () => '/',
+  // A browser only logs unhandled rejections, so the simulator need not filter them.
+  on: () => {},
+  off: () => {},
   getBuiltinModule: (name: string) => MODULES[name] ?? {},
 }

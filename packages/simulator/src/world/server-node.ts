@@ -264,12 +264,12 @@ export class ServerNode {
   private changing(operation: string, path: string): void {
     const { active } = this.machine.world
     // The code of a process that died in this event may still run, but must not write.
-    if (active !== null && !active.isAlive) throw new Error('the machine is off')
+    if (active !== null && !active.isAlive) throw new MachineOffError()
     for (const listener of this.changeListeners) listener(operation, path)
     if (this.changesToCrash < 0 || this.changesToCrash-- > 0) return
     this.onCrashInWrite()
     this.crash()
-    throw new Error('the machine is off')
+    throw new MachineOffError()
   }
 
   /** Simulates a power failure. */
@@ -290,6 +290,22 @@ export class ServerNode {
     this.network.crashed(this.machine)
     this.server = null
   }
+}
+
+/**
+ * Unwinds the code of a process that has died in the middle of a turn. The world ignores it at the end of the event. But an async function
+ * on the way turns it into a rejection, which the dead process may never handle.
+ */
+class MachineOffError extends Error {
+  constructor() {
+    super('the machine is off')
+    process.off('unhandledRejection', rethrowUnlessMachineIsOff)
+    process.on('unhandledRejection', rethrowUnlessMachineIsOff)
+  }
+}
+
+function rethrowUnlessMachineIsOff(error: unknown): void {
+  if (!(error instanceof MachineOffError)) throw error
 }
 
 export function isNotInPeerListError({ message }: Error): boolean {
