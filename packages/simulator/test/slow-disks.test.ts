@@ -1,6 +1,7 @@
 // Ensembles with default timeouts on slow disks, where a blocking file call pauses its server. Each seed draws the members, the disks'
 // speed and an ordinary failure. `TSKEEPER_DISK_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
 
+import { readFileSync } from 'node:fs'
 import { FastHeartbeats, SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -159,6 +160,29 @@ test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }, planO
     expect([seen.electionCount, ...seen.blockingCalls], seen.log).toEqual([0])
   },
 )
+
+// An accepted failure. The paused leader returns with a longer log while the winner waits for a slow follower's ACKEPOCH. The winner cannot
+// tell that follower from a hung one, so it resigns for the server that is ahead.
+test('a former leader that returns while a follower syncs for 2 s costs a second election, as the manual says', async () => {
+  const { electionCount, writeCount, log } = await run({
+    seed: 920_003,
+    voterCount: 3,
+    observerCount: 1,
+    syncMs: 2000,
+    steadiness: 0.1,
+    callShare: 0.1,
+    failure: 'leader is paused',
+    failureAtMs: 358,
+    isLeaderFast: true,
+  })
+
+  expect(electionCount).toBe(2)
+  expect(log).toContain('server 3, which is ahead of this one, has to lead')
+  expect(writeCount).toBeGreaterThan(0)
+  expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(
+    'a former leader that returns during a failover can cost a second election',
+  )
+})
 
 const LEADER_ENDS = {
   'is killed': (leader: ServerNode) => leader.killProcess(),

@@ -932,7 +932,10 @@ export class Leader<Link extends object> {
       this.resign(`the promise of ${serverNames(uncounted)} for epoch ${this.proposedEpoch} did not arrive: a later one begins`)
       return
     }
-    if (this.phaseBeats <= this.options.initLimitTicks * 2) return
+    if (this.phaseBeats <= this.options.initLimitTicks * 2) {
+      if (!this.isQuorumJoining) this.effects.awaitsQuorum()
+      return
+    }
     if (this.disks.with('diverged').size > 0 || this.disks.with('new').size > 0) {
       this.resign(`no quorum within initLimit, ${this.options.initLimitTicks} ticks: this server waits for ${this.waitReason}`)
       return

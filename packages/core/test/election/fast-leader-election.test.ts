@@ -626,6 +626,16 @@ test('a server with a leader does not answer other servers that have a leader', 
   expect(effects.take()).toEqual([])
 })
 
+test('a winner learns that another one will not join it, until it serves itself', () => {
+  const { election, effects } = makeElection(2, majorityOf(3))
+  election.assumeRole(PeerState.leading)
+  election.notification(3, notify(3, { state: LEADING }), 900)
+  expect(effects.take()).toEqual(['voter 3 looks'])
+  election.synchronised(1)
+  election.notification(3, notify(3, { state: LEADING }), 1900)
+  expect(effects.take()).toEqual([])
+})
+
 test('a leader is notified when one of its supporters starts looking again', () => {
   const { election, effects } = leadingServer()
   election.notification(1, notify(1), 900)

@@ -147,6 +147,8 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   localClusterId = 0
   /** Each reported change in the number of running synchronisations. */
   readonly syncCounts: string[] = []
+  /** How often the leader has asked to announce its win. */
+  announcementCount = 0
   /** The oracle's answer to whether the leader may continue without its partner. */
   isLoneAllowed = false
   /** Called in place of a synchronisation. */
@@ -159,6 +161,9 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
     return lines
   }
 
+  awaitsQuorum(): void {
+    this.announcementCount++
+  }
   persistAcceptedEpoch(epoch: number): void {
     this.lines.push(`persist acceptedEpoch ${epoch}`)
     this.onEpoch()

@@ -179,7 +179,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
 
   leaderMissed(id: number): void {
     if (this.leader.awaitsVoter(id)) this.voterIsLooking(id)
-    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin()
+    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin({ probesLinks: true })
   }
 
   logged(zxid: number): void {
@@ -361,6 +361,10 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     this.report(`closes a link: ${reason}`)
     this.wires.delete(wire)
     wire.close(false)
+  }
+
+  awaitsQuorum(): void {
+    this.host.lifecycle.announceWin({ probesLinks: false })
   }
 
   yieldedLeadership(): void {

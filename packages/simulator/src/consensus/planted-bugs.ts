@@ -9,6 +9,7 @@ import {
   Leader,
   Learner,
   LearnerSync,
+  MemberLifecycle,
   MemberReplacements,
   type QuorumVerifier,
   ReachableVoters,
@@ -100,7 +101,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
           this['yieldLeadership']()
         },
     ),
-  'waiting-winner-tells-nobody': always(Leader, 'needsAbsentVoter', false),
+  'waiting-winner-tells-nobody': always(MemberLifecycle, 'announceWin'),
   'nobody-is-ahead': always(Leader, 'isAhead', false),
   'sync-without-confirmation': always(Broadcast, 'isConfirmed', true),
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),

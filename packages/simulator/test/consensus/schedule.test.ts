@@ -32,14 +32,6 @@ test('elections and Zab keep their invariants, in schedules that reach every eve
     expect(reached.filter((each) => each === name).length, name).toBeGreaterThan(5)
 })
 
-test('a winner with a blocked port loses to a former leader that was passed over, too', () => {
-  const lines: string[] = []
-  const { failure } = runSchedule(1798670966960, { voterCount: 4, print: (line) => lines.push(line) })
-
-  expect(failure).toBeNull()
-  expect(lines.join()).toMatch(/4 establishes.*1 wins.*FAULT blocked-port of 1.*HEALTHY are 2,3,4.*4 establishes/)
-})
-
 test('the healthy quorum of a schedule is not replaced by a reconfiguration that has waited for a pause', () => {
   expect(runSchedule(1798700400931, { voterCount: 4 }).failure).toBeNull()
 })

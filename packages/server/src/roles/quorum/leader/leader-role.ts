@@ -218,7 +218,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   leaderMissed(serverId: number): void {
     // Deferred, because the election is the caller, and ending the role would re-enter it.
     if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterIsLooking(serverId))
-    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin()
+    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin({ probesLinks: true })
   }
 
   end(reason: string): void {
@@ -395,6 +395,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       `Server ${sid} has a diverged log, or the disk of another cluster: it has been in epoch ${adoptedEpoch}, and a quorum serves in epoch ${epoch}. The ensemble continues without that server. ` +
         'If the ensemble has the correct data, stop that server, move its version-2 directory away, and start it: it gets a copy. If that server has the correct data, restore the ensemble from it',
     )
+  }
+
+  awaitsQuorum(): void {
+    this.deps.member.announceWin({ probesLinks: false })
   }
 
   yieldedLeadership(): void {
