@@ -24,7 +24,8 @@ const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 const COPIED = ['bin', 'conf', 'dist', 'docker', 'packages', 'tests', 'package.json', 'tsconfig.base.json', 'vitest.config.ts']
 const USAGE = `usage: node:mutants [options]
 
-Plants each bug of tests/mutants/table.ts in a copy of the repository. Its tests must pass without the bug, and fail with it.
+Plants each bug of tests/mutants/table.ts in a copy of the repository. Its tests must pass without the bug, and fail with it
+in the way that the table names.
 
   --only NAME,... plants only these bugs (all)`
 
@@ -98,17 +99,19 @@ async function huntAll(vitest: Vitest): Promise<boolean> {
   return survivors === 0
 }
 
-async function hunt(vitest: Vitest, { name, file, text, replacement, finder }: Mutant): Promise<boolean> {
+async function hunt(vitest: Vitest, { name, file, text, replacement, finder, failure: harm }: Mutant): Promise<boolean> {
   const beganMs = performance.now()
   install(file, sourceOf(file).split(text).join(replacement))
   const failure = await firstFailure(vitest, finder)
   install(file, sourceOf(file))
-  // Any test finds code that cannot run at all.
-  if (failure !== null && / is not (defined|a function)/.test(failure.message))
-    throw new Error(`the replacement of ${name} is invalid: ${failure.message}`)
+  const isFound = failure !== null && harm.test(failure.message)
   const seconds = ((performance.now() - beganMs) / 1000).toFixed(1)
-  console.log(`${name.padEnd(34)}${seconds.padStart(5)} s  ${failure?.test.slice(0, 110) ?? `NOT FOUND by ${finder.file}`}`)
-  return failure !== null
+  console.log(
+    `${name.padEnd(34)}${seconds.padStart(5)} s  ${isFound ? failure.test.slice(0, 110) : `NOT FOUND by ${finder.file}`}`,
+  )
+  if (!isFound && failure !== null)
+    console.log(`  not counted, because it does not match ${harm}: ${failure.test}: ${failure.message}`)
+  return isFound
 }
 
 /** Null if the tests pass. Throws if `npm run test:all` has none of them, or if they cannot be loaded. */

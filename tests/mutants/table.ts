@@ -8,6 +8,8 @@ export interface Mutant {
   readonly text: string
   readonly replacement: string
   readonly finder: Finder
+  /** Matches the message of the assertion that shows the bug's harm. No other failure counts. */
+  readonly failure: RegExp
 }
 
 /** The tests that must find a bug. The runner rebuilds no bundle, so they must use the changed module or script itself. */
@@ -25,6 +27,11 @@ const ACCEPTOR = 'packages/server/src/runtime/node/tls-acceptor.ts'
 const DISK_TESTS = 'packages/storage/test/disk/node-disk-calls.test.ts'
 const TLS_TESTS = 'packages/server/test/runtime/node/node-tls.test.ts'
 
+const NO_ERROR = /^expected null to match object/
+const CONNECTS = /^promise resolved .* instead of rejecting/
+/** The test expects the reason for a refusal, and gets null. */
+const NO_REFUSAL = /expects to receive a string, but got object/
+
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'fstat-for-datasync',
@@ -32,6 +39,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: '    fdatasync(descriptor, ',
     replacement: "    process.getBuiltinModule('node:fs').fstat(descriptor, ",
     finder: { file: 'tests/integration/system-calls.test.ts', tests: /only after the sync/ },
+    failure: /acknowledged without a sync/,
   },
   {
     name: 'sync-reported-early',
@@ -39,6 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "this.beginOperation('sync')",
     replacement: "this.beginOperation('sync'); setImmediate(done, null); done = () => {}",
     finder: { file: DISK_TESTS, tests: /overlapping syncs/ },
+    failure: /'first: durable'/,
   },
   {
     name: 'sync-error-ignored',
@@ -46,6 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "done(error === null ? null : new DiskError('sync', this.path, error))",
     replacement: 'done(null)',
     finder: { file: DISK_TESTS, tests: /does not try again/ },
+    failure: NO_ERROR,
   },
   {
     name: 'durable-write-without-flag',
@@ -53,6 +63,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: ' | constants.O_DSYNC',
     replacement: '',
     finder: { file: DISK_TESTS, tests: /syncs its own range/ },
+    failure: /equal \[ null, 'oabcdefgh', \[\]/,
   },
   {
     name: 'no-blocking-sync',
@@ -60,6 +71,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "else runBlocking(this.call('sync', 'fdatasync'))",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /datasyncNow makes/ },
+    failure: /equal \[ \[ 'folder\/file' \], null, \[\]/,
   },
   {
     name: 'no-directory-sync',
@@ -67,6 +79,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "yield* fsCall('fsync', path, descriptor)",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /syncDirectory makes/ },
+    failure: /^expected \[ \[ 'folder' \], null, \[ 'folder' \]/,
   },
   {
     name: 'no-background-directory-sync',
@@ -74,6 +87,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "this.jobs, 'syncDirectory',",
     replacement: "this.jobs, 'exists',",
     finder: { file: 'tests/integration/system-calls.test.ts', tests: /one log/ },
+    failure: /equal \[ \{ path: '\/'/,
   },
   {
     name: 'directory-error-ignored',
@@ -81,6 +95,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "['EINVAL', ",
     replacement: "['EIO', 'EINVAL', ",
     finder: { file: DISK_TESTS, tests: /reports a sync/ },
+    failure: NO_ERROR,
   },
   {
     name: 'short-write',
@@ -88,6 +103,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'while (done < length) done +=',
     replacement: 'done +=',
     finder: { file: DISK_TESTS, tests: /writes the rest/ },
+    failure: /'oad'/,
   },
   {
     name: 'short-background-write',
@@ -95,6 +111,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'else if (start + written === length)',
     replacement: 'else if (written > 0)',
     finder: { file: DISK_TESTS, tests: /writes the rest/ },
+    failure: /'oad'/,
   },
   {
     name: 'closed-during-sync',
@@ -102,6 +119,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (this.inFlight > 0) return',
     replacement: '',
     finder: { file: DISK_TESTS, tests: /stays open/ },
+    failure: /^expected \+0 to be 1/,
   },
   {
     name: 'truncate-error-ignored',
@@ -109,6 +127,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'runBlocking(this.jobs.truncate(length))',
     replacement: 'runBlocking(nullOnError(this.jobs.truncate(length)))',
     finder: { file: DISK_TESTS, tests: /by truncate/ },
+    failure: NO_ERROR,
   },
   {
     name: 'secret-created-readable',
@@ -116,6 +135,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'source === null && !isSecret',
     replacement: 'source === null',
     finder: { file: 'packages/storage/test/disk/node-file-access.test.ts', tests: /begins with/ },
+    failure: /'666' .* '600'/,
   },
   {
     name: 'group-not-dropped',
@@ -123,6 +143,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: '(hasGroup ? bits : ~GROUP)',
     replacement: 'bits',
     finder: { file: 'packages/storage/test/disk/node-file-access.test.ts', tests: /owner and group/ },
+    failure: /'640' to be '600'/,
   },
   {
     name: 'kernel-lock-ignored',
@@ -130,6 +151,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "if (state === 'taken')",
     replacement: 'if (false)',
     finder: { file: 'packages/storage/test/disk/node-file-lock.test.ts', tests: /kernel's lock/ },
+    failure: /true to be false/,
   },
   {
     name: 'client-not-verified',
@@ -137,6 +159,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'this.trust.check(socket, certificate)',
     replacement: '',
     finder: { file: TLS_TESTS, tests: /TLSv1.3 on a unified port a client/ },
+    failure: NO_REFUSAL,
   },
   {
     name: 'server-not-verified',
@@ -144,6 +167,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'trust.check(this.socket, certificate)',
     replacement: '',
     finder: { file: TLS_TESTS, tests: /TLSv1.3 on a unified port a server/ },
+    failure: CONNECTS,
   },
   {
     name: 'server-name-not-verified',
@@ -151,6 +175,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (tls.isServerNameChecked)',
     replacement: 'if (tls.isServerNameChecked && isIP(host) !== 0)',
     finder: { file: TLS_TESTS, tests: /dialled by name/ },
+    failure: CONNECTS,
   },
   {
     name: 'revocation-ignored',
@@ -158,6 +183,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: '{ crl: [...revocationLists] }',
     replacement: '{}',
     finder: { file: TLS_TESTS, tests: /TLSv1.2 on a unified .* revoked/ },
+    failure: NO_REFUSAL,
   },
   {
     name: 'old-trust-after-renewal',
@@ -165,6 +191,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "(options))\n    this.trust = new PeerCertificateVerifier(options, 'client')",
     replacement: '(options))',
     finder: { file: TLS_TESTS, tests: /before a renewal/ },
+    failure: NO_REFUSAL,
   },
   {
     name: 'admin-port-takes-any-client',
@@ -172,6 +199,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'new TlsAcceptor({ options, ',
     replacement: "new TlsAcceptor({ options: { ...options, clientCertificate: 'none' }, ",
     finder: { file: 'tests/integration/admin-https.test.ts', tests: /trusted certificate/ },
+    failure: CONNECTS,
   },
   {
     name: 'short-write-to-socket',
@@ -179,6 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'if (socket.writableLength === 0) return true',
     replacement: 'return true',
     finder: { file: 'packages/server/test/runtime/node/node-network.test.ts', tests: /only in part/ },
+    failure: /\[ true, .* \[ false, /,
   },
   {
     name: 'socket-error-ignored',
@@ -186,6 +215,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'complete(status === 0)',
     replacement: 'complete(true)',
     finder: { file: 'packages/server/test/runtime/node/accepted-connection.test.ts', tests: /pending write that fails/ },
+    failure: /'drained' to be 'closed'/,
   },
   {
     name: 'predictable-secrets',
@@ -193,6 +223,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: "process.getBuiltinModule('node:crypto').randomBytes(count)",
     replacement: 'Uint8Array.from({ length: count }, () => Math.random() * 256)',
     finder: { file: 'packages/server/test/runtime/node/node-runtime.test.ts', tests: /secrets/ },
+    failure: /^expected \[ 1, .* \[ 3, /,
   },
   {
     name: 'short-write-of-output',
@@ -200,6 +231,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'error === null ? this.batch.subarray(count) : EMPTY_BATCH',
     replacement: 'EMPTY_BATCH',
     finder: { file: 'packages/server/test/runtime/node/non-blocking-stdio.test.ts', tests: /during startup short/ },
+    failure: /to be 'first/,
   },
   {
     name: 'init-without-sync',
@@ -207,6 +239,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'fsyncSync(descriptor)',
     replacement: '',
     finder: { file: 'packages/cli/test/written-files.test.ts', tests: /^init leaves/ },
+    failure: /admin\.env/,
   },
   {
     name: 'container-password-readable',
@@ -214,6 +247,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: '0o640',
     replacement: '0o644',
     finder: { file: 'packages/cli/test/written-files.test.ts', tests: /Bitnami's image leaves/ },
+    failure: /420 .* 416/,
   },
   {
     name: 'backup-without-sync',
@@ -221,6 +255,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'file.sync()',
     replacement: '',
     finder: { file: 'tests/integration/backup-command.test.ts', tests: /is durable/ },
+    failure: /equal \[ \+0, \[\] \]/,
   },
   {
     name: 'token-log-readable',
@@ -228,6 +263,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'isSecret ? OWNER_ONLY : undefined',
     replacement: 'undefined',
     finder: { file: 'packages/cli/test/server/start.test.ts', tests: /a new log/ },
+    failure: /438, .* 384, /,
   },
   {
     name: 'entrypoint-ignores-failure',
@@ -235,6 +271,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'container $mode)',
     replacement: 'container $mode) || true',
     finder: { file: 'tests/integration/container-entrypoint.test.ts', tests: /cannot be written/ },
+    failure: /to throw an error/,
   },
   {
     name: 'launcher-hides-exit-code',
@@ -242,6 +279,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'exit $?',
     replacement: 'exit 0',
     finder: { file: 'tests/integration/launchers.test.ts', tests: /ZOO_NOEXEC/ },
+    failure: /\+0 to be 2/,
   },
   {
     name: 'cleanup-hides-exit-code',
@@ -249,6 +287,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'exec node "$TSKEEPER_MAIN" zkCleanup "$@"',
     replacement: 'node "$TSKEEPER_MAIN" zkCleanup "$@" || true',
     finder: { file: 'tests/integration/launcher-exit-codes.test.ts', tests: /^zkCleanup/ },
+    failure: /\+0 to be 7/,
   },
   {
     name: 'entrypoint-hides-exit-code',
@@ -256,6 +295,7 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'exit "$code"',
     replacement: 'exit 0',
     finder: { file: 'tests/integration/launcher-exit-codes.test.ts', tests: /as process 1/ },
+    failure: /status: \+0, .* status: 7/,
   },
   {
     name: 'expired-certificate-accepted',
@@ -263,5 +303,6 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'this.role, Date.now())',
     replacement: 'this.role, Date.parse(certificate.validTo) - 1000)',
     finder: { file: 'packages/server/test/runtime/node/node-tls.test.ts', tests: /outside its validity/ },
+    failure: NO_REFUSAL,
   },
 ]
