@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { Violation } from '../src/invariants/violation.ts'
 import { MATRIX_CELLS, planMatrixCell, sampleMatrixCells } from '../src/matrix/cells.ts'
 import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
 import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../src/matrix/known-failures.ts'
 import { classifyCellResult, summariseMatrixResults } from '../src/matrix/report.ts'
 import { runCell } from '../src/matrix/run-cell.ts'
+import { isAnyOf } from '../src/mutants/hunt.ts'
 import { MUTANTS } from '../src/mutants/mutants.ts'
 import { Machine } from '../src/world/machine.ts'
 import { World } from '../src/world/world.ts'
@@ -38,10 +40,18 @@ test('seeds vary the roles, the disks and the offset', () => {
   )
 })
 
-test.each(REGRESSION_CELLS)('$cell fails with the bug $mutant', async (run) => {
-  const remove = (MUTANTS.find(({ name }) => name === run.mutant) ?? expect.unreachable()).plant()
-  const result = await runCell(run).finally(remove)
-  expect(result.violations).not.toEqual({})
+// `sim:matrix` runs the same cells and seeds without the bugs.
+test.each(REGRESSION_CELLS)('$cell shows the harm of the bug $mutant', async (run) => {
+  const bug = MUTANTS.find(({ name }) => name === run.mutant) ?? expect.unreachable()
+  const remove = bug.plant()
+  const failures: unknown[] = []
+  const result = await runCell(run, ({ failure }) => failures.push(failure)).finally(remove)
+  failures.push(...Object.entries(result.violations).map(([invariant, message]) => new Violation(invariant, message)))
+
+  expect(
+    failures.some((failure) => isAnyOf(bug.breaks, failure)),
+    JSON.stringify(result.violations),
+  ).toBe(true)
   expect(classifyCellResult(result).status).toBe('failed')
 })
 

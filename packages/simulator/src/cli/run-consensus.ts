@@ -3,6 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
+import { isAnyOf, type PlantedBug } from '../mutants/hunt.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
 import { failureKindOf } from './failure-groups.ts'
 import { runSeedSeries, type SeedOutcome, type SeedSeriesOptions, serveSeeds } from './seed-series.ts'
@@ -16,7 +17,7 @@ const USAGE = `usage: sim:consensus [options]
   --jobs COUNT      the number of processes for a series (1)
   --voters COUNT    the number of voters, which the seed chooses otherwise
   --plant NAME      plants one of these bugs first: ${Object.keys(PLANTED_BUGS).join(', ')}
-  --mutants         plants each bug in turn, and fails unless its series finds it
+  --mutants         plants each bug in turn, and fails unless a seed breaks one of its invariants and passes without it
 
 A series goes on after a failure, groups the failures by invariant, and exits with 1.`
 
@@ -48,13 +49,37 @@ else if (options.worker === true) {
   serveSeeds(runInSeries)
 } else if (options.mutants === true) {
   const missed: string[] = []
-  for (const name of Object.keys(PLANTED_BUGS)) if (await runSeries(name, () => true)) missed.push(name)
+  for (const [name, bug] of Object.entries(PLANTED_BUGS)) if (!(await isFound(name, bug))) missed.push(name)
   console.log(missed.length === 0 ? 'all bugs were found' : `NOT FOUND: ${missed.join(', ')}`)
   process.exitCode = missed.length === 0 ? 0 : 1
 } else process.exitCode = (options.seed === undefined ? await runSeries(options.plant, () => false) : runOne()) ? 0 : 1
 
+async function isFound(name: string, bug: PlantedBug): Promise<boolean> {
+  let found: number | undefined
+  await runSeries(name, (_, seed) => {
+    if (
+      isAnyOf(
+        bug.breaks,
+        failureWith(() => bug.plant(), seed),
+      ) &&
+      failureWith(bug.plantControl, seed) === null
+    )
+      found ??= seed
+    return found !== undefined
+  })
+  console.log(found === undefined ? `${name} was NOT FOUND: ${bug.breaks.join(' or ')}\n` : `seed ${found} finds ${name}\n`)
+  return found !== undefined
+}
+
+function failureWith(plant: PlantedBug['plantControl'], seed: number): Error | null {
+  const remove = plant?.()
+  const { failure } = runSchedule(seed, { voterCount })
+  remove?.()
+  return failure
+}
+
 function plantBug(): void {
-  if (options.plant !== undefined) PLANTED_BUGS[options.plant]?.()
+  if (options.plant !== undefined) PLANTED_BUGS[options.plant]?.plant()
 }
 
 function runOne(): boolean {

@@ -1,17 +1,17 @@
 // Checks that the simulator finds the planted bugs. See docs/internals/simulator.md, or --help.
 
+import { describeRejected } from '../mutants/hunt.ts'
 import type { Mutant } from '../mutants/mutant.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
-import { runMutantSeed, seedsForMutant } from '../mutants/seed-search.ts'
-import { getForeignClusterDisks } from '../run/foreign-cluster-disks.ts'
+import { huntMutant, seedsForMutant } from '../mutants/seed-search.ts'
 import { exitWithUsageError, parseOptions, validateNumberOptions } from './command-options.ts'
 
 const SEEDS_MAX = 500
 
 const USAGE = `usage: sim:mutants [options]
 
-Plants each bug in turn into the servers, and searches for the first seed whose run fails. It skips seeds that lack the features
-which src/mutants/seed-search.ts names for the bug.
+Plants each bug in turn into the servers, and searches for the first seed that breaks one of the bug's invariants, and passes
+without the bug. It skips seeds that lack the features which src/mutants/seed-search.ts names for the bug.
 
   --only NAME,... plants only these bugs (all)
   --seeds COUNT   seeds to try for each (${SEEDS_MAX})
@@ -32,9 +32,9 @@ const unknown = names.find((name) => !known.includes(name))
 if (unknown !== undefined) exitWithUsageError(`--only ${unknown}: one of ${known.join(', ')} is expected`)
 const chosen = MUTANTS.filter(({ name }) => names.includes(name))
 
-console.log(`${'mutant'.padEnd(26)}${'seed'.padStart(6)}${'seconds'.padStart(9)}  what was found`)
+console.log(`${'mutant'.padEnd(28)}${'seed'.padStart(6)}${'seconds'.padStart(9)}  what was found`)
 let survivors = 0
-for (const mutant of chosen) if (!(await hunt(mutant))) survivors++
+for (const mutant of chosen) if (!(await search(mutant))) survivors++
 console.log(
   survivors === 0
     ? `all ${chosen.length} were found`
@@ -42,29 +42,20 @@ console.log(
 )
 process.exitCode = survivors === 0 ? 0 : 1
 
-async function hunt(mutant: Mutant): Promise<boolean> {
-  // Create the foreign disks before planting the bug, because they must come from correct servers.
-  await getForeignClusterDisks()
+async function search(mutant: Mutant): Promise<boolean> {
   const beganMs = performance.now()
-  const remove = mutant.plant()
-  try {
-    for (const seed of seedsForMutant(mutant, seedsMax, options.quick === true)) {
-      const failure = await runMutantSeed(mutant, seed)
-      if (failure === null) continue
-      print(mutant.name, String(seed), beganMs, failure.message)
-      return true
-    }
-    print(mutant.name, '-', beganMs, `NOT FOUND: ${mutant.description}`)
-    return false
-  } finally {
-    remove()
-  }
+  const result = await huntMutant(mutant, seedsForMutant(mutant, seedsMax, options.quick === true))
+  const { found } = result
+  const seconds = ((performance.now() - beganMs) / 1000).toFixed(1)
+  const what = found?.failure.message ?? `NOT FOUND: ${mutant.breaks.join(' or ')}, although ${mutant.description}`
+  print(mutant.name, String(found?.seed ?? '-'), seconds, what)
+  for (const line of describeRejected(result)) print('', '', '', line)
+  return found !== null
 }
 
-function print(name: string, seed: string, beganMs: number, what: string): void {
-  const seconds = ((performance.now() - beganMs) / 1000).toFixed(1)
+function print(name: string, seed: string, seconds: string, what: string): void {
   const line = what.replaceAll('\n', ' ')
   console.log(
-    `${name.padEnd(26)}${seed.padStart(6)}${seconds.padStart(9)}  ${line.length > 110 ? `${line.slice(0, 107)}...` : line}`,
+    `${name.padEnd(28)}${seed.padStart(6)}${seconds.padStart(9)}  ${line.length > 160 ? `${line.slice(0, 157)}...` : line}`,
   )
 }

@@ -48,9 +48,9 @@ export class SessionExpiryChecker {
     // partitioned, so it does not extend the timeout by a third.
     const promisedMs = traits.hasObserverMasters ? (session.timeoutMs * 2) / 3 : session.timeoutMs
     if (silentMs * Math.max(...clockRates) >= promisedMs) return
-    throw new Violation(
-      'sessions last their timeout',
-      `${hexText(zxid)} expires the session ${hexText(sessionId)} of ${session.timeoutMs} ms only ${Math.round(silentMs)} ms after an answered request`,
+    const what = `${hexText(zxid)} expires the session ${hexText(sessionId)} of ${session.timeoutMs} ms`
+    this.world.fail(
+      new Violation('sessions last their timeout', `${what} only ${Math.round(silentMs)} ms after an answered request`),
     )
   }
 

@@ -1,19 +1,52 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import { type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle, ReplacedDiskFence } from '@tskeeper/core'
+import {
+  ElectionBackoff,
+  type FastHeartbeats,
+  FastLeaderElection,
+  Leader,
+  MemberLifecycle,
+  ReplacedDiskFence,
+} from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, SocketPauseState } from '@tskeeper/server/internal/connections/listener/socket-pause-state'
 import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
+import { patchMethod } from '../probe/patch-method.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
 import { DATA_DIRECTORY } from '../world/server-node.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
+
+/** Disables two rules that each end a silent winner's outage, too: its repeated announcements, and the bound on the wait for it. */
+function prolongSilentWinners(): () => void {
+  const undoAnnouncements = patchMethod(
+    MemberLifecycle,
+    'announceWin',
+    (original) =>
+      function (this: MemberLifecycle, options: { readonly probesLinks: boolean }): void {
+        if (options.probesLinks) original.call(this, options)
+      },
+  )
+  const undoBound = patchMethod(
+    ElectionBackoff,
+    'leaderAbandoned',
+    (original) =>
+      function (this: ElectionBackoff, leaderId: number): void {
+        original.call(this, leaderId, true)
+      },
+  )
+  return () => {
+    undoBound()
+    undoAnnouncements()
+  }
+}
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'fence-needs-quorum',
     'a new disk gets its data only from a leader that serves',
+    OUTAGE,
     ReplacedDiskFence,
     'repliedSince',
     () => () => [],
@@ -21,6 +54,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'backoff-ignores-new-disk',
     'a full follower keeps a new disk waiting for its answer',
+    OUTAGE,
     MemberLifecycle,
     'voterIsLooking',
     nothing,
@@ -28,6 +62,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'move-suspends-failover',
     'a leader forbids failover, and blocks to test its disk',
+    OUTAGE,
     LeaderRole,
     'moveLeader',
     (original) =>
@@ -40,6 +75,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'server-ahead-shuns-winner',
     'a server with a longer log never joins a winner that has lost its follower',
+    OUTAGE,
     FastLeaderElection,
     'lateSupporters',
     (original) =>
@@ -50,20 +86,27 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'winner-awaits-hung-follower',
     'a winner does not resign for a server that is ahead',
+    OUTAGE,
     Leader,
     'yieldLeadership',
     nothing,
   ),
-  methodMutant(
-    'resigned-winner-misses-vote',
-    'a winner that resigns hears no rival before its exclusion ends',
-    FastLeaderElection,
-    'hasJustResigned',
-    () => () => false,
-  ),
+  {
+    name: 'resigned-winner-misses-vote',
+    description: 'a winner that resigns hears no rival before its exclusion ends',
+    breaks: OUTAGE,
+    plantControl: prolongSilentWinners,
+    plant() {
+      const undos = [prolongSilentWinners(), patchMethod(FastLeaderElection, 'hasJustResigned', () => () => false)]
+      return () => {
+        for (const undo of undos) undo()
+      }
+    },
+  },
   methodMutant(
     'reply-before-activation',
     'a member answers reconfig before it has stored the list',
+    OUTAGE,
     ClientFrontend,
     'holdReply',
     nothing,
@@ -71,6 +114,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replies-hide-pings',
     'a server reads no ping while replies back up',
+    ['live clients keep their sessions'],
     SocketPauseState,
     'apply',
     (original) =>
@@ -82,6 +126,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'handshake-ends-with-attempt',
     'a client drops a slow handshake',
+    ['live clients keep their sessions'],
     SessionHolder,
     'connect',
     (original) =>

@@ -22,6 +22,7 @@ export const BROADCAST_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'commit-without-quorum',
     'a leader commits a transaction as soon as its own log has it',
+    ['agreement', 'leader completeness'],
     Leader,
     'selfSynced',
     (original) =>
@@ -33,6 +34,7 @@ export const BROADCAST_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'follower-acks-unsynced',
     'a follower acknowledges proposals before they are synced',
+    ['durable acknowledgements', 'agreement'],
     LearnerPipeline,
     'sync',
     (original) => acknowledgeAtOnce(original),
@@ -40,14 +42,23 @@ export const BROADCAST_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'leader-acks-unsynced',
     'a leader counts its own acknowledgement before its log is synced',
+    ['agreement'],
     ProposingPipeline,
     'sync',
     (original) => acknowledgeAtOnce(original),
   ),
-  methodMutant('leader-stays', 'a leader keeps leading after it has lost its quorum', Leader, 'beatQuorum', () => () => {}),
+  methodMutant(
+    'leader-stays',
+    'a leader keeps leading after it has lost its quorum',
+    ['a lone leader resigns'],
+    Leader,
+    'beatQuorum',
+    () => () => {},
+  ),
   methodMutant(
     'learner-forgets-logged',
     'a learner drops its logged, uncommitted transactions when its role ends',
+    ['leader completeness', 'total order'],
     LearnerPipeline,
     'unapplied',
     withoutTransactions,
@@ -55,12 +66,18 @@ export const BROADCAST_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'leader-forgets-logged',
     'a leader drops its uncommitted proposals when its role ends',
+    ['leader completeness', 'total order'],
     ProposingPipeline,
     'unapplied',
     withoutTransactions,
   ),
-  methodMutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (original) =>
-    outOfOrder(original),
+  methodMutant(
+    'out-of-order',
+    'two transactions are sometimes applied in the wrong order',
+    ['total order'],
+    Database,
+    'apply',
+    (original) => outOfOrder(original),
   ),
 ]
 

@@ -5,24 +5,29 @@ import { Database, type DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions, WriteBudget } from '@tskeeper/server/internals'
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, masked, methodMutant } from './mutant.ts'
 
 export const CLIENT_MUTANTS: readonly Mutant[] = [
-  methodMutant(
-    'ephemerals-stay',
-    'ephemeral nodes are not deleted when their session ends',
-    Database,
-    'applyRecord',
-    (original) =>
-      function (this: Database, ...call: never[]): unknown {
-        if (this.type !== Op.closeSession) return original.apply(this, call)
-        this.sessions.delete(this.sessionId)
-        return ErrorCode.OK
-      },
+  masked(
+    ['equal digests'],
+    methodMutant(
+      'ephemerals-stay',
+      'ephemeral nodes are not deleted when their session ends',
+      ['ephemerals go with their session'],
+      Database,
+      'applyRecord',
+      (original) =>
+        function (this: Database, ...call: never[]): unknown {
+          if (this.type !== Op.closeSession) return original.apply(this, call)
+          this.sessions.delete(this.sessionId)
+          return ErrorCode.OK
+        },
+    ),
   ),
   methodMutant(
     'sessions-not-reported',
     'a learner does not tell the leader which sessions are active',
+    ['sessions last their timeout', 'sessions live with their clients'],
     TouchedSessions,
     'write',
     () => () => {},
@@ -30,11 +35,13 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'late-watches',
     description: 'watch events are sent after later replies',
+    breaks: ['watch before data'],
     plant: () => delayEvents(),
   },
   methodMutant(
     'cut-events',
     'the rest of a partly written shared event is dropped',
+    ['watch before data', 'watches miss nothing'],
     ClientConnection,
     'sharedEventsOffered',
     () =>
@@ -45,6 +52,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'reply-passes-shared-event',
     'a reply overtakes a queued shared event',
+    ['watch before data'],
     ClientConnection,
     'replies',
     (original) =>
@@ -61,17 +69,24 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'local-sync',
     'a learner answers a sync without asking the leader',
+    ['linearizable sync'],
     ForwardedRequests,
     'submitSync',
     (original) =>
       function (this: ForwardedRequests, ...args: never[]): void {
+        const sender = this['sender']
+        // Leave out the syncs that would overtake a pending request, so that stale reads are the only harm.
+        if (sender?.pipeline !== null || this.inProcess > 0) return void original.apply(this, args)
+        this['sender'] = Object.create(sender, { sendSync: { value: () => {} } })
         original.apply(this, args)
+        this['sender'] = sender
         this.unanswered.releaseSync()
       },
   ),
   methodMutant(
     'read-without-fence',
     'the client sends a linearizable read as an ordinary read',
+    ['linearizable sync'],
     ZooKeeper,
     'get',
     (original) =>
@@ -82,6 +97,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'children-of-another-node',
     'the cache of children identifies a node by its record, czxid and cversion',
+    ['reads equal the model'],
     ChildrenCache,
     'isCurrent',
     () =>
@@ -94,12 +110,16 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         return nodes.getNumber(node, NodeField.CZXID) === list.czxid && nodes.getInt(node, NodeField.CVERSION) === list.cversion
       },
   ),
-  methodMutant(
-    'budget-ignores-bytes',
-    'a large write takes as little of the budget as a small one',
-    WriteBudget,
-    'costOf',
-    () => () => 256,
+  masked(
+    ['connections are kept'],
+    methodMutant(
+      'budget-ignores-bytes',
+      'a large write takes as little of the budget as a small one',
+      ['busy clients hurt nobody'],
+      WriteBudget,
+      'costOf',
+      () => () => 256,
+    ),
   ),
 ]
 

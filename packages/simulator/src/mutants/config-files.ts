@@ -14,6 +14,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'proposal-beside-old-main',
     'after a failed first rewrite of zoo.cfg, a proposed list goes to a file that a start ignores',
+    ['member lists are durable'],
     MembershipStore,
     'writeProposed',
     () =>
@@ -24,6 +25,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'failed-config-ends',
     'a member exits if it cannot write its configuration',
+    [/^recovery: .* exited for a side job/],
     MembershipStore,
     'store',
     () =>
@@ -35,6 +37,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'log-overtakes-lists',
     'a member logs transactions while it still stores an earlier list',
+    ['member lists are durable'],
     TxnLog,
     'hold',
     () => () => {},
@@ -42,6 +45,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'config-never-retried',
     'a failed write of the configuration is not repeated',
+    [/^recovery: .* has not written its configuration/],
     MembershipStore,
     'retry',
     () => () => {},
@@ -49,6 +53,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'catch-up-drops-proposal',
     'the repeated write of the configuration leaves out the proposed list',
+    ['member lists are durable'],
     MembershipStore,
     'catchUp',
     (original) =>
@@ -65,6 +70,7 @@ export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'config-written-in-place',
     'a configuration file is emptied before it is written',
+    ['member lists are durable'],
     DynamicConfigFiles,
     'write',
     (original) =>

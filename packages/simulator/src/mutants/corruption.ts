@@ -7,6 +7,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'floor-is-ignored',
     'a start does not compare the files with the floor of the record',
+    ['whole disks lack nothing'],
     DiskIntegrityMonitor,
     'load',
     (original) =>
@@ -19,6 +20,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'log-ends-are-ignored',
     'a leader sends logs of which one has lost its end',
+    ['total order'],
     LearnerSyncSender,
     'isVouchedFor',
     (original) =>
@@ -30,6 +32,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'floor-before-sync',
     'the floor rises when an entry is written, before it is synced',
+    ['no false alarm'],
     DiskRecordWriter,
     'appended',
     (original) =>
@@ -41,6 +44,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'old-tear-is-damage',
     'a start compares the torn end of an earlier epoch with the floor',
+    ['no false alarm'],
     TxnLogScan,
     'judge',
     (original) =>
@@ -51,6 +55,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'late-repair-keeps-log',
     'a repair that cannot begin a new log at once never does',
+    ['all disks heal'],
     DiskIntegrityMonitor,
     'leaveLog',
     (original) =>
@@ -62,6 +67,7 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'promoted-stores-nothing',
     'an observer without a log completes the quorum of a configuration in which it votes',
+    ['durable acknowledgements'],
     LearnerRole,
     'isPromotedWithoutLog',
     () => () => false,

@@ -2,25 +2,30 @@
 // some microtasks in its public API.
 
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, masked, methodMutant } from './mutant.ts'
 
 /** A delay in microtasks, longer than the client postpones a watch event to let earlier results be delivered first. */
 const LONG_DELAY = 40
 
 export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
-  methodMutant(
-    'event-overtakes-result',
-    'a watch event reaches the program before the result of an earlier reply',
-    ZooKeeper,
-    'get',
-    (original) =>
-      function (this: object, ...call: never[]): unknown {
-        return (original.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
-      },
+  masked(
+    [/^clients keep the order: .* before that of get/],
+    methodMutant(
+      'event-overtakes-result',
+      'a watch event reaches the program before the result of an earlier reply',
+      [/^clients keep the order: .* (before its result|after the event of)/],
+      ZooKeeper,
+      'get',
+      (original) =>
+        function (this: object, ...call: never[]): unknown {
+          return (original.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
+        },
+    ),
   ),
   methodMutant(
     'state-after-results',
     'a change of state reaches the program after the results and rejections that follow from it',
+    [/^clients keep the order: .* (before the change of state|while it is)/],
     ZooKeeper,
     'on',
     (original) =>
@@ -31,17 +36,35 @@ export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
   overtaken(
     'read-behind-fence-overtaken',
     'later calls overtake a linearizable read',
+    [/^clients keep the order: .* (before that of get|reads the data of the later set)/],
     'get',
     (options) => options?.linearizable === true,
   ),
-  overtaken('auth-overtaken', 'later calls overtake an addAuth', 'addAuth'),
-  overtaken('removal-takes-later-watch', 'removeWatches removes a watch that a later call sets', 'removeWatches'),
+  overtaken(
+    'auth-overtaken',
+    'later calls overtake an addAuth',
+    [/^clients keep the order: .* without the user of addAuth/],
+    'addAuth',
+  ),
+  overtaken(
+    'removal-takes-later-watch',
+    'removeWatches removes a watch that a later call sets',
+    [/^clients keep the order: .* to an earlier removeWatches/],
+    'removeWatches',
+  ),
 ]
 
-function overtaken(name: string, description: string, method: string, isMeant = (_?: WatchOptions): boolean => true): Mutant {
+function overtaken(
+  name: string,
+  description: string,
+  breaks: Mutant['breaks'],
+  method: string,
+  isMeant = (_?: WatchOptions): boolean => true,
+): Mutant {
   return methodMutant(
     name,
     description,
+    breaks,
     ZooKeeper,
     method,
     (original) =>

@@ -8,6 +8,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-skips-no-epochs',
     'a new ensemble serves a backup in its own next epoch',
+    ['clients come back', 'fencing tokens grow'],
     RestoreEpochSkipper,
     'begins',
     () => () => false,
@@ -15,6 +16,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'skips-before-commit',
     'a leader begins the epoch after the skipped ones before a quorum has the restored data',
+    ['only restored data skip epochs'],
     RestoreEpochSkipper,
     'epochToExceed',
     () =>
@@ -25,6 +27,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'lost-range-resumes',
     'a session continues although its client has seen writes that the restore has lost',
+    ['a restore leaves no false locks'],
     SessionHandshakeHandler,
     'connect',
     (original) =>
@@ -36,6 +39,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-fires-no-watches',
     'a server takes a restored tree for an exact continuation of what its clients have seen',
+    ['watches miss nothing'],
     Database,
     'exactAfter',
     () => () => 0,
@@ -43,6 +47,7 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'survivor-joins',
     'a disk from a skipped epoch joins and gives up its data',
+    ['foreign histories stay outside'],
     Leader,
     'refusesPreRestoreDisk',
     () => () => false,

@@ -19,6 +19,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'wrong-vote-order',
     'votes ignore the history: the largest id wins',
+    ['leader completeness', 'a healthy quorum serves'],
     FastLeaderElection,
     'lookForLeader',
     (original) =>
@@ -29,6 +30,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'no-accepted-epoch',
     'a learner promises an epoch without storing it',
+    [/^epoch promises: .* its acceptedEpoch would be/],
     LearnerRole,
     'persistAcceptedEpoch',
     () => skipStore,
@@ -36,6 +38,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'no-current-epoch',
     'a learner adopts an epoch without storing it',
+    [/^epoch promises: .* its currentEpoch would be/],
     LearnerRole,
     'persistCurrentEpoch',
     () => skipStore,
@@ -43,6 +46,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'leader-keeps-epoch',
     'a leader announces its epoch without storing it as accepted',
+    [/^assumptions of the roles: .* an epoch is durable before it is announced/],
     LeaderRole,
     'persistAcceptedEpoch',
     () => skipStore,
@@ -50,6 +54,8 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'same-epoch',
     'a new leader reuses the largest reported epoch instead of the next one',
+    // Learners do not count for an epoch that they have accepted before, so only the leader's own assertion can notice it.
+    [/^a new epoch must be greater than the accepted epoch/],
     Leader,
     'considerEpoch',
     (original) =>
@@ -60,6 +66,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'leader-without-followers',
     'a leader does not wait for a quorum that has its history',
+    ['agreement', 'leader completeness'],
     Leader,
     'countNewLeader',
     () =>

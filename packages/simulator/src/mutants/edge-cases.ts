@@ -29,7 +29,7 @@ interface AloneFields {
 }
 
 interface SyncOfLog {
-  isOver: boolean
+  readonly files: readonly { readonly isNamed: boolean }[]
 }
 
 interface TxnLogFields {
@@ -49,6 +49,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'majority-of-voters',
     'weights and groups do not count: a majority is a quorum',
+    ['agreement'],
     HIERARCHICAL,
     'containsQuorum',
     () =>
@@ -59,6 +60,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'observer-master-garbles',
     'an observer master sometimes changes the timestamp of a transaction that it forwards',
+    [/^integrity: .* with other bytes/],
     ObserverMasterService,
     'inform',
     (original) =>
@@ -73,6 +75,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'local-stays-local',
     'a local session that creates an ephemeral node is not upgraded to a global one',
+    ['ephemerals have a session'],
     SessionService,
     'upgrade',
     () => () => {},
@@ -80,6 +83,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'reaps-too-soon',
     'every empty container or TTL node is deleted, even a new one',
+    ['nothing is reaped early'],
     ContainerReaper,
     'isDue',
     () =>
@@ -90,11 +94,13 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'makes-up-reads',
     description: 'a server without a quorum shows values that nobody has written',
+    breaks: ['reads were proposed'],
     plant: () => makeUpReads(),
   },
   methodMutant(
     'reaps-never',
     'empty containers and expired TTL nodes are never deleted',
+    ['what is empty goes'],
     ContainerReaper,
     'start',
     () => () => {},
@@ -102,6 +108,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'alone-acks-unsynced',
     'a standalone server acknowledges writes before they are synced',
+    ['durable acknowledgements'],
     ProposingPipeline,
     'sync',
     (original) =>
@@ -117,6 +124,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'acks-unnamed-log',
     'the first entries of a log count as durable before the directory is synced',
+    ['durable acknowledgements', 'agreement'],
     TxnLog,
     'giveNames',
     () =>
@@ -127,26 +135,32 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'durable-write-not-synced',
     'a small batch is written without O_DSYNC, and counts as durable',
+    ['durable acknowledgements', 'agreement'],
     ActiveLogFile,
     'writeDurably',
     (original) =>
       function (this: ActiveLogFile, ...args: never[]): unknown {
-        const file = this.opened
-        file.writeDurably = (...write) => {
-          file.writeLater(...write)
-          return true
-        }
+        // A log has no file before its first write.
+        const file = this['file']
+        if (file !== null)
+          file.writeDurably = (...write) => {
+            file.writeLater(...write)
+            return true
+          }
         return original.apply(this, args)
       },
   ),
   methodMutant(
     'acks-both-syncs',
     'the end of one of two overlapping syncs also completes the other',
+    ['durable acknowledgements', 'agreement'],
     TxnLog,
     'finishSync',
     (original) =>
       function (this: TxnLogFields, sync: SyncOfLog): void {
-        for (const other of this.syncs) other.isOver = true
+        // Also fake `remaining` to bypass the log's assertion, so that the simulator's own checks must find the bug.
+        for (const other of this.syncs)
+          if (other.files.every((file) => file.isNamed)) Object.assign(other, { isOver: true, remaining: 0 })
         original.call(this, sync)
       },
   ),

@@ -10,19 +10,26 @@ import {
   QuorumPortBindMonitor,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
 type Method = readonly [Parameters<typeof patchMethod>[0], string]
 
 /** Creates a bug that replaces methods with stubs that return `result`. */
-function stubbingMutant(name: string, description: string, methods: readonly Method[], result?: unknown): Mutant {
-  const plant = (): (() => void) => {
-    const undos = methods.map(([owner, method]) => patchMethod(owner, method, () => () => result))
-    return () => {
-      for (const undo of undos) undo()
-    }
+function stubbingMutant(
+  name: string,
+  description: string,
+  breaks: Mutant['breaks'],
+  methods: readonly Method[],
+  result?: unknown,
+): Mutant {
+  return { name, description, breaks, plant: () => stub(methods, result) }
+}
+
+function stub(methods: readonly Method[], result?: unknown): () => void {
+  const undos = methods.map(([owner, method]) => patchMethod(owner, method, () => () => result))
+  return () => {
+    for (const undo of undos) undo()
   }
-  return { name, description, plant }
 }
 
 const CANDIDATE_EXCLUSION_METHODS: readonly Method[] = [
@@ -31,13 +38,19 @@ const CANDIDATE_EXCLUSION_METHODS: readonly Method[] = [
 ]
 
 export const ELECTION_MUTANTS: readonly Mutant[] = [
-  stubbingMutant('winner-not-passed-over', 'an unreachable winner is elected again and again', CANDIDATE_EXCLUSION_METHODS),
-  stubbingMutant('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', [
+  stubbingMutant(
+    'winner-not-passed-over',
+    'an unreachable winner is elected again and again',
+    OUTAGE,
+    CANDIDATE_EXCLUSION_METHODS,
+  ),
+  stubbingMutant('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', OUTAGE, [
     [LeaderLivenessCheck, 'awaitLeader'],
   ]),
   methodMutant(
     'successor-not-passed-over',
     'the unreachable successor of a handover also wins the next election',
+    [/^connections are kept: .* leaderless, wrongly/, 'a healthy quorum serves'],
     FastLeaderElection,
     'assumeRole',
     (original) =>
@@ -49,12 +62,14 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   stubbingMutant(
     'deaf-leader-stays',
     'followers do not learn that the leader cannot hear them',
+    OUTAGE,
     [[FastHeartbeats, 'isUnheard']],
     false,
   ),
   stubbingMutant(
     'waits-for-lost-supporters',
     'an election winner and the other voters keep waiting for dead servers that voted for the winner',
+    OUTAGE,
     [
       [FastLeaderElection, 'lateSupporters'],
       [LeaderRole, 'voterIsLooking'],
@@ -64,6 +79,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'keeps-silent-links',
     'a dead election link is never replaced',
+    OUTAGE,
     ElectionLinks,
     'sendExpectingReply',
     () =>
@@ -74,6 +90,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'forgets-addresses',
     'every connection between members needs the name server',
+    OUTAGE,
     DnsCachingNetwork,
     'resolve',
     (original) =>
@@ -85,12 +102,16 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   stubbingMutant(
     'gives-up-own-name',
     'a server exits if its own name does not resolve yet',
+    OUTAGE,
     [[ElectionListener, 'isNameAwaited']],
     false,
   ),
   // The member and the other voters each have a protection against this bug, so disable both protections.
-  stubbingMutant('elected-without-port', 'a member that cannot listen is elected again and again', [
-    [QuorumPortBindMonitor, 'failed'],
-    ...CANDIDATE_EXCLUSION_METHODS,
-  ]),
+  {
+    ...stubbingMutant('elected-without-port', 'a member that cannot listen is elected again and again', OUTAGE, [
+      [QuorumPortBindMonitor, 'failed'],
+      ...CANDIDATE_EXCLUSION_METHODS,
+    ]),
+    plantControl: () => stub(CANDIDATE_EXCLUSION_METHODS),
+  },
 ]

@@ -11,7 +11,8 @@ import {
   SessionLeases,
 } from '@tskeeper/server/internals'
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, masked, methodMutant } from './mutant.ts'
+import { BROKEN_LEASE } from './partitions.ts'
 
 interface RequestsFields {
   readonly sender: object | null
@@ -22,6 +23,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'closes-at-election',
     'a member closes connections that it could keep',
+    [/^connections are kept: .* opening, wrongly/],
     RetainedConnections,
     'reasonToClose',
     () => () => 'opening',
@@ -29,6 +31,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'snapshot-for-stray',
     'a former leader with an uncommitted proposal gets a snapshot',
+    [/^connections are kept: .* replaced, wrongly/],
     ClientFrontend,
     'hasClients',
     () => () => false,
@@ -36,6 +39,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'resends-committed',
     "a member sends a write again although it is in the new leader's history",
+    ['writes happen once'],
     ForwardedRequests,
     'takeAnswered',
     (original) =>
@@ -46,27 +50,40 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'resends-to-same-leader',
     'a member that rejoins its leader sends the writes again that the leader still has',
+    ['writes happen once'],
     UnansweredRequests,
     'hasWritesAt',
     () => () => false,
   ),
-  methodMutant('history-fires-nothing', "the new leader's history fires no watches", Learner, 'applyHistory', withoutEvents),
   methodMutant(
-    'applies-uncommitted',
-    'a former leader applies its uncommitted proposals while its clients are connected',
-    LeaderRole,
-    'stopPipeline',
-    (original) =>
-      function (this: { readonly deps: { readonly clients: ClientFrontend } }, serving: unknown, done: () => void): void {
-        original.call(this, serving, () => {
-          this.deps.clients.applyUnapplied()
-          done()
-        })
-      },
+    'history-fires-nothing',
+    "the new leader's history fires no watches",
+    ['watch before data', 'watches miss nothing'],
+    Learner,
+    'applyHistory',
+    withoutEvents,
+  ),
+  masked(
+    ['connections are kept'],
+    methodMutant(
+      'applies-uncommitted',
+      'a former leader applies its uncommitted proposals while its clients are connected',
+      ['reads are committed', 'no acknowledged write is lost', /^watches miss nothing: .* unexpected event/],
+      LeaderRole,
+      'stopPipeline',
+      (original) =>
+        function (this: { readonly deps: { readonly clients: ClientFrontend } }, serving: unknown, done: () => void): void {
+          original.call(this, serving, () => {
+            this.deps.clients.applyUnapplied()
+            done()
+          })
+        },
+    ),
   ),
   {
     name: 'votes-with-tree',
     description: 'a member votes and leads with the last zxid of its tree instead of its log',
+    breaks: ['leader completeness', 'total order'],
     plant: () => {
       const ofTree = (name: 'lastZxid' | 'lastTransactionZxid'): (() => void) =>
         patchMethod(
@@ -86,6 +103,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'lease-without-leader',
     'the leases of a member without a leader renew themselves',
+    BROKEN_LEASE,
     SessionLeases,
     'detach',
     (original) =>
@@ -99,6 +117,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'sync-without-leader',
     'a member without a leader answers a sync',
+    ['linearizable sync'],
     ForwardedRequests,
     'submitSync',
     (original) =>
@@ -110,6 +129,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'closes-on-a-pretext',
     'a member that loses its leader takes all sessions for expiring ones',
+    [/^connections are kept: .* expiring, wrongly/],
     RetainedConnections,
     'reasonToClose',
     () => () => 'expiring',
@@ -117,6 +137,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'resends-without-login',
     'a write that is sent again lacks the users of its client',
+    ['logins are kept'],
     ForwardedRequests,
     'cursorAt',
     (original) =>
@@ -124,16 +145,21 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
         return original.call(this, { ...request, identities: [] })
       },
   ),
-  methodMutant(
-    'abandoned-connection-writes',
-    'a member keeps a connection that its session has left',
-    SessionHandshakeHandler,
-    'resumptionApplied',
-    () => () => null,
+  masked(
+    ['connections are kept'],
+    methodMutant(
+      'abandoned-connection-writes',
+      'a member keeps a connection that its session has left',
+      ['abandoned connections write nothing'],
+      SessionHandshakeHandler,
+      'resumptionApplied',
+      () => () => null,
+    ),
   ),
   methodMutant(
     'keeps-half-made-sessions',
     'a member keeps the connections of sessions that are local or not yet created',
+    ['ephemerals have a session'],
     RetainedConnections,
     'reasonToClose',
     () => () => null,
@@ -141,6 +167,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'drops-unanswered',
     'a member does not send its unanswered writes again',
+    ['session order', /^recovery: the clients' operations have not ended/],
     ForwardedRequests,
     'sendAgain',
     () => () => {},

@@ -9,6 +9,7 @@ export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'stat-of-committed-tree',
     'checkStat ignores pending changes of its node',
+    ["Keeper's writes equal the model"],
     ClickHouseKeeperPreparer,
     'checkStat',
     (original) =>
@@ -19,6 +20,7 @@ export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'bare-check',
     'a write without effect is logged as a check outside a multi',
+    ["transactions are Apache's"],
     ClickHouseKeeperPreparer,
     'writeAlone',
     () =>
@@ -32,6 +34,7 @@ export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'reply-of-logged-types',
     "a multi's reply has the types of its transaction",
+    ["Keeper's writes equal the model"],
     TransactionPreparer,
     'requestedOps',
     () => () => null,
@@ -39,6 +42,7 @@ export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'list-shows-later-child',
     'a sliced list shows later changes of a child',
+    ['reads equal the model'],
     PointInTimeDataWalk,
     'nodeChanging',
     () => () => {},
@@ -46,6 +50,7 @@ export const KEEPER_EXTENSION_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'parts-ignore-children',
     'a sliced multiRead does not answer a list early when a child changes',
+    ['reads equal the model'],
     ReadHandler,
     'readRestLater',
     (original) =>

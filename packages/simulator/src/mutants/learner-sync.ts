@@ -2,7 +2,7 @@
 
 import { type LearnerHistory, LearnerSync } from '@tskeeper/core'
 import { LeaderRole, LearnerRole, LearnerSyncSender, MemoryGuard, Replica, SnapshotService } from '@tskeeper/server/internals'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, masked, methodMutant } from './mutant.ts'
 
 interface LearnerRoleFields {
   readonly deps: {
@@ -12,6 +12,7 @@ interface LearnerRoleFields {
   }
   readonly learner: { logFlushed(): void; snapshotWritten(): void; readonly leaderEpoch: number }
   readonly historyEnd: number
+  isDatabaseBroken: boolean
   releaseUnlessWaiting(): void
 }
 
@@ -24,6 +25,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'failed-snapshot-ends',
     'a periodic snapshot that does not fit ends the server',
+    [/^recovery: .* exited for a side job/],
     SnapshotService,
     'retryLater',
     () =>
@@ -34,6 +36,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'failed-snapshot-counts',
     'a learner acknowledges a leader’s snapshot for which its disk had no room',
+    ['durable acknowledgements'],
     Replica,
     'storeLeaderSnapshot',
     (original) =>
@@ -44,6 +47,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'no-truncate',
     'a learner ignores TRUNC',
+    ['total order', 'trees equal the model', 'reads are committed'],
     Replica,
     'truncate',
     () =>
@@ -53,15 +57,26 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
         return true
       },
   ),
-  methodMutant('diff-one-short', 'the last transaction of a DIFF is left out', LearnerSyncSender, 'committed', (original) => {
-    type Call = readonly [zxid: number, bytes: Uint8Array, start: number, end: number]
-    return function (this: object & { readonly window: { readonly maxCommitted: number | null } }, ...call: Call): void {
-      if (call[0] !== this.window.maxCommitted) original.apply(this, call)
-    }
-  }),
+  masked(
+    ['tools tell the truth'],
+    methodMutant(
+      'diff-one-short',
+      'the last transaction of a DIFF is left out',
+      ['total order'],
+      LearnerSyncSender,
+      'committed',
+      (original) => {
+        type Call = readonly [zxid: number, bytes: Uint8Array, start: number, end: number]
+        return function (this: object & { readonly window: { readonly maxCommitted: number | null } }, ...call: Call): void {
+          if (call[0] !== this.window.maxCommitted) original.apply(this, call)
+        }
+      },
+    ),
+  ),
   methodMutant(
     'epoch-before-history',
     'a learner adopts the epoch before its log is synced',
+    ['durable acknowledgements'],
     LearnerRole,
     'flushLog',
     (original) =>
@@ -74,6 +89,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'history-not-synced',
     'a learner acknowledges NEWLEADER without syncing its log',
+    ['durable acknowledgements'],
     LearnerRole,
     'flushLog',
     () =>
@@ -87,11 +103,14 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'snapshot-not-written',
     'a learner acknowledges a snapshot that is in memory only',
+    ['durable acknowledgements'],
     LearnerRole,
     'writeSnapshot',
     () =>
       function (this: LearnerRoleFields): void {
         this.deps.runtime.timers.soon(() => {
+          // Also clear the flag that the role checks, so that the simulator's own checks must find the bug.
+          this.isDatabaseBroken = false
           this.learner.snapshotWritten()
           this.releaseUnlessWaiting()
         })
@@ -100,6 +119,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'diff-at-once',
     'a leader copies the whole difference into its link',
+    [/^catching up fits into memory: one write/],
     LearnerSync,
     'endOfChunk',
     () =>
@@ -110,6 +130,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'holds-whole-diff',
     'a learner keeps the whole difference in memory',
+    [/^catching up fits into memory: the window/],
     LearnerRole,
     'backlogBytesMax',
     () => () => Number.POSITIVE_INFINITY,
@@ -117,6 +138,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'window-ignores-limit',
     'the window does not count as memory',
+    [/^catching up fits into memory: the window/],
     MemoryGuard,
     'windowCapacity',
     () => () => Number.POSITIVE_INFINITY,
@@ -124,6 +146,7 @@ export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'roots-not-compared',
     'a leader assumes that each learner began with the open root',
+    ['equal trees'],
     LeaderRole,
     'synchronise',
     (original) =>

@@ -14,6 +14,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'ping-confirms-later-ping',
     'the late reply to a ping also confirms the pings that were sent after it',
+    ['exclusive locks'],
     VirtualTransport,
     'connect',
     (original) => confirmingPings(original, (xid) => xid === Xid.ping),
@@ -21,6 +22,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'reply-confirms-later-ping',
     'the late reply to a request also confirms the pings that were sent after it',
+    ['exclusive locks'],
     VirtualTransport,
     'connect',
     (original) => confirmingPings(original, (xid) => xid > 0),
@@ -28,6 +30,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'downgrade-takes-new-token',
     "a downgraded lease has the zxid of its new node as its token, which exceeds a waiting writer's",
+    ['fencing tokens grow'],
     RecipeFactory,
     'downgrade',
     (original) =>
@@ -40,6 +43,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'downgrade-signals-late',
     "a writer's signal fires only when the reply to its downgrade arrives",
+    ['exclusive locks'],
     ReadWriteLock,
     'downgrade',
     (original) =>
@@ -56,6 +60,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'one-token-for-all-locks',
     'a multi-lock gives each of its locks the largest token',
+    ['fencing tokens grow'],
     MultiLock,
     'acquire',
     (original) =>

@@ -11,7 +11,7 @@ import {
   WriteQueue,
 } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
 interface LimitFields {
   readonly localLimit: ReturnType<MemberPacketLimits['smallest']>
@@ -21,6 +21,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'new-disk-counts',
     'a member with an empty disk votes and accepts epochs as if it had a history',
+    ['leader completeness', 'one leader an epoch'],
     NewDiskPermission,
     'isGranted',
     () => () => true,
@@ -28,6 +29,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'any-disk-is-own',
     'a member trusts a disk from another member or from a standalone server as its own',
+    ['leader completeness', 'one leader an epoch'],
     MemoryDisk,
     'exists',
     (original) =>
@@ -38,6 +40,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'new-disk-never-forgets',
     'a member with an empty disk waits for a foreign history that the operator has removed',
+    OUTAGE,
     DiskVotingPolicy,
     'forgetsBest',
     () => () => false,
@@ -45,6 +48,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'later-epoch-wins',
     'a leader resigns for a member whose foreign disk has a later epoch',
+    ['foreign histories stay outside'],
     Leader,
     'hasForeignDisk',
     () => () => false,
@@ -52,6 +56,8 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'histories-not-compared',
     description: 'members have no lineage id, and assume that equal zxids mean equal transactions',
+    breaks: ['foreign histories stay outside', 'trees equal the model', 'equal digests'],
+    maskedBy: ['assumptions of the roles'],
     plant: () => {
       const undoNumbers = patchMethod(LocalHistory, 'adoptClusterId', () => () => {})
       const undoComparison = patchMethod(LocalHistory, 'transactionAt', () => () => 'unknown')
@@ -64,6 +70,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-keeps-zxid',
     'the leader restores a backup without advancing its zxid',
+    [/^primary integrity: .* restores a backup/, 'restores are whole'],
     Replica,
     'installBackup',
     (original) =>
@@ -76,6 +83,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'fuzzy-backup',
     'a backup is a fuzzy snapshot instead of the exact state at one zxid',
+    ['backups are exact'],
     SnapshotService,
     'backupOf',
     () => (database: Database) => beginSnapshot(database),
@@ -83,6 +91,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-keeps-sessions',
     'a restore keeps a session whose ephemeral nodes have changed since the backup',
+    ['a restore leaves no false locks'],
     EphemeralChecksums,
     'markOf',
     () => () => '',
@@ -90,6 +99,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'restore-holds-no-writes',
     'ephemeral nodes change while the leader writes the snapshot of a restore',
+    ['a restore leaves no false locks'],
     WriteQueue,
     'hold',
     () => () => true,
@@ -97,6 +107,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'own-limit-only',
     'a leader ignores its followers’ limits on the length of transactions',
+    ['members can read what is proposed'],
     MemberPacketLimits,
     'smallest',
     () =>
@@ -107,6 +118,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replaced-is-removed',
     'data that the leader’s snapshot replaces are deleted instead of set aside',
+    ['histories are kept'],
     MemoryDisk,
     'rename',
     (original) =>

@@ -8,6 +8,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'no-session-window',
     'connect requests and expiries go to the leader without a limit',
+    ['writes go on'],
     SessionOpLimiter,
     'add',
     () => () => {},
@@ -15,6 +16,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'abandoned-attempts-start',
     'a server forwards the connect requests of clients that have left',
+    ['clients return', 'overload ends'],
     ConnectQueue,
     'add',
     (original) =>
@@ -28,6 +30,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'queued-sessions-expire',
     'a queued connect request does not count as activity',
+    ['waiting is not silence'],
     SessionTracker,
     'touchWaiting',
     () => () => {},

@@ -25,6 +25,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'delete-hits-successor',
     'a delete is repeated after a lost reply, whoever has the path',
+    [/successor's node/],
     ZooKeeper,
     'delete',
     repeatBlindly,
@@ -32,6 +33,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'set-hits-successor',
     'a set is repeated after a lost reply, whoever has the path',
+    [/successor's node/],
     ZooKeeper,
     'set',
     repeatBlindly,
@@ -39,6 +41,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'refusal-disables-close',
     'after a refused update, close leaves the node',
+    [/close leaves no node/],
     MaintainedNode,
     'update',
     onError<MaintainedNode>((node, error) => {
@@ -49,6 +52,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'partitioner-ends-silently',
     'a partitioner stops working, and its run stays pending',
+    [/hangs/],
     Partitioner,
     'run',
     onError(() => new Promise(() => {})),
@@ -56,6 +60,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'provider-hides-failure',
     'a provider does not say that its list is outdated',
+    [/says that it has ended/],
     ServiceProvider,
     'failure',
     () => () => null,
@@ -63,6 +68,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'observer-writes',
     'a reader creates the directory that it wants to list',
+    [/could go on/],
     ZooKeeper,
     'children',
     onError<ZooKeeper>(async (zk, error, [path]) => {
@@ -73,6 +79,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'job-leaks',
     'each job leaves a reaction on a promise that never settles',
+    [/working: the heap/],
     FifoQueue,
     'process',
     (original) =>
@@ -83,6 +90,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'timeout-leaks',
     'each wait that times out leaves a reaction on a promise that never settles',
+    [/waiting in vain: the heap/],
     Lock,
     'acquire',
     onError((_, error) => Promise.race([Promise.reject(error), NEVER])),
@@ -90,6 +98,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'no-spare-room',
     'producers take a full queue for an empty one and use the reserve, and consumers find no receipts to delete',
+    [/raise the hard quota/],
     ZooKeeper,
     'exists',
     (original) =>
@@ -102,6 +111,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'logging-ends-worker',
     "a worker ends if a job's error cannot be written to the log",
+    [/could go on/],
     FifoQueue,
     'process',
     (original) =>
@@ -120,6 +130,7 @@ export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'invalid-becomes-null',
     'a schema sees only the JSON form of a value',
+    [/Invalid Date/],
     Configuration,
     'publish',
     (original) =>

@@ -54,6 +54,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'lock-of-its-own',
     'a client sometimes uses a different lock for the same resource',
+    ['exclusive locks'],
     RecipeFactory,
     'lock',
     () =>
@@ -64,6 +65,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'party-of-its-own',
     'a candidate sometimes joins a different election for the same role',
+    ['exclusive locks'],
     RecipeFactory,
     'candidate',
     () =>
@@ -74,6 +76,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'lock-ignores-writers',
     'a lock does not wait for the write side of a read/write lock on its path',
+    ['exclusive locks'],
     RecipeFactory,
     'lock',
     (original) =>
@@ -86,6 +89,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'selector-ignores-latches',
     'a leader selector does not wait for a latch on its path',
+    ['exclusive locks'],
     RecipeFactory,
     'selector',
     () =>
@@ -99,6 +103,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'value-in-container',
     'a configuration is written into the container that a lock has created, and is deleted with it',
+    ['persistent values stay'],
     RecipeFactory,
     'publish',
     () =>
@@ -108,6 +113,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'queue-without-claims',
     'a consumer does not claim an entry before it works on it',
+    ['entries have one taker'],
     RecipeFactory,
     'queue',
     () =>
@@ -118,6 +124,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'queue-deletes-first',
     'a consumer deletes an entry before it works on it',
+    ['no entry is lost'],
     RecipeFactory,
     'queue',
     () =>
@@ -128,6 +135,7 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'notices-posted-again',
     'a protected create is repeated although its outcome is unknown',
+    ['writes happen once'],
     RecipeFactory,
     'notice',
     (original) =>

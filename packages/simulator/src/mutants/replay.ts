@@ -12,6 +12,8 @@ const { changes, tree } = emptyDatabase()
 const TreeChanges = changes.constructor
 const QuotaTable = tree.quotas.constructor
 
+const WRONG_TREE: Mutant['breaks'] = ['replay is exact', 'trees equal the model']
+
 interface Changes {
   readonly tree: DataTree
 }
@@ -19,6 +21,7 @@ interface Changes {
 const STALE_PZXID = methodMutant(
   'snapshot-misses-session-end',
   "a snapshot has a parent from before a session's end, and none of the children that it deletes",
+  WRONG_TREE,
   DataTree,
   'beforeOwnedDeletion',
   () =>
@@ -45,6 +48,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   {
     name: 'mismatch-refuses-start',
     description: 'a standalone server refuses its files for the digest mismatch that a stale pzxid causes',
+    breaks: [/^(untouched files start|recovery): .* the digests do not match/],
     plant() {
       const undos = [STALE_PZXID.plant(), refuseMismatches()]
       return () => {
@@ -55,6 +59,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'successor-keeps-changes',
     'the replayed changes of an ephemeral node stay on the node that has taken its path',
+    WRONG_TREE,
     TreeChanges,
     'undoEarlierChanges',
     () => () => {},
@@ -62,6 +67,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replay-keeps-acl',
     'a replayed create leaves the ACL of a node that the snapshot has',
+    WRONG_TREE,
     TreeChanges,
     'create',
     (original) =>
@@ -72,6 +78,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replay-keeps-order',
     'a replayed create does not make its node the newest child',
+    WRONG_TREE,
     DataTree,
     'makeNewest',
     () => () => {},
@@ -79,6 +86,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replay-skips-pzxid',
     "a replayed delete of a missing node leaves the parent's pzxid",
+    WRONG_TREE,
     TreeChanges,
     'delete',
     (original) =>
@@ -89,6 +97,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'replay-refuses-parents',
     'a replayed delete fails on a node that has its later children in the snapshot',
+    [/^replay is exact: .* a deleted node has children/],
     TreeChanges,
     'removeDescendants',
     () =>
@@ -99,6 +108,7 @@ export const REPLAY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'quotas-not-rebuilt',
     'the quotas of a loaded snapshot are not counted again',
+    [/^replay is exact: .* the usage of/, /^trees equal the model: .* the usage of/],
     QuotaTable,
     'rebuild',
     () => () => {},

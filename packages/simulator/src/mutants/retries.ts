@@ -18,6 +18,9 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
   {
     name: 'asks-without-fence',
     description: 'a client asks for outcomes without a fence, and a server resumes a session before its old writes are applied',
+    breaks: ['writes happen once', 'outcomes are true'],
+    maskedBy: ['connections are kept'],
+    plantControl: resumeAtOnce,
     plant: () => {
       const undos = [rewriteFrames(answeringFence), resumeAtOnce()]
       return () => {
@@ -28,6 +31,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'gap-taken-as-complete',
     'a server reports its outcomes as complete although it has dropped some',
+    ['writes happen once', 'outcomes are true'],
     WriteOutcomes,
     'buildReply',
     (original) =>
@@ -41,6 +45,7 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'outcomes-not-reported',
     'a server does not report the outcomes that it has',
+    ['outcomes are known'],
     WriteOutcomes,
     'buildReply',
     () => () => {},
@@ -48,11 +53,13 @@ export const RETRY_MUTANTS: readonly Mutant[] = [
   {
     name: 'resends-out-of-order',
     description: 'a client swaps the first two writes that it sends again',
+    breaks: [/^session order: .* (in the wrong order|before the earlier call)/],
     plant: () => rewriteFrames(swappingRepeats),
   },
   methodMutant(
     'old-connection-stays',
     "a learner keeps a session's old connection open while it asks the leader about the session",
+    ['writes happen once', 'outcomes are true'],
     SessionHandshakeHandler,
     'requestRevalidation',
     (original) =>

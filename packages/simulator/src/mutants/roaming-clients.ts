@@ -7,6 +7,7 @@ export const ROAMING_CLIENT_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'remembers-abandoned-writes',
     "a transaction of a session's new connection answers a write of the old one, and releases the syncs before it",
+    ['linearizable sync'],
     ForwardedRequests,
     'forgetWritesOf',
     () => () => {},

@@ -2,11 +2,14 @@
 
 import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { matrixCellByName, planMatrixCell } from '../matrix/cells.ts'
-import { REGRESSION_CELLS } from '../matrix/known-failures.ts'
+import { REGRESSION_CELLS, type RegressionCell } from '../matrix/known-failures.ts'
 import { runThreadRace } from '../race/thread-race.ts'
+import { getForeignClusterDisks } from '../run/foreign-cluster-disks.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'
-import { simulate } from '../run/simulation.ts'
+import { type RunContext, simulate } from '../run/simulation.ts'
 import { featuresOfSeed, scenarioOfSeed } from '../scenario/generator.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { type FailureKind, type HuntResult, hunt, isAnyOf } from './hunt.ts'
 import type { Mutant } from './mutant.ts'
 import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 
@@ -15,15 +18,15 @@ import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
  * features and changes no scenario, so it stays short when the recorded seed no longer finds the bug.
  */
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
-  'wrong-vote-order': [1, 'depose'],
+  'wrong-vote-order': [30, 'depose'],
   'same-epoch': [1, 'depose'],
   'leader-without-followers': [34, 'aimed', 'depose'],
   'no-truncate': [64, 'isolate', 'mixed'],
   'diff-one-short': [4, 'crash'],
-  'epoch-before-history': [4, 'crash'],
-  'history-not-synced': [4, 'crash'],
+  'epoch-before-history': [143, 'crash'],
+  'history-not-synced': [143, 'crash'],
   'snapshot-not-written': [710, 'forced-snapshots', 'crash'],
-  'roots-not-compared': [675, 'closed-roots'],
+  'roots-not-compared': [25835, 'closed-roots', 'observer'],
   'leader-stays': [1275, 'stranded', 'slow-failover'],
   'learner-forgets-logged': [2301, 'depose', 'slow-disk'],
   'leader-forgets-logged': [744, 'stale-member', 'mixed'],
@@ -35,8 +38,8 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'local-sync': [328, 'reads', 'lag'],
   'read-without-fence': [1569, 'reads', 'isolate'],
   'children-of-another-node': [24, 'tree'],
-  'no-session-lease': [2, 'stale-member'],
-  'thread-ignores-lease': [2, 'threads', 'stale-member'],
+  'no-session-lease': [1890, 'stale-member'],
+  'thread-ignores-lease': [5131, 'threads', 'stale-member'],
   'lease-without-quorum': [123, 'stale-member'],
   'closes-at-election': [18, 'depose'],
   'closes-on-a-pretext': [18, 'depose'],
@@ -44,10 +47,10 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'resends-committed': [28, 'smooth-changes'],
   'resends-to-same-leader': [9602, 'smooth-changes', 'counting'],
   'history-fires-nothing': [15, 'smooth-changes', 'tree-watch'],
-  'applies-uncommitted': [79, 'smooth-changes'],
-  'votes-with-tree': [15, 'smooth-changes'],
+  'applies-uncommitted': [32, 'smooth-changes'],
+  'votes-with-tree': [32, 'smooth-changes'],
   'resends-without-login': [375, 'smooth-changes', 'logins', 'ephemerals'],
-  'abandoned-connection-writes': [6820, 'smooth-changes', 'abandoned'],
+  'abandoned-connection-writes': [2264, 'roaming'],
   'keeps-half-made-sessions': [2446, 'local-sessions', 'short-epochs'],
   'drops-unanswered': [129, 'smooth-changes'],
   'winner-not-passed-over': [7958, 'blocked-port', 'default-ticks', 'lasting'],
@@ -58,12 +61,12 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'observer-master-garbles': [6, 'masters'],
   'local-stays-local': [4, 'local-sessions', 'ephemerals'],
   'reaps-too-soon': [84, 'reaped'],
-  'reaps-never': [83, 'reaped'],
+  'reaps-never': [166, 'reaped'],
   'makes-up-reads': [732, 'read-only-reads', 'stranded'],
   'alone-acks-unsynced': [20, 'standalone'],
   'acks-unnamed-log': [2, 'many-snapshots'],
   'durable-write-not-synced': [1],
-  'acks-both-syncs': [2, 'slow-disk'],
+  'acks-both-syncs': [31, 'slow-disk'],
   'new-disk-counts': [25, 'empty-disk'],
   'any-disk-is-own': [929, 'copied-disk'],
   'later-epoch-wins': [352, 'foreign-disk'],
@@ -82,9 +85,9 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'restore-keeps-sessions': [507, 'restore', 'ephemerals'],
   'own-limit-only': [2215, 'request-limits', 'large'],
   'replaced-is-removed': [39, 'restore'],
-  'lock-of-its-own': [5, 'locks'],
+  'lock-of-its-own': [7, 'locks'],
   'party-of-its-own': [65, 'elections'],
-  'lock-ignores-writers': [5, 'locks'],
+  'lock-ignores-writers': [7, 'locks'],
   'selector-ignores-latches': [146, 'elections'],
   'value-in-container': [17, 'configuration'],
   'queue-without-claims': [140, 'queue'],
@@ -96,11 +99,11 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'restarts-timeouts': [492, 'stalls'],
   'silence-of-old-member': [492, 'stalls'],
   'silence-despite-pings': [492, 'stalls'],
-  'session-end-skips-a-node': [4, 'slices', 'ephemerals'],
+  'session-end-skips-a-node': [128, 'slices', 'ephemerals'],
   'deferred-event-forgotten': [5, 'slices', 'watches'],
   'long-write-not-alone': [22, 'slices', 'mixed'],
   'audits-uncommitted': [1151, 'stranded', 'audit'],
-  'asks-without-fence': [2401, 'counting', 'slow-disk', 'reset-client'],
+  'asks-without-fence': [8435, 'counting', 'slow-disk', 'reset-client'],
   'gap-taken-as-complete': [598, 'counting', 'few-outcomes', 'abandoned'],
   'outcomes-not-reported': [46, 'counting', 'abandoned'],
   'resends-out-of-order': [46, 'counting', 'abandoned'],
@@ -112,7 +115,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'status-trusts-followers': [71, 'partition'],
   'backup-trusts-followers': [16, 'lag'],
   'downgrade-takes-new-token': [7, 'leases'],
-  'downgrade-signals-late': [8260, 'leases', 'late-replies'],
+  'downgrade-signals-late': [6711, 'leases', 'late-replies'],
   'one-token-for-all-locks': [13, 'leases'],
   'thread-passes-held-events': [1],
   'reads-half-a-multi': [10],
@@ -127,7 +130,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'reply-confirms-later-ping': [2],
   'successor-keeps-changes': [11, 'churn'],
   'snapshot-misses-session-end': [105, 'large-session'],
-  'mismatch-refuses-start': [509, 'standalone', 'large-session'],
+  'remembers-abandoned-writes': [2264, 'roaming'],
   'replay-keeps-acl': [11, 'churn'],
   'replay-keeps-order': [58, 'churn'],
   'replay-skips-pzxid': [17, 'churn'],
@@ -139,7 +142,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'config-never-retried': [272, 'failing-config'],
   'catch-up-drops-proposal': [6, 'failing-config'],
   'config-written-in-place': [1, 'failing-config'],
-  'event-overtakes-result': [4, 'pipelines'],
+  'event-overtakes-result': [7, 'pipelines'],
   'state-after-results': [22, 'pipelines'],
   'read-behind-fence-overtaken': [4, 'pipelines'],
   'auth-overtaken': [116, 'pipelines'],
@@ -150,11 +153,13 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'replies-hide-pings': [1862, 'slow-readers'],
   'handshake-ends-with-attempt': [1225, 'slow-reconnects'],
   'removal-takes-later-watch': [7, 'pipelines'],
+  'out-of-order': [1],
+  'commit-without-quorum': [2],
 }
 
 /** Yields the first `count` seeds that can trigger the bug. With `isQuick`, the seed in `SEED_HINTS` comes first. */
 export function* seedsForMutant({ name, fitsSeed = () => true }: Mutant, count: number, isQuick: boolean): Generator<number> {
-  const [recorded, ...features] = SEED_HINTS[name] ?? [1]
+  const [recorded, ...features] = SEED_HINTS[name] ?? [regressionCellOf(name)?.seed ?? 1]
   if (isQuick) yield recorded
   for (let seed = 1, left = count; left > 0; seed++) {
     const on = featuresOfSeed(seed)
@@ -164,14 +169,50 @@ export function* seedsForMutant({ name, fitsSeed = () => true }: Mutant, count: 
   }
 }
 
-/** Runs the seed in the kind of simulation that the bug needs, and returns the failure or null. Does not plant the bug. */
-export async function runMutantSeed({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
-  if (needsStorm === true) return runReconnectStorm(seed)
-  if (needsDisaster === true) return (await runDisasterRecovery(seed)).failure
-  const former = name in SEED_HINTS ? undefined : REGRESSION_CELLS.find(({ mutant }) => mutant === name)
-  if (former !== undefined) return (await simulate(planMatrixCell(matrixCellByName(former.cell), seed).scenario)).failure
-  const { failure } = await (needsRace === true
-    ? runThreadRace(seed)
-    : simulate((TARGETED_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
-  return failure
+/** The cell of the matrix in which the search looks for a bug that has no hint. */
+function regressionCellOf(name: string): RegressionCell | undefined {
+  return name in SEED_HINTS ? undefined : REGRESSION_CELLS.find(({ mutant }) => mutant === name)
+}
+
+/** The verdicts of runs without a bug. Many bugs share a seed, and need only one such run. */
+const controls = new Map<string, Error | null>()
+
+/** Searches the seeds for the bug, in the kind of simulation that it needs. */
+export async function huntMutant(mutant: Mutant, seeds: Iterable<number>): Promise<HuntResult> {
+  // Create the foreign disks before planting the bug, because they must come from correct servers.
+  await getForeignClusterDisks()
+  const { kind, run } = simulationFor(mutant)
+  const control = async (seed: number): Promise<Error | null> => {
+    const key = `${mutant.plantControl === undefined ? kind : mutant.name} ${seed}`
+    if (!controls.has(key)) controls.set(key, await run(seed, []))
+    return controls.get(key) ?? null
+  }
+  return hunt(mutant, seeds, (seed) => run(seed, mutant.maskedBy ?? []), control)
+}
+
+interface Simulation {
+  /** Simulations of one kind give the same run for a seed. */
+  readonly kind: string
+  readonly run: (seed: number, ignored: readonly FailureKind[]) => Promise<Error | null>
+}
+
+function simulationFor({ name, needsRace, needsDisaster, needsStorm }: Mutant): Simulation {
+  if (needsStorm === true) return { kind: 'storm', run: runReconnectStorm }
+  if (needsDisaster === true) return { kind: 'disaster', run: async (seed) => (await runDisasterRecovery(seed)).failure }
+  if (needsRace === true) return { kind: 'race', run: async (seed) => (await runThreadRace(seed)).failure }
+  const targeted = TARGETED_SCENARIOS[name]
+  if (targeted !== undefined) return simulationOf(`scenario ${targeted.name}`, targeted)
+  const cell = regressionCellOf(name)?.cell
+  if (cell !== undefined) return simulationOf(`cell ${cell}`, (seed) => planMatrixCell(matrixCellByName(cell), seed).scenario)
+  return simulationOf('seed', scenarioOfSeed)
+}
+
+function simulationOf(kind: string, scenarioOf: (seed: number) => Scenario): Simulation {
+  const run: Simulation['run'] = async (seed, ignored) => {
+    const onStart = ({ network }: RunContext): void => {
+      network.world.intercept = (error) => isAnyOf(ignored, error)
+    }
+    return (await simulate(scenarioOf(seed), { onStart })).failure
+  }
+  return { kind, run }
 }

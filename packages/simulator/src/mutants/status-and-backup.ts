@@ -7,6 +7,7 @@ export const STATUS_AND_BACKUP_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'status-trusts-followers',
     'a follower that is cut off counts as in sync',
+    [/^tools tell the truth: status .* cut off/],
     SyncJudge,
     'whyDetached',
     () => () => null,
@@ -14,6 +15,7 @@ export const STATUS_AND_BACKUP_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'backup-trusts-followers',
     'a backup passes although it lacks a write of the leader',
+    [/^tools tell the truth: backup accepts/],
     SyncJudge,
     'isComplete',
     () => () => true,

@@ -1,6 +1,7 @@
 // Bugs in the coordination of the main thread and the I/O threads. Thread races find them.
 
 import { type ByteArea, byteAreaOf, CrossThreadTreeReader, type MemoryLayoutChange } from '@tskeeper/core'
+import { Xid } from '@tskeeper/protocol'
 import type { Timers } from '@tskeeper/server'
 import { ClientConnection, IoConnection, IoThread, IoThreadReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { seedUsesSmallSlabChunks } from '../run/small-limits.ts'
@@ -19,6 +20,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'thread-reads-early',
     'a thread answers reads while the main thread has earlier requests of the client',
+    ['session order'],
     IoConnection,
     'isInTurn',
     (original) =>
@@ -29,14 +31,17 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'thread-event-late',
     'a thread reads the changed tree before it has received the events of the change',
+    ['watch before data'],
     IoThread,
     'catchUp',
     (original) =>
       function (this: IoThreadFields): void {
         const { carryOut } = this
         const late: Parameters<typeof carryOut>[] = []
-        this.carryOut = (id, kind, { bytes }, start, end) =>
-          void late.push([id, kind, byteAreaOf(bytes.slice(start, end)), 0, end - start])
+        this.carryOut = (id, kind, batch, start, end) => {
+          if (isOneEvent(batch, start, end)) late.push([id, kind, byteAreaOf(batch.bytes.slice(start, end)), 0, end - start])
+          else carryOut.call(this, id, kind, batch, start, end)
+        }
         original.call(this)
         this.carryOut = carryOut
         this.deps.timers.soon(() => {
@@ -47,6 +52,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'thread-passes-held-events',
     'a thread answers while the main thread holds events back',
+    ['watch before data'],
     ClientConnection,
     'block',
     (original) =>
@@ -58,6 +64,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'thread-memory-reused',
     'a thread trusts memory that the main thread has reused during the read',
+    ['reads are committed'],
     TreeSeqlockReader,
     'isUnchangedSince',
     () => () => true,
@@ -66,6 +73,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
     ...methodMutant(
       'thread-keeps-moved-page',
       'a thread goes on reading a page of records that compaction has moved',
+      ['reads are committed'],
       CrossThreadTreeReader,
       'adopt',
       (original) =>
@@ -78,6 +86,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'thread-grant-too-wide',
     'a cached permission for one ACL is also used for the next',
+    [/^reads are committed: .* not "error -102"/],
     IoThreadReadPermit,
     'grant',
     (original) =>
@@ -87,3 +96,8 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
       },
   ),
 ].map((one) => ({ ...one, needsRace: true }))
+
+/** Whether a record is the frame of one watch event. Delaying a reply would break the order of replies instead. */
+function isOneEvent({ view }: ByteArea, start: number, end: number): boolean {
+  return end - start > 8 && view.getInt32(start) === end - start - 4 && view.getInt32(start + 4) === Xid.notification
+}

@@ -3,7 +3,7 @@
 import { type Database, DeferredEvents, EphemeralDeletion, LongTransaction } from '@tskeeper/core'
 import { ClientConnection, IoThreads, ReadHandler, WriteQueue } from '@tskeeper/server/internals'
 import { isUnpipelinedRace } from '../race/thread-race.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, masked, methodMutant } from './mutant.ts'
 
 interface ThreadsFields {
   readonly database: Database | null
@@ -14,6 +14,7 @@ const IN_RACES: readonly Mutant[] = [
   methodMutant(
     'reads-half-a-multi',
     'reads of the nodes of a long transaction do not wait for its end',
+    ['reads are committed'],
     LongTransaction,
     'touches',
     () => () => false,
@@ -21,6 +22,7 @@ const IN_RACES: readonly Mutant[] = [
   methodMutant(
     'reply-behind-event',
     'after a watch event from a long transaction, a client still reads the state before that transaction',
+    ['watch before data'],
     LongTransaction,
     'hasNotified',
     () => () => false,
@@ -28,6 +30,7 @@ const IN_RACES: readonly Mutant[] = [
   methodMutant(
     'reply-passes-deferred-event',
     'a read is answered before a deferred event has reached its client',
+    ['watch before data'],
     ReadHandler,
     'sendOwedEvents',
     () => () => {},
@@ -35,6 +38,7 @@ const IN_RACES: readonly Mutant[] = [
   methodMutant(
     'thread-reads-between-slices',
     'threads read the tree while a transaction or an event is half done',
+    ['reads are committed', 'watch before data'],
     IoThreads,
     'endChange',
     (original) =>
@@ -51,6 +55,7 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
     ...methodMutant(
       'read-passes-sliced-reply',
       'a thread answers reads while events wait behind a sliced reply',
+      ['watch before data'],
       ClientConnection,
       'reserveSlot',
       (original) =>
@@ -64,20 +69,25 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
     needsRace: true,
     fitsSeed: isUnpipelinedRace,
   },
-  methodMutant(
-    'session-end-skips-a-node',
-    'the end of a session skips a node when it resumes after a pause',
-    EphemeralDeletion,
-    'advance',
-    (original) =>
-      function (this: { position: number }, workMax: never): unknown {
-        if (this.position > 0) this.position++
-        return original.call(this, workMax)
-      },
+  masked(
+    ['equal digests', 'tools tell the truth'],
+    methodMutant(
+      'session-end-skips-a-node',
+      'the end of a session skips a node when it resumes after a pause',
+      ['ephemerals go with their session', /^trees equal the model: .* has \/e-.* instead of null/],
+      EphemeralDeletion,
+      'advance',
+      (original) =>
+        function (this: { position: number }, workMax: never): unknown {
+          if (this.position > 0) this.position++
+          return original.call(this, workMax)
+        },
+    ),
   ),
   methodMutant(
     'deferred-event-forgotten',
     'a watcher that catches up skips the deferred events',
+    ['watch before data', 'watches miss nothing'],
     DeferredEvents,
     'catchUp',
     () =>
@@ -88,6 +98,8 @@ export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'long-write-not-alone',
     'a long write is prepared while earlier ones are in progress',
+    // The assertion stops the server before a client can see any harm.
+    [/^a transaction must not be applied while a long transaction is in progress/],
     WriteQueue,
     'next',
     (original) =>

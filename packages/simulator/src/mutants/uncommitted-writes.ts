@@ -8,6 +8,7 @@ export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'truncates-by-name',
     'a truncation keeps a snapshot that began before its zxid, although the snapshot holds later writes',
+    ['trees equal the model', 'equal digests'],
     Replica,
     'truncate',
     (original) =>
@@ -28,6 +29,7 @@ export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'audits-uncommitted',
     'a member that enters read-only mode audits the end of its log as if it were committed',
+    [/^the audit log is true: .* without a committed transaction/],
     ClientFrontend,
     'closeAll',
     (original) =>

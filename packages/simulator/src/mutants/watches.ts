@@ -10,6 +10,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'resumes-without-history',
     'a server resumes watches although it lacks some of the missed changes',
+    ['watches miss nothing'],
     Database,
     'hasChangesAfter',
     () => () => true,
@@ -17,6 +18,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'resumes-without-ephemerals',
     'missed events leave out the nodes that were deleted with their session',
+    ['watches miss nothing'],
     RecentChanges,
     'wants',
     () => () => false,
@@ -24,6 +26,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   methodMutant(
     'renews-from-last-reply',
     'a client asks for the changes since its last reply, although only some of its watches were set by then',
+    ['watch before data'],
     VirtualTransport,
     'connect',
     (original) =>

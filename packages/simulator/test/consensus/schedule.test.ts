@@ -6,6 +6,7 @@ import { runSchedule } from '../../src/consensus/schedule.ts'
 import { FAILOVER_STEP_EVENTS } from '../../src/consensus/schedule-context.ts'
 import { randomSettings } from '../../src/consensus/settings.ts'
 import { EMPTY_HISTORY } from '../../src/consensus/storage-model.ts'
+import { describeRejected, hunt } from '../../src/mutants/hunt.ts'
 
 function seeds(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index + 1)
@@ -68,27 +69,26 @@ test('a seed always gives the same schedule, with or without a transcript', () =
   expect(lines.join()).toContain('FAULT')
 })
 
+async function expectFound(name: string, voterCount: number, tried: readonly number[]) {
+  const bug = PLANTED_BUGS[name] ?? expect.unreachable()
+  const result = await hunt(bug, tried, (seed) => runSchedule(seed, { voterCount }).failure)
+  expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
+}
+
 test.each([
-  ['miscounted-quorum', 5, /^(election|I5): .* quorum/],
-  ['minority-quorum', 5, /^I6: .* lacks/],
-  ['highest-id-wins', 3, /^election/],
-  ['rejoin-needs-same-round', 3, /^liveness/],
-  ['waiting-winner-tells-nobody', 3, /^liveness/],
-  ['no-flush-at-newleader', 3, /^I9/],
-] as const)('the schedules find the bug %s with %i voters', (name, voterCount, message) => {
-  const remove = PLANTED_BUGS[name]?.()
-  try {
-    expect(seeds(500).some((seed) => message.test(runSchedule(seed, { voterCount }).failure?.message ?? ''))).toBe(true)
-  } finally {
-    remove?.()
-  }
-})
+  ['miscounted-quorum', 5],
+  ['minority-quorum', 5],
+  ['highest-id-wins', 3],
+  ['rejoin-needs-same-round', 3],
+  ['waiting-winner-tells-nobody', 3],
+  ['no-flush-at-newleader', 3],
+])('the schedules find the bug %s with %i voters', (name, voterCount) => expectFound(name, voterCount, seeds(500)))
 
 test.each([3410, 5562, 6816])(
   'only the rule commit-before-sync keeps a replaced disk from a replaced leader in schedule %i',
   (seed) => {
     expect(runSchedule(seed).failure).toBeNull()
-    const remove = PLANTED_BUGS['sync-before-commit']?.()
+    const remove = PLANTED_BUGS['sync-before-commit']?.plant()
     try {
       expect(runSchedule(seed).failure?.message).toMatch(/^(I6|sync):/)
     } finally {
@@ -98,19 +98,13 @@ test.each([3410, 5562, 6816])(
 )
 
 test.each([
-  ['fence-needs-serving-leader', 3, /^liveness/],
-  ['empty-disk-is-not-expected', 3, /^liveness/],
-  ['stale-answers-open-fence', 3, /^I6/],
-  ['quorum-opens-fence', 5, /^I6/],
-] as const)('the schedules for replaced disks find the bug %s with %i voters', (name, voterCount, message) => {
-  const remove = PLANTED_BUGS[name]?.()
-  let found: number | undefined
-  try {
-    found = seeds(3000).find((seed) => seed % 10 === 9 && message.test(runSchedule(seed, { voterCount }).failure?.message ?? ''))
-  } finally {
-    remove?.()
-  }
-  expect(found && runSchedule(found, { voterCount }).failure).toBeNull()
+  ['fence-needs-serving-leader', 3],
+  ['empty-disk-is-not-expected', 3],
+  ['stale-answers-open-fence', 3],
+  ['quorum-opens-fence', 5],
+])('the schedules for replaced disks find the bug %s with %i voters', (name, voterCount) => {
+  const forReplacedDisks = seeds(3000).filter((seed) => seed % 10 === 9)
+  return expectFound(name, voterCount, forReplacedDisks)
 })
 
 test.each([121730, 132315])('a winner reaches the former leader although their election link is dead (schedule %i)', (seed) => {
@@ -142,7 +136,7 @@ test('a replaced machine stays out, and its successor serves', () => {
 })
 
 test('without the rule replaced-machine-stays-out, the old machine gets the new list', () => {
-  const remove = PLANTED_BUGS['replaced-machine-is-answered']?.()
+  const remove = PLANTED_BUGS['replaced-machine-is-answered']?.plant()
   try {
     expect([...replacements(3, 15)].map(({ failure }) => failure?.message).join()).toContain('must not answer the old machine')
   } finally {

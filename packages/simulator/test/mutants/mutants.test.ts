@@ -1,7 +1,10 @@
 import { spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { Violation } from '../../src/invariants/violation.ts'
+import { PLANTED_BUGS } from '../../src/consensus/planted-bugs.ts'
+import { describeRejected, hunt } from '../../src/mutants/hunt.ts'
 import { MUTANTS } from '../../src/mutants/mutants.ts'
 import { SEED_HINTS } from '../../src/mutants/seed-search.ts'
 import { TARGETED_SCENARIOS } from '../../src/mutants/targeted-scenarios.ts'
@@ -9,10 +12,17 @@ import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWithFeatures } from '../../src/scenario/generator.ts'
 
 /** Bugs that nearly every run reveals. `npm run sim:mutants` tests the others. */
-const OBVIOUS = ['no-accepted-epoch', 'history-not-synced', 'commit-without-quorum', 'follower-acks-unsynced', 'ephemerals-stay']
+const OBVIOUS = [
+  'no-accepted-epoch',
+  'history-not-synced',
+  'commit-without-quorum',
+  'follower-acks-unsynced',
+  'durable-write-not-synced',
+]
 
 const scenarioOf = (seed: number) => scenarioWithFeatures(seed, 'ephemerals', 'crash')
 const SEEDS_MAX = 40
+const SOURCES = fileURLToPath(new URL('../../src', import.meta.url))
 const COMMAND = fileURLToPath(new URL('../../dist/cli/run-mutants.js', import.meta.url))
 
 test('there are enough planted bugs, and their names are unique', () => {
@@ -27,22 +37,28 @@ test('at most 20 bugs have a scenario of their own, and the features for the oth
     expect(scenarioWithFeatures(1, ...features).features).toEqual(expect.arrayContaining(features))
 })
 
+test('the invariants that bugs name exist', () => {
+  const checks = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts') && !/^mutants|planted-bugs/.test(file))
+    .map((file) => readFileSync(join(SOURCES, file), 'utf8'))
+    .join()
+  const kinds = [...MUTANTS, ...Object.values(PLANTED_BUGS)].flatMap(({ breaks }) => breaks)
+  const names = [...kinds, ...MUTANTS.flatMap(({ maskedBy = [] }) => maskedBy)].flatMap((kind) =>
+    // A pattern for one check of an invariant begins with the invariant's name.
+    typeof kind === 'string' ? kind : (/^\^([\w ]+):/.exec(kind.source)?.[1] ?? []),
+  )
+  expect(names.filter((name) => !checks.includes(`'${name}'`) && !checks.includes(`"${name}"`))).toEqual([])
+})
+
 test.each(OBVIOUS)(
   'the planted bug %s is found, and the same seed passes without it',
   async (name) => {
-    const mutant = MUTANTS.find((one) => one.name === name)
-    if (mutant === undefined) throw new Error(`there is no mutant ${name}`)
-    const remove = mutant.plant()
-    let found = 0
-    try {
-      for (let seed = 1; seed <= SEEDS_MAX && found === 0; seed++) {
-        if ((await simulate(scenarioOf(seed))).failure instanceof Violation) found = seed
-      }
-    } finally {
-      remove()
-    }
-    expect(found).toBeGreaterThan(0)
-    expect((await simulate(scenarioOf(found))).failure).toBeNull()
+    const mutant = MUTANTS.find((one) => one.name === name) ?? expect.unreachable()
+    const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => index + 1)
+    const run = async (seed: number) => (await simulate(scenarioOf(seed))).failure
+    const result = await hunt(mutant, seeds, run)
+    expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
+    expect(result.failedControls).toEqual([])
   },
   60_000,
 )
@@ -56,5 +72,5 @@ test('a bug that is planted before the first run can be removed without affectin
 })
 
 test('every bug can be planted and removed, so the methods that it replaces exist', () => {
-  for (const mutant of MUTANTS) mutant.plant()()
+  for (const bug of [...MUTANTS, ...Object.values(PLANTED_BUGS)]) bug.plant()()
 })

@@ -1,8 +1,10 @@
 // Runs the table of recipes through all troubles. docs/internals/simulator.md has the rules.
 
 import assert from 'node:assert/strict'
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { asError } from '@tskeeper/protocol/basics'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
+import { describeRejected, hunt } from '../../src/mutants/hunt.ts'
 import { RECIPE_GUARANTEE_MUTANTS } from '../../src/mutants/recipe-guarantees.ts'
 import { injectAtEachRequest, injectAtOneRequest } from './fault-injection.ts'
 import { RECIPE_FAULTS, type RecipeFault } from './faults.ts'
@@ -57,33 +59,35 @@ describe('planted bugs', () => {
   const roleOf = (recipe: string, role: string) => RECIPE_TABLE[recipe]?.roles[role] ?? assert.fail('no such role')
   const strike = (recipe: string, role: string, fault: keyof typeof RECIPE_FAULTS) => () =>
     injectAtEachRequest(roleOf(recipe, role), RECIPE_FAULTS[fault])
-  const repeat = (recipe: string, role: string) => () => findLeaks(roleOf(recipe, role), 2)
-  const finders: readonly (readonly [bug: string, finding: string, check: () => Promise<unknown>])[] = [
-    ['delete-hits-successor', "successor's node", strike('FifoQueue', 'taker', 'a lost reply')],
-    ['delete-hits-successor', "successor's node", strike('Barrier', 'gatekeeper', 'a lost reply')],
-    ['set-hits-successor', "successor's node", strike('NameRegistry', 'owner', 'a lost reply and a takeover')],
-    ['refusal-disables-close', 'close leaves no node', strike('ServiceRegistry', 'owner', 'a hard quota')],
-    ['partitioner-ends-silently', 'hangs', strike('Partitioner', 'member', 'an expiry')],
-    ['provider-hides-failure', 'says that it has ended', strike('ServiceProvider', 'reader', 'an expiry')],
-    ['observer-writes', 'could go on', strike('LeaderObserver', 'reader', 'read-only rights')],
-    ['job-leaks', 'working: the heap', repeat('FifoQueue', 'worker')],
-    ['timeout-leaks', 'waiting in vain: the heap', repeat('Lock', 'holder')],
+  const repeat = (recipe: string, role: string) => async () => {
+    const growth = await findLeaks(roleOf(recipe, role), 2)
+    assert(growth.length === 0, growth.join('; '))
+  }
+  const finders: readonly (readonly [bug: string, check: () => Promise<unknown>])[] = [
+    ['delete-hits-successor', strike('FifoQueue', 'taker', 'a lost reply')],
+    ['delete-hits-successor', strike('Barrier', 'gatekeeper', 'a lost reply')],
+    ['set-hits-successor', strike('NameRegistry', 'owner', 'a lost reply and a takeover')],
+    ['refusal-disables-close', strike('ServiceRegistry', 'owner', 'a hard quota')],
+    ['partitioner-ends-silently', strike('Partitioner', 'member', 'an expiry')],
+    ['provider-hides-failure', strike('ServiceProvider', 'reader', 'an expiry')],
+    ['observer-writes', strike('LeaderObserver', 'reader', 'read-only rights')],
+    ['job-leaks', repeat('FifoQueue', 'worker')],
+    ['timeout-leaks', repeat('Lock', 'holder')],
+    ['no-spare-room', () => fillAndDrain(RECIPE_TABLE['FifoQueue']?.queue ?? assert.fail(), LIMITS['a hard quota of nodes'])],
+    ['logging-ends-worker', strike('FifoQueue', 'worker', 'an expiry with callbacks that throw')],
     [
-      'no-spare-room',
-      'raise the hard quota',
-      () => fillAndDrain(RECIPE_TABLE['FifoQueue']?.queue ?? assert.fail(), LIMITS['a hard quota of nodes']),
+      'invalid-becomes-null',
+      async () => assert.deepEqual(await acceptedValues(RECIPE_TABLE['Configuration']?.store ?? assert.fail()), [7]),
     ],
-    ['logging-ends-worker', 'could go on', strike('FifoQueue', 'worker', 'an expiry with callbacks that throw')],
-    ['invalid-becomes-null', 'Invalid Date', () => acceptedValues(RECIPE_TABLE['Configuration']?.store ?? assert.fail())],
   ]
 
   test('each one has a check that finds it', () => {
     expect(new Set(finders.map(([bug]) => bug))).toEqual(new Set(RECIPE_GUARANTEE_MUTANTS.map(({ name }) => name)))
   })
 
-  test.each(finders)('%s is found: %s', async (bug, finding, check) => {
-    onTestFinished(RECIPE_GUARANTEE_MUTANTS.find(({ name }) => name === bug)?.plant() ?? assert.fail())
-    const outcome = await check().then(String, String)
-    expect(outcome, outcome).toContain(finding)
+  test.each(finders)('%s is found, and its check passes without it', async (name, check) => {
+    const bug = RECIPE_GUARANTEE_MUTANTS.find((one) => one.name === name) ?? assert.fail()
+    const result = await hunt(bug, [1], () => check().then(() => null, asError))
+    expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
   })
 })
