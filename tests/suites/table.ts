@@ -220,7 +220,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   { name: 'new thread races', command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },
   {
     name: 'planted bugs from scratch',
-    command: byShard(3, (shard) => `npm run sim:mutants -- --only "$(npx tsx tests/suites/planted-bug-names.ts ${shard})"`),
+    command: byShard(3, (shard) => `npm run sim:mutants -- --shard ${shard}`),
   },
   {
     name: 'elections and Zab',

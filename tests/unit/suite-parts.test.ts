@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { itemsOfShard } from '../../packages/simulator/src/cli/shard.ts'
-import { MUTANTS } from '../../packages/simulator/src/mutants/mutants.ts'
 import { SEQUENCES } from '../faults/ensemble-operators.ts'
 import { PAUSES } from '../faults/ensemble-pauses.ts'
 import { ROUNDS } from '../faults/ensemble-storm.ts'
@@ -42,11 +41,6 @@ test.each([
   // A cell of the matrix can occur with two seeds.
   expect(new Set(lists.flat())).toEqual(new Set(whole))
   for (const each of lists) expect(each.length).toBeLessThan(0.6 * whole.length)
-})
-
-test('a part of the planted bugs gets the names of its shard', () => {
-  const names = MUTANTS.map(({ name }) => name)
-  expect(runNode(...TSX, 'tests/suites/planted-bug-names.ts', '2/3').split(',')).toEqual(itemsOfShard(names, '2/3'))
 })
 
 test.each([

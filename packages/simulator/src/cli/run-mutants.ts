@@ -5,6 +5,7 @@ import type { Mutant } from '../mutants/mutant.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
 import { huntMutant, seedsForMutant } from '../mutants/seed-search.ts'
 import { exitWithUsageError, parseOptions, validateNumberOptions } from './command-options.ts'
+import { itemsOfShard } from './shard.ts'
 
 const SEEDS_MAX = 500
 
@@ -14,11 +15,18 @@ Plants each bug in turn into the servers, and searches for the first seed that b
 without the bug. It skips seeds that lack the features which src/mutants/seed-search.ts names for the bug.
 
   --only NAME,... plants only these bugs (all)
+  --shard I/N     plants only the I-th of N parts of them
   --seeds COUNT   seeds to try for each (${SEEDS_MAX})
   --quick         starts with a seed that is known to find the bug, where one is recorded`
 
 const options = parseOptions({
-  options: { only: { type: 'string' }, seeds: { type: 'string' }, quick: { type: 'boolean' }, help: { type: 'boolean' } },
+  options: {
+    only: { type: 'string' },
+    shard: { type: 'string' },
+    seeds: { type: 'string' },
+    quick: { type: 'boolean' },
+    help: { type: 'boolean' },
+  },
 })
 if (options.help === true) {
   console.log(USAGE)
@@ -30,7 +38,11 @@ const known = MUTANTS.map(({ name }) => name)
 const names = options.only?.split(',') ?? known
 const unknown = names.find((name) => !known.includes(name))
 if (unknown !== undefined) exitWithUsageError(`--only ${unknown}: one of ${known.join(', ')} is expected`)
-const chosen = MUTANTS.filter(({ name }) => names.includes(name))
+const chosen = itemsOfShard(
+  MUTANTS.filter(({ name }) => names.includes(name)),
+  options.shard,
+)
+if (chosen.length === 0) exitWithUsageError(`--shard ${options.shard}: this part has no bug`)
 
 console.log(`${'mutant'.padEnd(28)}${'seed'.padStart(6)}${'seconds'.padStart(9)}  what was found`)
 let survivors = 0

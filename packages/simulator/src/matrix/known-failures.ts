@@ -65,4 +65,5 @@ export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'hung-disk@follower+reset-links', seed: 1, mutant: 'winner-awaits-hung-follower' },
   { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
   { cell: 'blocked-port@follower+hung-disk@leader', seed: 113003, mutant: 'resigned-winner-misses-vote' },
+  { cell: 'blocked-port@leader+hung-disk@follower', seed: 113004, mutant: 'silent-winner-gets-more-time' },
 ]

@@ -103,6 +103,12 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
       }
     },
   },
+  {
+    name: 'silent-winner-gets-more-time',
+    description: 'a waiting winner stays silent, and the wait for one that never answers keeps doubling',
+    breaks: OUTAGE,
+    plant: prolongSilentWinners,
+  },
   methodMutant(
     'reply-before-activation',
     'a member answers reconfig before it has stored the list',

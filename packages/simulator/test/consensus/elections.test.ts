@@ -22,7 +22,7 @@ function electTwice(voterCount: number, winners: number[]): ConsensusEnsemble {
   for (const server of ensemble.servers) {
     if (!running.has(server.id)) server.crash()
     server.act((member) => {
-      member.lifecycle.successorNamed(winners.includes(server.id) ? server.id : winners[server.id % winners.length])
+      member.lifecycle.successorNamed(winners.includes(server.id) ? server.id : (winners[server.id % winners.length] ?? 0))
       member.end('the test names a winner')
     })
   }

@@ -71,6 +71,12 @@ test('a bug that is planted before the first run can be removed without affectin
   expect(status).toBe(0)
 })
 
+test('a shard has its part of the bugs', () => {
+  const words = ['--only', 'no-accepted-epoch,commit-without-quorum', '--quick', '--shard', '2/2']
+  const { stdout } = spawnSync(process.execPath, [COMMAND, ...words], { encoding: 'utf8' })
+  expect(stdout).toMatch(/\ncommit-without-quorum .*\nall 1 were found\n$/)
+})
+
 test('every bug can be planted and removed, so the methods that it replaces exist', () => {
   for (const bug of [...MUTANTS, ...Object.values(PLANTED_BUGS)]) bug.plant()()
 })

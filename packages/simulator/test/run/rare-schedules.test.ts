@@ -4,7 +4,9 @@
 // A failure that the manual allows is stored in `golden/accepted/`. The oracles make no exception for it, so it must keep failing.
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { LeaderRole } from '@tskeeper/server/internals'
+import { expect, onTestFinished, test } from 'vitest'
+import { patchMethod } from '../../src/probe/patch-method.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { DEFAULT_BASE_SETTINGS } from '../../src/scenario/base-settings.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
@@ -45,6 +47,12 @@ test.each([6, 10, 11, 13, 14, 17])(
     expect(failure).toBeNull()
   },
 )
+
+test('planted bug: two winners that do not announce themselves wait for each other', async () => {
+  onTestFinished(patchMethod(LeaderRole, 'awaitsQuorum', () => () => {}))
+  const { failure } = await simulate(stored('113005539-two-winners-wait-for-each-other.json'))
+  expect(failure).toMatchObject({ invariant: 'a healthy quorum serves' })
+})
 
 test('each accepted scenario has its cause', () => {
   expect(readdirSync(new URL('accepted/', SCENARIOS)).sort()).toEqual(Object.keys(ACCEPTED).sort())

@@ -32,7 +32,7 @@ test.each([0, 1, 2, 3, 4, 5])(
   async (count) => {
     const world = new World(1)
     const { nodes, network, clientMachine } = createVirtualServers(world, 1)
-    const [node] = nodes
+    const node = nodes[0] ?? expect.unreachable()
     world.after(0, () => node.start())
     await world.runUntil(500)
     const client = new RawClient(network, clientMachine, 1, 0n, [])
