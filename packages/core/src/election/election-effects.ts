@@ -26,10 +26,7 @@ export interface ElectionEffects {
    * its version is new; then the server has called `configure`.
    */
   adoptConfiguration(membership: Membership): boolean
-  /**
-   * Reports a LOOKING voter while this server leads, or a LEADING one before this server serves. Also reports a LOOKING voter with a new disk
-   * during this server's election backoff.
-   */
+  /** Reports a LOOKING voter while this server leads, or a LOOKING voter with a new disk during this server's election backoff. */
   voterLooking(serverId: number): void
   /**
    * Another voter leads in a later epoch, so this server's leader has been replaced. Called on observers and on servers that have

@@ -343,8 +343,6 @@ export class FastLeaderElection {
     if (this.peerState !== PeerState.looking) {
       if (notification.state === PeerState.looking) this.replyToLooking(from)
       else if (this.isReplacing(from, notification)) this.effects.leaderReplaced(from)
-      // A voter that leads too will not join either. One vote can elect two winners, if the voter changes it after the first has decided.
-      else if (this.isWaitingWinner && notification.state === PeerState.leading) this.effects.voterLooking(from)
       return
     }
     if (notification.state === PeerState.looking && this.excludedCandidates.voterIsLooking(from, nowMs))
@@ -355,10 +353,6 @@ export class FastLeaderElection {
     const { leader, zxid, electionEpoch: round, peerEpoch, version, state } = notification
     this.receive({ from, vote: { leader, zxid, round, peerEpoch, version, state } })
     this.takeInbox(nowMs)
-  }
-
-  private get isWaitingWinner(): boolean {
-    return this.peerState === PeerState.leading && this.servingEpoch === null
   }
 
   /**

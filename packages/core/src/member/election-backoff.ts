@@ -12,9 +12,6 @@ const LONGEST_CONTRADICTED_PAUSE_MS = 2000
 
 export interface ElectionBackoffSettings {
   readonly tickTimeMs: number
-  /** The settings for TLS and for SASL between servers; null if it is off. */
-  readonly peerTls: object | null
-  readonly sasl: { readonly quorum: object | null }
   readonly quorum: Readonly<Record<'leaderSilenceLimitMs' | 'leaderConnectDelayMs' | 'observerElectionDelayMs', number>>
 }
 
@@ -44,7 +41,7 @@ export class ElectionBackoff {
   private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
   private readonly attempts = new Map<number, number>()
-  /** By leader id, including this server's: how many times the wait for that leader has doubled since this server last served. */
+  /** By leader id, including this server's: how many times a quorum has abandoned that leader since this server last served. */
   private readonly givenUp = new Map<number, number>()
 
   constructor(config: ElectionBackoffSettings, random: BackoffRandom) {
@@ -91,18 +88,8 @@ export class ElectionBackoff {
     this.aheadBackoff *= 2
   }
 
-  /**
-   * Doubles the wait for this leader, which may be this server. If the leader has not answered at all, its quorum port may be blocked for
-   * long. The wait then doubles only once: a longer one would keep this follower from leaving with a voter that returns.
-   */
-  leaderAbandoned(leaderId: number, hasAnswered = true): void {
-    const count = this.givenUp.get(leaderId) ?? 0
-    if (count === 0 || hasAnswered || this.hasHandshake) this.givenUp.set(leaderId, count + 1)
-  }
-
-  /** Whether TLS or SASL precedes the first packet. On a slow link that takes so many round trips that silence proves nothing. */
-  private get hasHandshake(): boolean {
-    return this.config.peerTls !== null || this.config.sasl.quorum !== null
+  leaderAbandoned(leaderId: number): void {
+    this.givenUp.set(leaderId, (this.givenUp.get(leaderId) ?? 0) + 1)
   }
 
   /**
@@ -115,7 +102,7 @@ export class ElectionBackoff {
     return this.givenUp.has(leaderId) || (this.attempts.get(leaderId) ?? 0) >= 2
   }
 
-  /** The factor for the timeouts of a winner and its followers. It doubles after a timeout, because all disks or links may be slow. */
+  /** The factor for the timeouts of a winner and its followers. It doubles after each timeout, because all disks or links may be slow. */
   backoffOf(leaderId: number): number {
     return 2 ** (this.givenUp.get(leaderId) ?? 0)
   }

@@ -292,18 +292,17 @@ export class MemberLifecycle {
   }
 
   /**
-   * Tells the voters that this server won the election. Used when it needs a voter that has not joined and sends no votes, such as a second
-   * winner, or a former leader that still seems to be syncing a follower. The link to a former leader has been idle, so it may be dead: with
-   * `probesLinks`, it is replaced unless the voter reacts.
+   * Tells the voters that this server won the election. Used when it needs a voter that has not joined, such as a former leader that still
+   * seems to be syncing a follower. The link to that voter has been idle, so it may be dead: it is replaced unless the voter reacts.
    */
-  announceWin({ probesLinks }: { readonly probesLinks: boolean }): void {
-    this.info.election.announceLeadership(this.info.configuration.committed.voters, probesLinks)
+  announceWin(): void {
+    this.info.election.announceLeadership(this.info.configuration.committed.voters, true)
   }
 
-  /** A quorum has lost the leader. The role ends next. `hasAnswered` is true if the leader has sent this server anything in this role. */
-  leaderAbandoned(hasAnswered: boolean): void {
+  /** A quorum has lost the leader. The role ends next. */
+  leaderAbandoned(): void {
     this.abandonedLeaderId = this.leaderId
-    if (this.leaderId !== null) this.backoff.leaderAbandoned(this.leaderId, hasAnswered)
+    if (this.leaderId !== null) this.backoff.leaderAbandoned(this.leaderId)
   }
 
   /** Records the designated next leader. The current role is about to end, and the next one starts without an election. */

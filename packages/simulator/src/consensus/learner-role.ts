@@ -115,7 +115,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   private giveLeaderUp(): void {
     this.liveness.stop()
-    this.host.lifecycle.leaderAbandoned(this.liveness.hasHeard)
+    this.host.lifecycle.leaderAbandoned()
     this.host.end('a quorum misses the leader')
   }
 

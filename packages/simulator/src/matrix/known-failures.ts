@@ -28,7 +28,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
     example: { cell: 'slow-reader+pause@follower', seed: 1 },
   },
   {
-    cause: 'after a long outage, a lone follower waits until initLimit on a connection that a port accepted while it was mute',
+    cause: 'after a long outage, a follower waits until initLimit for a winner whose port is or was blocked',
     cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive']
       .flatMap((absence) => [...atTwoMembers('blocked-port', absence), ...atTwoMembers(absence, 'blocked-port')])
       .concat(
@@ -40,8 +40,8 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
     invariants: ['a healthy quorum serves'],
     outageMs: 23_000,
     apache: 'over 40 s, against our 19.6 s',
-    manual: 'recovery can take `initLimit` after the port opens, if it had accepted connections and stayed silent',
-    example: { cell: 'blocked-port@leader+pause@follower', seed: 1 },
+    manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
+    example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
   },
 ]
 
@@ -65,5 +65,4 @@ export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'hung-disk@follower+reset-links', seed: 1, mutant: 'winner-awaits-hung-follower' },
   { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
   { cell: 'blocked-port@follower+hung-disk@leader', seed: 113003, mutant: 'resigned-winner-misses-vote' },
-  { cell: 'blocked-port@leader+hung-disk@follower', seed: 113004, mutant: 'silent-winner-gets-more-time' },
 ]

@@ -20,8 +20,6 @@ export interface LeaderLivenessDeps {
  * fast heartbeats allow early failover. Apache's leaders send no fast heartbeats.
  */
 export class LeaderLivenessCheck {
-  /** Whether the leader has sent anything in this role. */
-  hasHeard = false
   private readonly deps: LeaderLivenessDeps
   private readonly liveness: LeaderLiveness
   private timer: TimerHandle | null = null
@@ -37,7 +35,6 @@ export class LeaderLivenessCheck {
   }
 
   heard(): void {
-    this.hasHeard = true
     this.liveness.heard()
   }
 

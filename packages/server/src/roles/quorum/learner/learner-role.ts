@@ -172,7 +172,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
 
   private giveLeaderUp(): void {
     if (this.phase.name === 'over') return
-    this.deps.member.leaderAbandoned(this.liveness.hasHeard)
+    this.deps.member.leaderAbandoned()
     const { config, leaderId, joinLimitMs } = this.deps
     if (this.hasJoined)
       this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)

@@ -75,13 +75,15 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
   private readonly links = new Set<QuorumLink>()
   private readonly sessions = new SessionHolders()
   private readonly shared = new ByteWriter(4096)
-  private readonly listeners: Listener[]
+  private readonly port: number
+  private listeners: readonly Listener[] = []
 
   constructor(deps: RoleDeps, upstream: ObserverUpstream, epoch: number, port: number) {
     this.deps = deps
     this.localHistory = deps.localHistory
     this.upstream = upstream
-    const { config, membership, runtime, logger, serverId } = deps
+    this.port = port
+    const { config, membership } = deps
     this.master = new ObserverMaster<QuorumLink>(
       {
         epoch,
@@ -94,6 +96,12 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
       },
       this,
     )
+    this.listen()
+  }
+
+  private listen(): void {
+    const { port } = this
+    const { config, membership, runtime, logger, serverId } = this.deps
     const hosts = membership.committed.member(serverId)?.addresses.map(({ host }) => host) ?? []
     this.listeners = hosts.map((host) =>
       runtime.network.listen(
@@ -125,6 +133,8 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
   }
 
   heartbeat(): void {
+    // A server that joins by `reconfig` follows before it is a member, and has no address until then.
+    if (this.listeners.length === 0) this.listen()
     this.master.heartbeat()
   }
 
