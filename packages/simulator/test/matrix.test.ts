@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { FastLeaderElection } from '@tskeeper/core'
+import { expect, onTestFinished, test } from 'vitest'
 import { Violation } from '../src/invariants/violation.ts'
 import { MATRIX_CELLS, planMatrixCell, sampleMatrixCells } from '../src/matrix/cells.ts'
 import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
@@ -8,6 +9,7 @@ import { classifyCellResult, summariseMatrixResults } from '../src/matrix/report
 import { runCell } from '../src/matrix/run-cell.ts'
 import { isAnyOf } from '../src/mutants/hunt.ts'
 import { MUTANTS } from '../src/mutants/mutants.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { Machine } from '../src/world/machine.ts'
 import { World } from '../src/world/world.ts'
 
@@ -53,6 +55,15 @@ test.each(REGRESSION_CELLS)('$cell shows the harm of the bug $mutant', async (ru
     JSON.stringify(result.violations),
   ).toBe(true)
   expect(classifyCellResult(result).status).toBe('failed')
+})
+
+// The quorum needs the blocked member, so the oracles demand no service, and only the gap between writes shows the harm.
+test('a blocked winner yields only if the other voter repeats the vote that it has dropped', async () => {
+  const gapMs = async () =>
+    (await runCell({ cell: 'blocked-port@follower+hung-disk@leader', seed: 113003 })).availability?.longestGapMs
+  expect(await gapMs()).toBeLessThan(5000)
+  onTestFinished(patchMethod(FastLeaderElection, 'hasJustResigned', () => () => false))
+  expect(await gapMs()).toBeGreaterThan(30_000)
 })
 
 test.each([

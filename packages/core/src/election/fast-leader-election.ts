@@ -173,6 +173,14 @@ export class FastLeaderElection {
     return [...this.electorate.committed.voters].filter((id) => id !== this.serverId && !this.peers.isHeard(id))
   }
 
+  /**
+   * The voters that have won this server's last round too, or a later one. That happens if a voter changes its vote after the first winner has
+   * counted it. A former leader is no rival: it has won an earlier round.
+   */
+  get rivals(): readonly number[] {
+    return [...this.peers.wonRounds].flatMap(([id, round]) => (round >= this.outcome.round ? id : []))
+  }
+
   /** Voters with new disks that look for a leader, too. */
   get newDiskIds(): readonly number[] {
     return [...this.peers.selfVotes].filter(([id, vote]) => this.peers.isHeard(id) && isNewDiskVote(vote)).map(([id]) => id)
@@ -338,7 +346,11 @@ export class FastLeaderElection {
     if (!isPeerState(notification.state)) return
     this.peers.hear(from)
     if (notification.state === PeerState.looking && notification.leader === from) this.recordSelfVote(notification, nowMs)
-    if (notification.state === PeerState.leading && notification.leader === from) this.announced = notification
+    this.peers.wonRounds.delete(from)
+    if (notification.state === PeerState.leading && notification.leader === from) {
+      this.announced = notification
+      this.peers.wonRounds.set(from, notification.electionEpoch)
+    }
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {
       if (notification.state === PeerState.looking) this.replyToLooking(from)

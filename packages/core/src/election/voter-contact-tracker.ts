@@ -8,12 +8,15 @@ export class VoterContactTracker {
   readonly newDisks: Set<number> = new Set()
   /** Voters that this server could not reach since the search began, and that have sent nothing since then. */
   readonly absent: Set<number> = new Set()
+  /** The voters whose last notification since the search began said that they lead, each with the round that it has won. */
+  readonly wonRounds: Map<number, number> = new Map()
   private readonly known = new Set<number>()
   private readonly heard = new Set<number>()
   private readonly retried = new Set<number>()
 
   electionStarted(): void {
     this.selfVotes.clear()
+    this.wonRounds.clear()
     this.absent.clear()
     this.heard.clear()
     this.retried.clear()

@@ -299,6 +299,11 @@ export class MemberLifecycle {
     this.info.election.announceLeadership(this.info.configuration.committed.voters, true)
   }
 
+  /** See `FastLeaderElection.rivals`. */
+  get rivals(): readonly number[] {
+    return this.info.election.machine.rivals
+  }
+
   /** A quorum has lost the leader. The role ends next. */
   leaderAbandoned(): void {
     this.abandonedLeaderId = this.leaderId

@@ -46,7 +46,7 @@ export interface LeaderEffects<Link extends object> {
   outvoted(sids: readonly number[]): void
   /** Precedes `resign` if a server that is ahead should lead instead. */
   yieldedLeadership?(): void
-  /** Called at each heartbeat at which no quorum is joining. The voters must be told again that this server has won. */
+  /** Called at each heartbeat at which no quorum is joining. A second winner may be the reason. */
   awaitsQuorum(): void
   /** For metrics: the number of running synchronisations of this kind has changed. */
   synchronising(kind: LearnerSyncKind, count: number): void

@@ -626,14 +626,13 @@ test('a server with a leader does not answer other servers that have a leader', 
   expect(effects.take()).toEqual([])
 })
 
-test('a winner learns that another one will not join it, until it serves itself', () => {
-  const { election, effects } = makeElection(2, majorityOf(3))
-  election.assumeRole(PeerState.leading)
+test('a voter that has won the same round is a rival until it looks again, but a former leader is none', () => {
+  const { election, effects } = leadingServer()
+  election.notification(1, notify(1, { state: LEADING, electionEpoch: 0 }), 900)
   election.notification(3, notify(3, { state: LEADING }), 900)
-  expect(effects.take()).toEqual(['voter 3 looks'])
-  election.synchronised(1)
-  election.notification(3, notify(3, { state: LEADING }), 1900)
-  expect(effects.take()).toEqual([])
+  expect([election.rivals, effects.take()]).toEqual([[3], []])
+  election.notification(3, notify(3, { electionEpoch: 2 }), 1900)
+  expect(election.rivals).toEqual([])
 })
 
 test('a leader is notified when one of its supporters starts looking again', () => {

@@ -781,16 +781,16 @@ test.each(['epoch', 'promises', 'newLeader'])('a leader without a quorum in the 
   expect(bench.take().at(-1)).toMatch(new RegExp(`^resign: no quorum within initLimit, 10 ticks, in the phase ${phase}: `))
 })
 
-test('a winner announces itself at each heartbeat until a quorum is joining', () => {
+test('a winner checks for rivals at each heartbeat until a quorum is joining', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
   bench.beat(2)
-  expect(bench.effects.announcementCount).toBe(2)
+  expect(bench.effects.awaitsQuorumCount).toBe(2)
   bench.greet(2)
   bench.beat(1)
-  expect(bench.effects.announcementCount).toBe(3)
+  expect(bench.effects.awaitsQuorumCount).toBe(3)
   bench.greet(3)
   bench.beat(5)
-  expect(bench.effects.announcementCount).toBe(3)
+  expect(bench.effects.awaitsQuorumCount).toBe(3)
 })
 
 test('a leader does not time out while a snapshot transfer to a voter makes progress', () => {

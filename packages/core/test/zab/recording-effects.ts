@@ -147,8 +147,8 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   localClusterId = 0
   /** Each reported change in the number of running synchronisations. */
   readonly syncCounts: string[] = []
-  /** How often the leader has asked to announce its win. */
-  announcementCount = 0
+  /** The heartbeats at which no quorum was joining. */
+  awaitsQuorumCount = 0
   /** The oracle's answer to whether the leader may continue without its partner. */
   isLoneAllowed = false
   /** Called in place of a synchronisation. */
@@ -162,7 +162,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   }
 
   awaitsQuorum(): void {
-    this.announcementCount++
+    this.awaitsQuorumCount++
   }
   persistAcceptedEpoch(epoch: number): void {
     this.lines.push(`persist acceptedEpoch ${epoch}`)

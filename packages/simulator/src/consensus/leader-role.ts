@@ -179,7 +179,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
 
   leaderMissed(id: number): void {
     if (this.leader.awaitsVoter(id)) this.voterIsLooking(id)
-    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin({ probesLinks: true })
+    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin()
   }
 
   logged(zxid: number): void {
@@ -364,7 +364,9 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   }
 
   awaitsQuorum(): void {
-    this.host.lifecycle.announceWin({ probesLinks: false })
+    if (!this.disloyalVoters.isOverdue) return
+    const rival = this.host.lifecycle.rivals.find((id) => this.leader.awaitsVoter(id))
+    if (rival !== undefined) this.voterIsLooking(rival)
   }
 
   yieldedLeadership(): void {

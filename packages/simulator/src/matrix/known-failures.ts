@@ -41,7 +41,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
     outageMs: 23_000,
     apache: 'over 40 s, against our 19.6 s',
     manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
-    example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
+    example: { cell: 'blocked-port@leader+pause@follower', seed: 1 },
   },
 ]
 
@@ -64,5 +64,4 @@ export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'reset-links+pause@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
   { cell: 'hung-disk@follower+reset-links', seed: 1, mutant: 'winner-awaits-hung-follower' },
   { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
-  { cell: 'blocked-port@follower+hung-disk@leader', seed: 113003, mutant: 'resigned-winner-misses-vote' },
 ]

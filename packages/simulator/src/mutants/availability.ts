@@ -1,46 +1,14 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import {
-  ElectionBackoff,
-  type FastHeartbeats,
-  FastLeaderElection,
-  Leader,
-  MemberLifecycle,
-  ReplacedDiskFence,
-} from '@tskeeper/core'
+import { type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle, ReplacedDiskFence } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, SocketPauseState } from '@tskeeper/server/internal/connections/listener/socket-pause-state'
 import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
-import { patchMethod } from '../probe/patch-method.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
 import { DATA_DIRECTORY } from '../world/server-node.ts'
 import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
-
-/** Disables two rules that each end a silent winner's outage, too: its repeated announcements, and the bound on the wait for it. */
-function prolongSilentWinners(): () => void {
-  const undoAnnouncements = patchMethod(
-    MemberLifecycle,
-    'announceWin',
-    (original) =>
-      function (this: MemberLifecycle, options: { readonly probesLinks: boolean }): void {
-        if (options.probesLinks) original.call(this, options)
-      },
-  )
-  const undoBound = patchMethod(
-    ElectionBackoff,
-    'leaderAbandoned',
-    (original) =>
-      function (this: ElectionBackoff, leaderId: number): void {
-        original.call(this, leaderId, true)
-      },
-  )
-  return () => {
-    undoBound()
-    undoAnnouncements()
-  }
-}
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   methodMutant(
@@ -91,24 +59,6 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     'yieldLeadership',
     nothing,
   ),
-  {
-    name: 'resigned-winner-misses-vote',
-    description: 'a winner that resigns hears no rival before its exclusion ends',
-    breaks: OUTAGE,
-    plantControl: prolongSilentWinners,
-    plant() {
-      const undos = [prolongSilentWinners(), patchMethod(FastLeaderElection, 'hasJustResigned', () => () => false)]
-      return () => {
-        for (const undo of undos) undo()
-      }
-    },
-  },
-  {
-    name: 'silent-winner-gets-more-time',
-    description: 'a waiting winner stays silent, and the wait for one that never answers keeps doubling',
-    breaks: OUTAGE,
-    plant: prolongSilentWinners,
-  },
   methodMutant(
     'reply-before-activation',
     'a member answers reconfig before it has stored the list',

@@ -1,6 +1,6 @@
 // Elections that once stalled, set up step by step. A schedule's seed would not do, because its course changes with the code.
 
-import { ExcludedCandidates, MemberLifecycle } from '@tskeeper/core'
+import { ElectionBackoff, ExcludedCandidates, MemberLifecycle } from '@tskeeper/core'
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, onTestFinished, test } from 'vitest'
 import { ConsensusEnsemble } from '../../src/consensus/ensemble.ts'
@@ -8,44 +8,59 @@ import { expectCommit } from '../../src/consensus/healing-phase.ts'
 import { idsUpTo, QUORUM_PORT, quorumVerifierFromIds, steadySettings } from '../../src/consensus/settings.ts'
 import { EMPTY_HISTORY } from '../../src/consensus/storage-model.ts'
 import { type OriginalMethod, patchMethod } from '../../src/probe/patch-method.ts'
-import { stateOf } from '../../src/states/cells.ts'
+import { linksOf, stateOf } from '../../src/states/cells.ts'
 import { runStateCell } from '../../src/states/run-cell.ts'
 
-/** Only a bare quorum runs. Each of `winners` believes that it has won, and the other voters follow one of them in turn. */
-function electTwice(voterCount: number, winners: number[]): ConsensusEnsemble {
+/** All servers have the same log, and none has started. The server `aheadId` has adopted a later epoch. */
+function ensembleWithData(voterCount: number, aheadId = 0): ConsensusEnsemble {
   const ensemble = new ConsensusEnsemble(steadySettings(voterCount), new SeededRandom(1))
-  for (const server of ensemble.servers) server.start()
-  expectCommit(ensemble, 5000)
-  const running = new Set(
-    [...winners, ...idsUpTo(voterCount)].filter((id, index, all) => all.indexOf(id) === index).slice(0, (voterCount + 1) / 2),
-  )
-  for (const server of ensemble.servers) {
-    if (!running.has(server.id)) server.crash()
-    server.act((member) => {
-      member.lifecycle.successorNamed(winners.includes(server.id) ? server.id : (winners[server.id % winners.length] ?? 0))
-      member.end('the test names a winner')
-    })
-  }
-  ensemble.run(100)
-  expect(ensemble.servers.filter(({ member }) => member?.leading).map(({ id }) => id)).toEqual(winners)
+  const log = [ensemble.transactions.make(EMPTY_HISTORY, epochStart(1) + 1)]
+  for (const { id, disk } of ensemble.servers)
+    Object.assign(disk, { acceptedEpoch: 2, currentEpoch: id === aheadId ? 2 : 1, log: [...log] })
   return ensemble
 }
 
-test.each([
-  [3, [1, 2]],
-  [3, [1, 3]],
-  [3, [2, 3]],
-  [5, [1, 2]],
-  [5, [2, 5]],
-  [5, [3, 4, 5]],
-])('%i voters serve within 5 s although %j have all won', (voterCount, winners) => {
-  expect(() => expectCommit(electTwice(voterCount, winners), 5000)).not.toThrow()
+/** Server 1 votes for 2, and then for 3, which starts late and never hears from 2 before it wins. Then 1 dies. */
+function electTwice(): ConsensusEnsemble {
+  const ensemble = ensembleWithData(3)
+  const { network, servers } = ensemble
+  const hasWon = (id: number) => () => Boolean(servers[id - 1]?.member?.leading)
+  network.delay('h2', 'h3', 600)
+  for (const server of servers.slice(0, 2)) server.start()
+  ensemble.run(100)
+  network.delay('h1', 'h2', 5000)
+  network.delay('h3', 'h2', 300)
+  servers[2]?.start()
+  ensemble.run(1000, () => hasWon(2)() && hasWon(3)())
+  expect([hasWon(2)(), hasWon(3)()]).toEqual([true, true])
+  servers[0]?.crash()
+  ensemble.run(700)
+  network.mendAll()
+  return ensemble
+}
+
+test('two winners of one round elect one of them within 5 s', () => {
+  expect(() => expectCommit(electTwice(), 4000)).not.toThrow()
 })
 
-test('planted bug: winners that say nothing wait for each other', () => {
-  onTestFinished(patchMethod(MemberLifecycle, 'announceWin', () => () => {}))
-  expect(() => expectCommit(electTwice(3, [2, 3]), 15_000)).toThrow(/^liveness/)
+test('planted bug: a winner ignores its rival', () => {
+  onTestFinished(patchMethod(MemberLifecycle, 'rivals', () => () => []))
+  expect(() => expectCommit(electTwice(), 15_000)).toThrow(/^liveness/)
 })
+
+// Its votes would end the roles of the others, because they name a later epoch. So a winner must not repeat them.
+test.each([1, 200, 500])(
+  'a winner that is an epoch ahead and cannot receive does not disturb its successor (round trip %i ms)',
+  (roundTripMs) => {
+    const ensemble = ensembleWithData(3, 3)
+    const { network, servers } = ensemble
+    for (const [from, to] of linksOf(3)) network.delay(`h${from}`, `h${to}`, roundTripMs / 2)
+    for (const server of servers) server.start()
+    ensemble.run(10_000, () => Boolean(servers[2]?.member?.leading))
+    for (const from of ['h1', 'h2']) network.cut(from, 'h3')
+    expect(() => expectCommit(ensemble, 5000)).not.toThrow()
+  },
+)
 
 /**
  * Server 5 is ahead, and 3 and 4 pass its vote on to 1, which cannot reach it. So a quorum follows a server that never wins. They exclude it
@@ -67,28 +82,19 @@ test('with groups and short ticks, a quorum gives up a candidate that reaches on
 })
 
 test('planted bug: the wait for a candidate that never answers outgrows initLimit', () => {
-  onTestFinished(
-    patchMethod(
-      MemberLifecycle,
-      'leaderAbandoned',
-      (original) =>
-        function (this: object) {
-          return original.call(this, true)
-        },
-    ),
-  )
+  const joinLimitMs = () =>
+    function (this: ElectionBackoff, leaderId: number) {
+      return 2000 * this.backoffOf(leaderId)
+    }
+  onTestFinished(patchMethod(ElectionBackoff, 'joinLimitMs', joinLimitMs))
   expect(pauseUnderRelayedCandidate()).toBe(Number.POSITIVE_INFINITY)
 })
 
 /** Of four voters, server 1 has the best vote and a blocked port. The quorum needs it or server 4, which the others have passed over before. */
 function passOverTwo(): ConsensusEnsemble {
-  const ensemble = new ConsensusEnsemble(steadySettings(4), new SeededRandom(1))
-  const log = [ensemble.transactions.make(EMPTY_HISTORY, epochStart(1) + 1)]
+  const ensemble = ensembleWithData(4, 1)
   ensemble.network.block('h1', QUORUM_PORT, 'dropped')
-  for (const server of ensemble.servers) {
-    Object.assign(server.disk, { acceptedEpoch: 2, currentEpoch: server.id === 1 ? 2 : 1, log: [...log] })
-    server.start()
-  }
+  for (const server of ensemble.servers) server.start()
   ensemble.run(500)
   for (const { id, member } of ensemble.servers) if (id === 2 || id === 3) member?.election.machine.excludeCandidate(4)
   return ensemble

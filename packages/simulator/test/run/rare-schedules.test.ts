@@ -48,7 +48,7 @@ test.each([6, 10, 11, 13, 14, 17])(
   },
 )
 
-test('planted bug: two winners that do not announce themselves wait for each other', async () => {
+test('planted bug: two winners that ignore each other wait for each other', async () => {
   onTestFinished(patchMethod(LeaderRole, 'awaitsQuorum', () => () => {}))
   const { failure } = await simulate(stored('113005539-two-winners-wait-for-each-other.json'))
   expect(failure).toMatchObject({ invariant: 'a healthy quorum serves' })

@@ -218,7 +218,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   leaderMissed(serverId: number): void {
     // Deferred, because the election is the caller, and ending the role would re-enter it.
     if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterIsLooking(serverId))
-    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin({ probesLinks: true })
+    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin()
   }
 
   end(reason: string): void {
@@ -398,7 +398,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   awaitsQuorum(): void {
-    this.deps.member.announceWin({ probesLinks: false })
+    if (this.phase.name !== 'gathering' || !this.phase.disloyalVoters.isOverdue) return
+    // A second winner has stopped voting, and would wait for this one until `initLimit`.
+    const rival = this.deps.member.rivals.find((id) => this.leader.awaitsVoter(id))
+    if (rival !== undefined) this.voterIsLooking(rival)
   }
 
   yieldedLeadership(): void {

@@ -22,13 +22,21 @@ export class LookingVoterTracker {
   private readonly sinceMs: number
   /** How long voters may stay LOOKING. Grows with each failed attempt to lead, because slow links deliver stale votes for a round trip. */
   private readonly disloyaltyMs: number
+  /** How long followers wait for this winner; 0 without early failover. */
+  private readonly joinLimitMs: number
   private readonly ids = new Set<number>()
 
   constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0, backoff = 1) {
     this.disloyaltyMs = LOOKING_GRACE_MS * backoff
     this.clock = clock
+    this.joinLimitMs = joinLimitMs
     this.epochWaitMs = epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs
     this.sinceMs = clock.monotonicMs()
+  }
+
+  /** Whether the winner has waited for so long that a second winner counts as a looking voter. */
+  get isOverdue(): boolean {
+    return this.joinLimitMs > 0 && this.clock.monotonicMs() - this.sinceMs >= this.joinLimitMs
   }
 
   /** Records that a voter is looking. Returns the reason to give up leading, or null to keep waiting. */
