@@ -24,11 +24,27 @@ export interface Network {
 /** Resolves a host name. `done` may be called synchronously on success, but never with an error. */
 export type LookUp = (name: string, done: (error: Error | null, addresses: readonly string[]) => void) => void
 
+/** The hosts of the ensemble's configured members. TLS verifies their certificates without a reverse lookup. */
+export interface MemberHosts {
+  /** Looks up the hosts that `isWanted` selects. Does not wait for a slow name server, and never rejects. */
+  lookUp(isWanted: (name: string) => boolean): Promise<readonly MemberHost[]>
+}
+
+export interface MemberHost {
+  readonly name: string
+  /** The last good answer; empty if there was none. */
+  readonly addresses: readonly string[]
+  /** Why there is no newer answer; null if `addresses` is current. */
+  readonly error: Error | null
+}
+
 export interface ConnectOptions {
   /** An address or a host name. A name is resolved again for each call. */
   readonly host: string
   /** The addresses of `host`, if the caller already knows them. They replace the lookup. */
   readonly addresses?: readonly string[]
+  /** Set for connections between ensemble members. */
+  readonly members?: MemberHosts
   readonly port: number
   /** The timeout of the attempt, including the name lookup. */
   readonly timeoutMs: number
@@ -48,6 +64,8 @@ export interface ListenOptions {
   readonly host: string
   /** See `ConnectOptions`. */
   readonly addresses?: readonly string[]
+  /** See `ConnectOptions`. */
+  readonly members?: MemberHosts
   readonly port: number
   /** The length of the accept queue; -1 selects the default. */
   readonly backlog: number

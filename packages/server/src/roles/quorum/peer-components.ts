@@ -283,11 +283,14 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   /** The members of a proposed configuration may authenticate too, because its commit may need their acknowledgements. */
   private followMembers(): void {
-    this.start.options.sasl?.peers?.followMembers(() => {
+    const { sasl, peerTls } = this.start.options
+    const hostsOf = (): string[] => {
       const { committed, lastSeen } = this.membership
       const members = [...committed.membership.members.values(), ...lastSeen.membership.members.values()]
       return members.flatMap(({ addresses }) => addresses.map(({ host }) => host))
-    })
+    }
+    sasl?.peers?.followMembers(hostsOf)
+    if (peerTls !== null) this.addresses.followMembers(hostsOf)
   }
 
   private makeReplacement(): EnsembleRestore {

@@ -25,7 +25,8 @@ import { MultiAddressServer } from './multi-address-server.ts'
 import { preresolvedLookupOption } from './node-dns.ts'
 import { closeIfDescriptorReserved, wrapAcceptedSocket } from './node-network.ts'
 import { nodeScheduler } from './node-timers.ts'
-import { PeerCertificateVerifier, secureContextOptions, TlsAcceptor, verifyPeerHostname } from './tls-acceptor.ts'
+import { verifyPeerHostname } from './peer-hostname.ts'
+import { PeerCertificateVerifier, secureContextOptions, TlsAcceptor } from './tls-acceptor.ts'
 
 // In a single-file bundle, a static import would load `node:tls` at every start.
 const { connect: connectTls, createSecureContext } = process.getBuiltinModule('node:tls')
@@ -71,6 +72,7 @@ export class NodeSecureNetwork implements SecureNetwork {
     const acceptor: TlsAcceptor = new TlsAcceptor({
       options: this.options,
       gate: this.gate,
+      members: options.members,
       acceptSecure: (socket, certificate) => accept(new SecureConnection(socket, certificate, endings)),
       acceptPlain: isPlainAccepted ? (socket) => accept(wrapAcceptedSocket(socket)) : null,
     })
@@ -142,13 +144,16 @@ class SecureAttempt implements ConnectionAttempt {
     // These listeners are never removed: an error after the attempt was abandoned would otherwise end the process.
     socket.on('error', (error) => this.fail(error))
     this.socket.on('error', (error) => this.fail(error))
+    let problem = `no connection to ${host}:${port}`
     this.socket.once('secureConnect', () => {
-      this.check(tls, trust, host).then(
+      // Only lookups can delay the check.
+      problem = `cannot check the certificate of ${host}:${port}: DNS gave no answer`
+      this.check(tls, trust, options).then(
         (certificate) => this.succeed(handler, certificate),
         (error: Error) => this.fail(error),
       )
     })
-    this.timer = setTimeout(() => this.fail(new Error(`no connection to ${host}:${port} within ${timeoutMs} ms`)), timeoutMs)
+    this.timer = setTimeout(() => this.fail(new Error(`${problem} within ${timeoutMs} ms`)), timeoutMs)
   }
 
   cancel(): void {
@@ -157,11 +162,16 @@ class SecureAttempt implements ConnectionAttempt {
     this.socket.destroy()
   }
 
-  private async check(tls: TlsOptions, trust: PeerCertificateVerifier, host: string): Promise<X509Certificate> {
+  private async check(
+    tls: TlsOptions,
+    trust: PeerCertificateVerifier,
+    { host, members }: ConnectOptions,
+  ): Promise<X509Certificate> {
     const certificate = this.socket.getPeerX509Certificate()
     if (certificate === undefined) throw new Error('the server shows no certificate')
     trust.check(this.socket, certificate)
-    if (tls.isServerNameChecked) await verifyPeerHostname(certificate, host, peerAddress(this.socket.remoteAddress), tls)
+    const address = peerAddress(this.socket.remoteAddress)
+    if (tls.isServerNameChecked) await verifyPeerHostname(certificate, { host, address, members }, tls)
     return certificate
   }
 

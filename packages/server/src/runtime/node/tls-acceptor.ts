@@ -2,15 +2,15 @@
 // first byte can be inspected beforehand and plain connections can share the port.
 
 import type { X509Certificate } from 'node:crypto'
-import { isIP, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
-import { peerAddress } from '../network.ts'
+import { type MemberHosts, peerAddress } from '../network.ts'
 import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultCaCertificates } from './default-ca-certificates.ts'
-import { namesOfAddress } from './node-dns.ts'
+import { verifyPeerHostname } from './peer-hostname.ts'
 import { TlsHandshakeQueue } from './tls-handshake-queue.ts'
 
 // Load `node:tls` here, because in a single-file bundle a static import would load it at every start.
@@ -25,6 +25,8 @@ const REMEMBERED_MAX = 8
 export interface TlsAcceptorDeps {
   readonly options: TlsOptions
   readonly gate: HandshakeGate
+  /** Absent unless the port is for ensemble members. */
+  readonly members?: MemberHosts | undefined
   /** Called after a successful handshake. The client's certificate, if any, has been verified. */
   readonly acceptSecure: (socket: TLSSocket, certificate: X509Certificate | undefined) => void
   /** Receives the paused sockets of clients that do not use TLS; null if the port accepts only TLS. */
@@ -145,7 +147,7 @@ export class TlsAcceptor {
   }
 
   private async admit(socket: TLSSocket): Promise<void> {
-    const { options, acceptSecure } = this.deps
+    const { options, members, acceptSecure } = this.deps
     socket.allowHalfOpen = true
     // Until a connection takes over the socket, an error without a listener would end the process.
     socket.on('error', () => {})
@@ -155,7 +157,7 @@ export class TlsAcceptor {
     } else {
       this.trust.check(socket, certificate)
       const address = peerAddress(socket.remoteAddress)
-      if (options.isClientNameChecked) await verifyPeerHostname(certificate, null, address, options)
+      if (options.isClientNameChecked) await verifyPeerHostname(certificate, { host: null, address, members }, options)
     }
     this.conclude(endpointOf(socket), null)
     if (this.isClosed) socket.destroy()
@@ -237,29 +239,4 @@ export function secureContextOptions(options: TlsOptions): SecureContextOptions 
     // Without parameters, OpenSSL would skip the listed DHE suites.
     ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':'), dhparam: 'auto' }),
   }
-}
-
-/** Throws unless the certificate matches the peer. `host` is the name that was dialled, or null for an incoming connection. */
-export async function verifyPeerHostname(
-  certificate: X509Certificate,
-  host: string | null,
-  address: string,
-  { areNamesLookedUp, settingPrefix = 'ssl.' }: Pick<TlsOptions, 'areNamesLookedUp' | 'settingPrefix'>,
-): Promise<void> {
-  const isFor = (name: string): boolean =>
-    (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
-  const tried = new Set([host ?? address, address])
-  if ([...tried].some(isFor)) return
-  // As in Java, the subject's name cannot vouch for this address if the certificate lists other addresses.
-  const subject = certificate.subjectAltName?.includes('IP Address:') ? 'never' : 'default'
-  for await (const name of areNamesLookedUp ? namesOfAddress(address) : []) {
-    if (certificate.checkHost(name, { subject }) !== undefined) return
-    tried.add(name)
-  }
-  const narrower =
-    host === null ? `, or only that of incoming connections with ${settingPrefix}clientHostnameVerification=false` : ''
-  throw new Error(
-    `the certificate is for ${certificate.subjectAltName ?? certificate.subject}, not for ${[...tried].join(', ')}: ` +
-      `issue one for that host, or turn the check off with ${settingPrefix}hostnameVerification=false${narrower}`,
-  )
 }

@@ -5,11 +5,12 @@ import { isAnyAddress } from '@tskeeper/core'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { outgoingTls, type TlsSettings } from '../../config/tls-settings.ts'
+import type { MemberHosts } from '../../runtime/network.ts'
 import { nodeDnsLookup } from '../../runtime/node/node-dns.ts'
-import { verifyPeerHostname } from '../../runtime/node/tls-acceptor.ts'
+import { type TlsPeer, verifyPeerHostname } from '../../runtime/node/peer-hostname.ts'
 import { loadTlsOptions } from './key-material.ts'
 
-/** Returns the reason for a refusal, or null. Throws a `StartupError` if a store is unusable. */
+/** Returns the reason for a refusal or the failed lookup that prevents the check, or null. Throws a `StartupError` if a store is unusable. */
 export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerConfig, disk: Disk): Promise<string | null> {
   const member = myId === null ? undefined : membership?.members.get(myId)
   if (member === undefined || !peerTls?.isServerNameChecked) return null
@@ -17,10 +18,14 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   for (const { host } of member.addresses) {
     // Skip a wildcard address: the other members' `server.N` lines have this member's real address.
     if (isAnyAddress(host)) continue
-    const addresses = await new Promise<readonly string[]>((resolve) => nodeDnsLookup(host, (_error, found) => resolve(found)))
+    const addresses = await new Promise<readonly string[] | Error>((resolve) =>
+      nodeDnsLookup(host, (error, found) => resolve(error ?? found)),
+    )
+    if (addresses instanceof Error) return `cannot check the certificate: the lookup of ${host} failed (${addresses.message})`
+    const members: MemberHosts = { lookUp: async (isWanted) => (isWanted(host) ? [{ name: host, addresses, error: null }] : []) }
     const reason =
-      (await whyRefused(peerTls, host, addresses, disk)) ??
-      (isSeenAsClient ? await whyRefused(outgoingTls(peerTls), null, addresses, disk) : null)
+      (await whyRefused(peerTls, { host, members }, addresses, disk)) ??
+      (isSeenAsClient ? await whyRefused(outgoingTls(peerTls), { host: null, members }, addresses, disk) : null)
     if (reason !== null) return reason
   }
   return null
@@ -29,7 +34,7 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
 /** Returns why the certificate fails hostname verification, or null. One matching address is enough, as a connection may use any. */
 async function whyRefused(
   tls: TlsSettings,
-  host: string | null,
+  peer: Omit<TlsPeer, 'address'>,
   addresses: readonly string[],
   disk: Disk,
 ): Promise<string | null> {
@@ -38,13 +43,11 @@ async function whyRefused(
   const certificate = new (process.getBuiltinModule('node:crypto').X509Certificate)(options.identity.certificates)
   const failures = await Promise.all(
     addresses.map((address) =>
-      verifyPeerHostname(certificate, host, address, options).then(
+      verifyPeerHostname(certificate, { ...peer, address }, options).then(
         () => null,
         (error: Error) => error.message,
       ),
     ),
   )
-  return failures.length === 0 || failures.includes(null)
-    ? null
-    : `${tls.keyStore.key}.location=${tls.keyStore.path}: ${failures[0]}`
+  return failures.includes(null) ? null : `${tls.keyStore.key}.location=${tls.keyStore.path}: ${failures[0]}`
 }

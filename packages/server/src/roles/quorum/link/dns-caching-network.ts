@@ -1,6 +1,6 @@
 // Resolves the members' host names. A name is looked up for each connection and listener, because a member may return with
 // another address. But an election must not depend on DNS, which may have failed together with the leader. So the last good
-// answer is used if a lookup fails or is slow.
+// answer is used if a lookup fails or is slow. TLS uses the same answers to match a member's certificate to its address.
 //
 // A lookup cannot be cancelled, and occupies a thread of the pool that also syncs the disk. libuv gives lookups at most half of
 // these threads and queues the rest. At most one lookup for each name is pending, so that this queue stays short while a name
@@ -14,6 +14,8 @@ import type {
   Listener,
   ListenOptions,
   LookUp,
+  MemberHost,
+  MemberHosts,
   Network,
   NetworkConnection,
 } from '../../../runtime/network.ts'
@@ -22,7 +24,7 @@ import type { Runtime } from '../../../runtime/runtime.ts'
 /** After this time, the last good answer is used instead of waiting for the lookup. */
 const LOOKUP_TIMEOUT_MS = 200
 const RETRY_MS = 1000
-/** The most names to cache. Servers outside the configuration can announce arbitrary names. */
+/** Beyond this many names, only those of members are cached. Servers outside the configuration can announce arbitrary names. */
 const NAMES_MAX = 1024
 
 type LookupCallback = Parameters<LookUp>[1]
@@ -34,6 +36,8 @@ interface Name {
   /** The last good answer; empty if there was none. */
   addresses: readonly string[]
   lookup: 'none' | 'pending' | 'overdue'
+  /** Why the latest lookup gave no answer, or none in time; null after a good answer. */
+  error: Error | null
   /** True once a failed lookup has been logged, until a lookup succeeds. */
   isFailing: boolean
   readonly waiting: Set<LookupCallback>
@@ -44,15 +48,29 @@ export class DnsCachingNetwork implements Network {
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
   private readonly names = new Map<string, Name>()
+  private memberHostsOf: () => readonly string[] = () => []
+  private readonly members: MemberHosts = {
+    lookUp: (isWanted) => Promise.all([...new Set(this.memberHostsOf())].filter(isWanted).map((host) => this.lastAnswer(host))),
+  }
 
   constructor(runtime: AddressRuntime, logger: Logger) {
     this.runtime = runtime
     this.logger = logger
   }
 
-  /** Looks up a name in advance, to fill the cache. */
+  /**
+   * Sets the hosts whose certificates TLS accepts at their cached addresses. Looks them up in advance, because a member such as an
+   * observer may first connect when DNS has already failed. Call it again when the hosts change.
+   */
+  followMembers(hostsOf: () => readonly string[]): void {
+    this.memberHostsOf = hostsOf
+    this.learnMembers()
+  }
+
+  /** Looks up a name in advance, to fill the cache. Also retries the members' names that have never resolved. */
   learn(host: string): void {
     this.resolve(host, () => {})()
+    this.learnMembers()
   }
 
   /** Resolves when the name has an address. */
@@ -73,7 +91,7 @@ export class DnsCachingNetwork implements Network {
     const { network, timers } = this.runtime
     let listener: Listener | null = null
     const cancel = this.resolve(options.host, (error, addresses) => {
-      if (error === null) listener = network.listen({ ...options, addresses }, accept, ready)
+      if (error === null) listener = network.listen({ ...options, addresses, members: this.members }, accept, ready)
       else ready(error, 0)
     })
     return {
@@ -103,7 +121,7 @@ export class DnsCachingNetwork implements Network {
     const cancel = this.resolve(options.host, (error, addresses) => {
       timeout.cancel()
       const timeoutMs = Math.max(options.timeoutMs - Math.floor(clock.monotonicMs() - beganMs), 1)
-      if (error === null) attempt = network.connect({ ...options, timeoutMs, addresses }, handler, ready)
+      if (error === null) attempt = network.connect({ ...options, timeoutMs, addresses, members: this.members }, handler, ready)
       else ready(error, null)
     })
     return {
@@ -115,11 +133,31 @@ export class DnsCachingNetwork implements Network {
     }
   }
 
+  private learnMembers(): void {
+    for (const host of this.memberHostsOf()) if (!this.names.get(host)?.addresses.length) this.resolve(host, () => {})()
+  }
+
+  /** Looks up the name again, so that an address stops counting once DNS has moved the name. Waits for `LOOKUP_TIMEOUT_MS` at most. */
+  private lastAnswer(host: string): Promise<MemberHost> {
+    return new Promise((resolve) => {
+      const conclude = (error: Error | null): void => {
+        timeout.cancel()
+        resolve({ name: host, addresses: this.names.get(host)?.addresses ?? [], error })
+      }
+      // `this.resolve` waits without limit for a name that has no address yet.
+      const timeout = this.runtime.timers.after(LOOKUP_TIMEOUT_MS, () => {
+        cancel()
+        conclude(timeoutError())
+      })
+      const cancel = this.resolve(host, () => conclude(this.names.get(host)?.error ?? null))
+    })
+  }
+
   /** Calls `callback` once. An error is always reported asynchronously. Returns a function that cancels the call. */
   private resolve(host: string, callback: LookupCallback): () => void {
     const { lookUp } = this.runtime
-    const name = this.names.get(host) ?? { addresses: [], lookup: 'none', isFailing: false, waiting: new Set() }
-    const isFull = this.names.size === NAMES_MAX && !this.names.has(host)
+    const name = this.names.get(host) ?? { addresses: [], lookup: 'none', error: null, isFailing: false, waiting: new Set() }
+    const isFull = this.names.size >= NAMES_MAX && !this.names.has(host) && !this.memberHostsOf().includes(host)
     if (lookUp === undefined || host === '' || isFull || (name.lookup === 'overdue' && name.addresses.length > 0)) {
       callback(null, name.addresses)
       return () => {}
@@ -134,11 +172,13 @@ export class DnsCachingNetwork implements Network {
     name.lookup = 'pending'
     const timeoutTimer = this.runtime.timers.after(LOOKUP_TIMEOUT_MS, () => {
       name.lookup = 'overdue'
-      if (name.addresses.length > 0) this.fallBack(host, name, new Error(`no answer within ${LOOKUP_TIMEOUT_MS} ms`))
+      name.error = timeoutError()
+      if (name.addresses.length > 0) this.fallBack(host, name, name.error)
     })
     lookUp(host, (error, addresses) => {
       timeoutTimer.cancel()
       name.lookup = 'none'
+      name.error = error
       if (error === null) {
         name.addresses = addresses
         name.isFailing = false
@@ -154,6 +194,10 @@ export class DnsCachingNetwork implements Network {
     name.isFailing = true
     notifyWaiters(name, null)
   }
+}
+
+function timeoutError(): Error {
+  return new Error(`no answer within ${LOOKUP_TIMEOUT_MS} ms`)
 }
 
 /** Iterates over a copy, because a callback may cancel other callbacks or begin the next lookup. */
