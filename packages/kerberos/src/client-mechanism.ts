@@ -1,6 +1,6 @@
 // The SASL mechanism for `@tskeeper/client`. The types repeat the client's, so that this package does not depend on it.
 
-import { lookup, lookupService } from 'node:dns/promises'
+import { CanonicalNames } from './canonical-names.ts'
 import type { Credentials } from './helper-protocol.ts'
 import { Kerberos, type KerberosOptions } from './kerberos.ts'
 import { KerberosError } from './kerberos-error.ts'
@@ -42,9 +42,6 @@ const OPTION_TYPES: Readonly<Record<keyof KerberosLoginOptions, 'string' | 'bool
   serverRealm: 'string',
   canonicalizeHostName: 'boolean',
 }
-
-/** How long a reverse DNS lookup is cached. If it finishes too late for one login, the next login can use its result. */
-const NAME_LIFE_MS = 60_000
 
 /** One helper process for each `krb5.conf`, however many mechanisms a program creates. */
 const libraries = new Map<string | undefined, Kerberos>()
@@ -114,28 +111,11 @@ function checkOptions(options: KerberosLoginOptions): void {
 /** Returns a function that gives the principal of a server. */
 function servicePrincipals(options: KerberosLoginOptions): (server: Server) => Promise<string> {
   const { serverPrincipal, serviceName = 'zookeeper', serverRealm, canonicalizeHostName = true } = options
-  const lookups = new Map<string, Promise<string | null>>()
-  const hostOf = async ({ host, address, port }: Server): Promise<string> => {
-    if (!canonicalizeHostName) return host
-    const name =
-      lookups.get(address) ??
-      confirmedName(address, port).finally(() => setTimeout(() => lookups.delete(address), NAME_LIFE_MS).unref())
-    lookups.set(address, name)
-    return (await name) ?? host
-  }
+  const names = new CanonicalNames()
+  const hostOf = async ({ host, address, port }: Server): Promise<string> =>
+    canonicalizeHostName ? ((await names.of(address, port)) ?? host) : host
   return async (server) => {
     const name = serverPrincipal ?? `${serviceName}/${(await hostOf(server)).toLowerCase().replace(/\.$/, '')}`
     return serverRealm === undefined || name.includes('@') ? name : `${name}@${serverRealm}`
-  }
-}
-
-/** Returns the name of an address, or null if it has none or the name does not resolve to that address. */
-async function confirmedName(target: string, port: number): Promise<string | null> {
-  try {
-    const { address } = await lookup(target)
-    const { hostname } = await lookupService(address, port)
-    return (await lookup(hostname, { all: true })).some((found) => found.address === address) ? hostname : null
-  } catch {
-    return null
   }
 }

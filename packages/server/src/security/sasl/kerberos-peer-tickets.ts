@@ -63,7 +63,9 @@ export class KerberosPeerTickets {
     const host = MEMBER_PRINCIPAL.exec(principal)?.[1]
     const isHost = (name: string): boolean => host === name || host === name.toLowerCase()
     if ([...this.hosts.keys()].some(isHost)) return
-    for (const { name } of this.hosts.values()) if (isHost(await name)) return
+    // Do not wait for the names in turn: the first lookup of one member may hang while the others are known.
+    const matches = [...this.hosts.values()].map(async ({ name }) => (isHost(await name) ? true : Promise.reject()))
+    if (await Promise.any(matches).catch(() => false)) return
     const hosts = [...this.hosts.keys()].join(', ')
     throw new SaslError(`${principal} is not a member: its principal must be name/host@REALM with one of the hosts ${hosts}`)
   }

@@ -137,6 +137,13 @@ describe('members', () => {
     await expect(members.authorize('zk/one.test@HOME')).resolves.toBeUndefined()
   })
 
+  test("a member is authorized while the first lookup of another member's name hangs", async () => {
+    const { members } = membersOf(['10.0.0.1', '10.0.0.2'], (host) =>
+      host === '10.0.0.1' ? new Promise(() => {}) : Promise.resolve('two.test'),
+    )
+    await expect(members.authorize('zk/two.test@HOME')).resolves.toBeUndefined()
+  })
+
   /** Connects a learner to the leader at `host`. Returns what each side saw. */
   async function connectAs(principal: string, host: string, isKdcHanging = false) {
     const { world, library, logger, members, pass } = membersOf(['127.0.0.1'])
