@@ -4,6 +4,7 @@
 import { type ClientRequest, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { asError } from '@tskeeper/protocol/basics'
+import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 
@@ -56,6 +57,12 @@ export function hostPortOf({ hostname, port, protocol }: URL): { readonly host: 
   return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) }
 }
 
+/** The time limit of a probe. It starts after the lookup of the host, so that slow DNS does not make a server seem down. */
+export async function probeTimeout(server: URL, timeoutMs: number): Promise<AbortSignal> {
+  await awaitLookup(hostPortOf(server).host)
+  return AbortSignal.timeout(timeoutMs)
+}
+
 /** Sends an admin command. Throws a `CommandError` if there is no response, or if `signal` aborts. */
 export async function sendAdminCommand(...request: Parameters<typeof streamAdminCommand>): Promise<AdminResponse> {
   return readAdminResponse(request[0], await streamAdminCommand(...request))
@@ -93,7 +100,7 @@ export async function openAdminRequest(
   })
   try {
     const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url, secure !== null) }
-    const createConnection = (): Socket => secure?.socket ?? connect(hostPortOf(url))
+    const createConnection = (): Socket => secure?.socket ?? connect({ ...hostPortOf(url), lookup: commandLookup })
     const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection })
     if (secure !== null) request.on('error', (error) => Object.assign(error, { advice: secure.refusalAdvice() }))
     return request.on('response', ({ statusCode }) => {
@@ -109,6 +116,8 @@ export function noResponseError({ host }: URL, error: unknown): CommandError {
   const reason = error instanceof Error ? reasonOf(error) : String(error)
   if (error instanceof Error && 'advice' in error && /hang up|alert|ECONNRESET|EPIPE/.test(reason))
     return new CommandError(`${host} closes the connection after the TLS handshake (${reason}). ${String(error.advice)}`)
+  if (error instanceof Error && /EAI_AGAIN|^DNS gave no answer/.test(reason))
+    return new CommandError(`Cannot look up ${host}: ${reason}. Name the server by its IP address`)
   const advice = reason.includes('hang up') ? `. If it accepts only HTTPS, write https://${host}` : ''
   return new CommandError(`There is no admin server at ${host}: ${reason}${advice}`)
 }

@@ -3,6 +3,7 @@
 import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { addressText } from '@tskeeper/protocol/basics'
+import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { CommandError } from '../command/command-error.ts'
 import { clientAddresses, type HostPort } from './member-endpoints.ts'
 
@@ -28,7 +29,9 @@ export async function sendFourLetterWord(
   tls: ConnectionOptions = {},
 ): Promise<FourLetterResult> {
   const { host, port, isSecure } = address
-  const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, host, port }) : connect(port, host)
+  await awaitLookup(host)
+  const target = { host, port, lookup: commandLookup }
+  const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, ...target }) : connect(target)
   return new Promise((resolve) => {
     let isConnected = false
     let isAccepted = false
@@ -71,6 +74,9 @@ export async function requireReachableServer(connectString: string): Promise<voi
 
 const PROBE_TIMEOUT_MS = 3000
 
+/** The problem of a host whose name got no answer. Unlike an unknown name, it says nothing about the server. */
+export const DNS_PROBLEM = 'the host name cannot be resolved, because DNS does not answer'
+
 /** Descriptions of the most common socket errors. */
 const PROBLEMS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -78,13 +84,14 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'the host is unreachable',
   ENETUNREACH: 'the host is unreachable',
   ENOTFOUND: 'the host name cannot be resolved',
-  EAI_AGAIN: 'the host name cannot be resolved',
+  EAI_AGAIN: DNS_PROBLEM,
 }
 
 /** Opens and closes a TCP connection. Returns null on success, and otherwise the reason for the failure. */
-export function tcpConnectProblem(host: string, port: number): Promise<string | null> {
+export async function tcpConnectProblem(host: string, port: number): Promise<string | null> {
+  await awaitLookup(host)
   return new Promise((resolve) => {
-    const socket = connect({ host, port })
+    const socket = connect({ host, port, lookup: commandLookup })
     const conclude = (problem: string | null): void => {
       socket.destroy()
       resolve(problem)

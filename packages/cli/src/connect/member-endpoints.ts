@@ -2,6 +2,7 @@
 // not list admin ports, and only servers of this release announce theirs.
 
 import { addressText } from '@tskeeper/protocol/basics'
+import { lookUpForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { withoutSecrets } from '../command/redact-secrets.ts'
@@ -137,8 +138,7 @@ function isLoopback(host: string): boolean {
 
 /** Resolves a host name to its IP addresses; empty if the lookup fails. */
 export async function resolveHostAddresses(host: string): Promise<string[]> {
-  const { lookup } = await import('node:dns/promises')
-  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
+  return (await lookUpForCommand(host).catch(() => [])).map(({ address }) => address)
 }
 
 /** Whether a connection to this host cannot leave the machine. */

@@ -6,6 +6,7 @@ import { isIP } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
+import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
 import type { HostPort } from './member-endpoints.ts'
 
 const TIMEOUT_MS = 5000
@@ -45,7 +46,13 @@ export async function connectTls(
   let socket: TLSSocket | undefined
   try {
     // `whyRefused` verifies the certificate instead of `rejectUnauthorized`, which knows only OpenSSL's rules and not Java's.
-    socket = connect({ ...Object.fromEntries(given.filter(([, value]) => value != null)), host, port, rejectUnauthorized: false })
+    socket = connect({
+      ...Object.fromEntries(given.filter(([, value]) => value != null)),
+      host,
+      port,
+      lookup: commandLookup,
+      rejectUnauthorized: false,
+    })
     await once(
       socket.on('error', () => undefined),
       'secureConnect',
@@ -124,6 +131,7 @@ export async function sendFourLetterWordOverTls(
   timeoutMs: number = TIMEOUT_MS,
 ): Promise<string | TlsError> {
   let text = ''
+  await awaitLookup(address.host)
   try {
     const socket = await connectTls(address, tls, AbortSignal.timeout(timeoutMs))
     socket.setTimeout(timeoutMs, () => socket.destroy(new TlsError('unreachable', 'it did not answer in time')))

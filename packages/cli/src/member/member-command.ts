@@ -29,7 +29,7 @@ import {
 import { MEMBER_ID_MAX } from '../init/init-members.ts'
 import { checkDataDir, installInstructionsText } from '../init/member-folder.ts'
 import { isArchiveInSync } from '../survey/archive-status.ts'
-import { notServingReason } from '../survey/ensemble-info.ts'
+import { DNS_ADVICE, isHiddenByDns, notServingReason, QUORUM_HIDDEN_TEXT } from '../survey/ensemble-info.ts'
 import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
@@ -314,6 +314,8 @@ class Job {
         throw new CommandError(
           `Server ${id} still runs. The others have a quorum, so stop it for good, and run this command again`,
         )
+      if (own !== undefined && isHiddenByDns(own))
+        connector.warn(`server ${id} may still run: DNS does not answer for its name, so it could not be asked. Stop it for good`)
       if (this.isManual || !isMoved)
         connector.warn(
           `${this.isManual ? 'without reconfigEnabled' : 'at the same address'}, the members cannot tell the old machine of server ${id} from the new one. If it may boot again, use member remove, and member add with a new id`,
@@ -383,6 +385,8 @@ class Job {
   }
 
   private requireLeader(): void {
+    if (!this.view.status.hasQuorum && this.view.status.isQuorumHiddenByDns)
+      throw new CommandError(`${QUORUM_HIDDEN_TEXT} Nothing was changed. ${DNS_ADVICE}`)
     if (!this.view.status.hasQuorum)
       throw new CommandError(
         'No quorum serves, so the members cannot be changed. Run tskeeper doctor, and see docs/operating/recovery.md',
@@ -402,7 +406,7 @@ class Job {
     if (verifier.containsQuorum(new Set(up))) return
     const down = [...verifier.voters].filter((id) => id !== this.id && !up.includes(id))
     const unasked = this.view.members.filter(
-      ({ id, client, diagnosis }) => id !== null && down.includes(id) && client.kind === 'unasked' && diagnosis === null,
+      (one) => down.includes(one.id ?? -1) && ((one.client.kind === 'unasked' && one.diagnosis === null) || isHiddenByDns(one)),
     )
     const remedy =
       down.length === 0 ? 'The ensemble has too few voters for this step' : `First start or replace ${serverNames(down)}`

@@ -3,7 +3,7 @@
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminResponse, sendAdminCommand } from '../connect/admin-client.ts'
+import { type AdminResponse, probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS, PERMISSION_ADVICE } from '../connect/options.ts'
 import { type AdminTarget, resolveAdminTarget, verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
 
@@ -60,7 +60,7 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
   const found: (AdminResponse & { readonly server: URL })[] = []
   for (const server of servers) {
     try {
-      const reply = await sendAdminCommand(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
+      const reply = await sendAdminCommand(server, 'leader', connector.anonymous, null, await probeTimeout(server, PROBE_MS))
       // Withhold credentials if the reply is not from an admin server, because other programs often use the default port.
       if (reply.fields['command'] !== 'leader') connector.trust(server, false)
       found.push({ ...reply, server })

@@ -9,7 +9,16 @@ import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../survey/archive-status.ts'
 import { DIGEST_MISMATCH_ADVICE } from '../survey/digest-comparison.ts'
-import { capitalize, hasUnknownAddress, NON_MEMBER_ADVICE, notServingReason, softwareVersionOf } from '../survey/ensemble-info.ts'
+import {
+  capitalize,
+  DNS_ADVICE,
+  hasUnknownAddress,
+  isHiddenByDns,
+  NON_MEMBER_ADVICE,
+  notServingReason,
+  QUORUM_HIDDEN_TEXT,
+  softwareVersionOf,
+} from '../survey/ensemble-info.ts'
 import {
   countsTowardQuorum,
   type EnsembleMemberStatus,
@@ -188,7 +197,13 @@ function statusText(status: EnsembleStatus): string {
 function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: EnsembleMemberStatus): string[] {
   const { id, address, diagnosis, client } = info
   const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
-  const state = isUp ? 'serving' : isRunning ? 'not serving' : hasUnknownAddress(info) ? 'unknown' : 'unreachable'
+  const state = isUp
+    ? 'serving'
+    : isRunning
+      ? 'not serving'
+      : hasUnknownAddress(info) || isHiddenByDns(info)
+        ? 'unknown'
+        : 'unreachable'
   const latency = latencyMs === null ? null : `${latencyMs.average.toFixed(1)}/${latencyMs.max} ms`
   return [id, address, isMember ? (role ?? state) : 'no member', softwareVersionOf(info), lag, connections, latency].map((cell) =>
     shownText(String(cell ?? '-')),
@@ -203,6 +218,7 @@ function archiveRowOf({ id, host, isUp, release, lag }: ArchiveStatus): string[]
 
 function verdictOf(status: EnsembleStatus): string {
   const { hasQuorum, voters } = status
+  if (!hasQuorum && status.isQuorumHiddenByDns) return `${QUORUM_HIDDEN_TEXT} ${DNS_ADVICE}`
   if (voters === null) {
     if (!hasQuorum)
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'

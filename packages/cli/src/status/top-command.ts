@@ -5,7 +5,7 @@ import { type TopReport, TopViewer } from '@tskeeper/server/internal/admin/conso
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { sendAdminCommand } from '../connect/admin-client.ts'
+import { probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
@@ -94,7 +94,7 @@ class EnsembleMeter {
     if (!software.startsWith('tskeeper'))
       return { problem: `${who} runs Apache's ${software}, which does not measure its load.`, status: 0 }
     if (admin === null) return { problem: adminUnavailableReason(member), status: 0 }
-    const timeout = AbortSignal.timeout(TIMEOUT_MS)
+    const timeout = await probeTimeout(admin, TIMEOUT_MS)
     try {
       const signal = stopped === undefined ? timeout : AbortSignal.any([timeout, stopped])
       const { status, error, fields } = await sendAdminCommand(admin, 'top', this.connector, null, signal)

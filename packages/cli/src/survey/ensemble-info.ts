@@ -1,6 +1,13 @@
 // The information collected about an ensemble. It is the only input of `status` and of the checks of `doctor`.
 
-import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
+import {
+  type Membership,
+  makeQuorumVerifier,
+  type SecurityChecklist,
+  type SrvrAnswer,
+  softwareName,
+} from '@tskeeper/server/internal/tools'
+import { DNS_PROBLEM } from '../connect/four-letter-client.ts'
 import type { ConfigFileInfo } from '../connect/local-config.ts'
 import type { Endpoint } from '../connect/member-endpoints.ts'
 
@@ -168,6 +175,21 @@ export function hasUnknownAddress({ endpoint, diagnosis, adminProblem }: MemberI
   return endpoint.client === null && diagnosis === null && adminProblem === null
 }
 
+/** Whether the member could not be queried because DNS does not answer this machine. It may still be serving. */
+export function isHiddenByDns({ client, diagnosis }: MemberInfo): boolean {
+  return diagnosis === null && client.kind === 'silent' && client.problem === DNS_PROBLEM
+}
+
+/** Whether a quorum may serve among members that this machine cannot look up. Members use their cached addresses meanwhile. */
+export function isQuorumHiddenByDns(members: readonly MemberInfo[], membership: Membership | null): boolean {
+  if (!members.some(isHiddenByDns)) return false
+  const ids = members.flatMap((member) => (isServing(member) || isHiddenByDns(member) ? (member.id ?? []) : []))
+  return membership === null || makeQuorumVerifier(membership).containsQuorum(new Set(ids))
+}
+
+export const DNS_ADVICE = 'Name all members by IP address, as in 10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181, or repair DNS.'
+export const QUORUM_HIDDEN_TEXT = 'It is unknown whether a quorum serves, because DNS does not answer.'
+
 /** Whether a server whose address the user gave is missing from the member list, for example because it was removed. */
 export function isNonMember({ id }: MemberInfo, membership: Membership | null): boolean {
   return membership !== null && (id === null || !membership.members.has(id))
@@ -178,7 +200,9 @@ export const NON_MEMBER_ADVICE = 'No member has this address. If the server was 
 export const TLS_ADVICE = 'your TLS settings with --ca FILE or --client-configuration FILE, or the admin ports with --admin'
 
 /** Explains why a member is not serving, using its own reason if it reports one. */
-export function notServingReason({ endpoint, diagnosis, client, adminProblem }: MemberInfo): string {
+export function notServingReason(member: MemberInfo): string {
+  const { endpoint, diagnosis, client, adminProblem } = member
+  if (isHiddenByDns(member)) return `It could not be asked: ${DNS_PROBLEM}.`
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'

@@ -10,7 +10,7 @@ import {
   fetchMissingDigests,
   findDigestMismatch,
 } from './digest-comparison.ts'
-import { hasUnknownAddress, isNonMember, isServing, type MemberInfo } from './ensemble-info.ts'
+import { hasUnknownAddress, isNonMember, isQuorumHiddenByDns, isServing, type MemberInfo } from './ensemble-info.ts'
 import type { DiscoveredEnsemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
@@ -39,6 +39,8 @@ export interface EnsembleStatus {
   readonly archives: readonly ArchiveStatus[]
   readonly leader: EnsembleMemberStatus | null
   readonly hasQuorum: boolean
+  /** If `hasQuorum` is false, a quorum may serve all the same. */
+  readonly isQuorumHiddenByDns: boolean
   readonly difference: DigestMismatch | null
   /** Warnings about members whose data differs, or may differ. */
   readonly dataWarnings: readonly string[]
@@ -90,7 +92,14 @@ export function ensembleStatusOf(ensemble: DiscoveredEnsemble, followerCount: nu
   const difference = findDigestMismatch({ members, membership })
   const dataWarnings = difference === null ? digestWarningsOf(members) : [digestMismatchText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
-  const found = { members: standings, archives: archiveStatusesOf(ensemble, leader?.info), difference, dataWarnings, leader }
+  const found = {
+    members: standings,
+    archives: archiveStatusesOf(ensemble, leader?.info),
+    difference,
+    dataWarnings,
+    leader,
+    isQuorumHiddenByDns: isQuorumHiddenByDns(members, membership),
+  }
   // A member serves only while it has a leader, so without a membership a serving member implies a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)

@@ -3,7 +3,7 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { hostPortOf, sendAdminCommand } from '../connect/admin-client.ts'
+import { hostPortOf, probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
 import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import { type Endpoint, type HostPort } from '../connect/member-endpoints.ts'
@@ -170,9 +170,10 @@ export async function queryDiagnosis(
   isWanted: (diagnosis: ServerDiagnosis) => boolean,
 ): Promise<Examination> {
   if (admin === null) return unexamined(null)
+  const timeout = await probeTimeout(admin, ADMIN_TIMEOUT_MS)
   const sentMs = Date.now()
   try {
-    const { fields, error } = await sendAdminCommand(admin, 'diagnosis', anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
+    const { fields, error } = await sendAdminCommand(admin, 'diagnosis', anonymous, null, timeout)
     const repliedMs = Date.now()
     if (error !== null || typeof fields['limits'] !== 'object')
       return unexamined(
@@ -196,7 +197,7 @@ export async function queryAdminFields(
   try {
     return admin === null
       ? {}
-      : (await sendAdminCommand(admin, command, anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
+      : (await sendAdminCommand(admin, command, anonymous, null, await probeTimeout(admin, ADMIN_TIMEOUT_MS))).fields
   } catch (cause) {
     if (cause instanceof CommandError) return {}
     throw cause

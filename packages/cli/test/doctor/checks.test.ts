@@ -1,5 +1,6 @@
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
+import { DNS_PROBLEM } from '../../src/connect/four-letter-client.ts'
 import type { ConfigFileInfo } from '../../src/connect/local-config.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
 import { checkBackgroundTasks } from '../../src/doctor/checks/background-tasks.ts'
@@ -21,7 +22,7 @@ import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoterCount } from '../../src/doctor/checks/voters.ts'
 import { DOCTOR_CHECKS } from '../../src/doctor/checks.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
-import type { EnsembleInfo, ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
+import type { EnsembleInfo, MemberInfo, ServerDiagnosis } from '../../src/survey/ensemble-info.ts'
 import { exampleEnsembleInfo, exampleMember, MEMBER_LINES, unreachableMember } from './example-info.ts'
 
 const MIB = 1024 ** 2
@@ -44,6 +45,18 @@ Server 1 (zk1:2181): ${reason}
 Server 2 (zk2:2181): Its client port does not answer: connection refused.
 Server 3 (zk3:2181): Its client port does not answer: connection refused.`,
   ])
+})
+
+test('a member whose lookup gets no answer is not reported as down', () => {
+  const hidden = (id: number) => exampleMember(id, { diagnosis: null, client: { kind: 'silent', problem: DNS_PROBLEM } })
+  const headline = (...members: MemberInfo[]) => told(checkQuorum(exampleEnsembleInfo(members)))[0]?.split('\n')[0]
+  expect(headline(exampleMember(1), hidden(2), hidden(3))).toBe(
+    'error: It is unknown whether a quorum serves, because DNS does not answer.',
+  )
+  expect(headline(exampleMember(1), exampleMember(2), hidden(3))).toBe(
+    `warning: Server 3 (zk3:2181): It could not be asked: ${DNS_PROBLEM}.`,
+  )
+  expect(headline(unreachableMember(1), unreachableMember(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
 })
 
 test('a member that is down causes a warning that says whether another may fail', () => {

@@ -1,6 +1,7 @@
 // Detects peer ports that are bound to loopback only. This happens because Debian and Ubuntu map a machine's own name to 127.0.1.1.
 
 import type { ServerConfig } from '../config/server-config.ts'
+import { lookUpForCommand } from '../runtime/node/command-dns.ts'
 import { isLoopback } from './auth/ip-provider.ts'
 
 export const LOOPBACK_REMEDY =
@@ -20,14 +21,11 @@ export async function whyOnLoopbackOnly(
   if (hosts.some(isLoopback)) return null
   const localAddresses = (await Promise.all(hosts.map(addressesOf))).flat()
   if (localAddresses.length === 0 || !localAddresses.every(isLoopback)) return null
-  for (const { host } of [...membership.members.values()].flatMap(({ addresses }) => addresses)) {
-    if ((await addressesOf(host)).every(isLoopback)) continue
-    return `Server ${myId} listens for the other members on loopback only, because its name ${hosts.join(', ')} resolves to ${localAddresses.join(', ')} on this machine.`
-  }
-  return null
+  const everyHost = [...membership.members.values()].flatMap(({ addresses }) => addresses.map(({ host }) => host))
+  if ((await Promise.all(everyHost.map((host) => addressesOf(host)))).flat().every(isLoopback)) return null
+  return `Server ${myId} listens for the other members on loopback only, because its name ${hosts.join(', ')} resolves to ${localAddresses.join(', ')} on this machine.`
 }
 
 export async function lookUp(host: string): Promise<string[]> {
-  const { lookup } = process.getBuiltinModule('node:dns/promises')
-  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
+  return (await lookUpForCommand(host).catch(() => [])).map(({ address }) => address)
 }

@@ -1,26 +1,36 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/internal/tools'
 import {
   capitalize,
+  DNS_ADVICE,
   type EnsembleInfo,
   hasUnknownAddress,
+  isHiddenByDns,
   isNonMember,
+  isQuorumHiddenByDns,
   isServing,
   type MemberInfo,
   NON_MEMBER_ADVICE,
   notServingReason,
+  QUORUM_HIDDEN_TEXT,
 } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
+
+const DNS_OUTAGE = {
+  meaning: 'Running members use the addresses that they know. Restart none of them: it would wait for DNS.',
+  remedy: DNS_ADVICE,
+}
 
 /** Reports a lost quorum, or else each member that is not serving. */
 export function checkQuorum({ members, membership }: EnsembleInfo): readonly Finding[] {
   // If any member serves, a quorum exists. Members with unknown addresses then count as up, and `checkAdminPorts` reports them.
   const mayServe = (member: MemberInfo): boolean => isServing(member) || (hasUnknownAddress(member) && members.some(isServing))
   const away = members.filter((member) => !mayServe(member))
-  if (membership === null) return away.map(aloneAndAway)
+  if (membership === null) return away.map((member) => (isHiddenByDns(member) ? quorumHidden([member]) : aloneAndAway(member)))
   const verifier = makeQuorumVerifier(membership)
   const up = new Set(members.flatMap((member) => (member.id !== null && mayServe(member) ? [member.id] : [])))
   const missing = [...verifier.voters].filter((id) => !up.has(id))
-  if (!verifier.containsQuorum(up)) return [noQuorum(membership, missing, away)]
+  if (!verifier.containsQuorum(up))
+    return [isQuorumHiddenByDns(members, membership) ? quorumHidden(away) : noQuorum(membership, missing, away)]
   const isFragile = missing.length > 0 && missing.length * 2 + 1 >= verifier.voters.size
   return away.map((member) => ({
     ...oneAway(member, isFragile),
@@ -37,12 +47,22 @@ function aloneAndAway(member: MemberInfo): Finding {
   }
 }
 
+function reasonLine(member: MemberInfo): string {
+  return `${capitalize(member.name)} (${member.address}): ${notServingReason(member)}`
+}
+
+function quorumHidden(away: readonly MemberInfo[]): Finding {
+  return { severity: 'error', problem: [QUORUM_HIDDEN_TEXT, ...away.map(reasonLine)].join('\n'), ...DNS_OUTAGE }
+}
+
 function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberInfo[]): Finding {
-  const reasons = away.map((member) => `${capitalize(member.name)} (${member.address}): ${notServingReason(member)}`)
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
   return {
     severity: 'error',
-    problem: [`The ensemble has no quorum: it misses ${serverNames(missing)} of ${voterCount} voters.`, ...reasons].join('\n'),
+    problem: [
+      `The ensemble has no quorum: it misses ${serverNames(missing)} of ${voterCount} voters.`,
+      ...away.map(reasonLine),
+    ].join('\n'),
     meaning:
       'Clients cannot write, and most cannot read. Nothing that was acknowledged is lost, unless disks are lost or corrupt.',
     remedy: `Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost or incomplete, see docs/operating/recovery.md.${tlsHint(away)}`,
@@ -50,6 +70,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
 }
 
 function oneAway(member: MemberInfo, isFragile: boolean): Finding {
+  if (isHiddenByDns(member)) return { severity: 'warning', problem: reasonLine(member), ...DNS_OUTAGE }
   return {
     severity: 'warning',
     problem: `${capitalize(member.name)} (${member.address}) serves no clients. ${notServingReason(member)}`,

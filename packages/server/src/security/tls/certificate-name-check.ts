@@ -6,7 +6,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { outgoingTls, type TlsSettings } from '../../config/tls-settings.ts'
 import type { MemberHosts } from '../../runtime/network.ts'
-import { nodeDnsLookup } from '../../runtime/node/node-dns.ts'
+import { lookUpForCommand } from '../../runtime/node/command-dns.ts'
 import { type TlsPeer, verifyPeerHostname } from '../../runtime/node/peer-hostname.ts'
 import { loadTlsOptions } from './key-material.ts'
 
@@ -18,10 +18,9 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   for (const { host } of member.addresses) {
     // Skip a wildcard address: the other members' `server.N` lines have this member's real address.
     if (isAnyAddress(host)) continue
-    const addresses = await new Promise<readonly string[] | Error>((resolve) =>
-      nodeDnsLookup(host, (error, found) => resolve(error ?? found)),
-    )
-    if (addresses instanceof Error) return `cannot check the certificate: the lookup of ${host} failed (${addresses.message})`
+    const found = await lookUpForCommand(host).catch((error: Error) => error)
+    if (found instanceof Error) return `the lookup of ${host} failed (${found.message})`
+    const addresses = found.map(({ address }) => address)
     const members: MemberHosts = { lookUp: async (isWanted) => (isWanted(host) ? [{ name: host, addresses, error: null }] : []) }
     const reason =
       (await whyRefused(peerTls, { host, members }, addresses, disk)) ??

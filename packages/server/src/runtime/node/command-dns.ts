@@ -1,0 +1,57 @@
+// Host name lookups for commands, which ask for one name many times in a row. If the first name server is dead, each lookup takes
+// 5 s, longer than the timeouts of most probes. So a probe waits for the lookup before its timeout starts, and a slow lookup is not
+// repeated. While DNS is healthy, nothing is kept.
+
+import type { LookupAddress } from 'node:dns'
+import type { LookupFunction } from 'node:net'
+
+/** Enough for two dead name servers before a working one, at the resolver's default of 5 s each. */
+const TIMEOUT_MS = 11_000
+const SLOW_MS = 1000
+/** How long the outcome of a slow lookup is reused. */
+const REUSE_MS = 30_000
+
+const outcomes = new Map<string, Promise<readonly LookupAddress[]>>()
+
+/** Rejects with the resolver's error, or with the code `EAI_AGAIN` after a timeout. `hints` are those of `dns.lookup`. */
+export function lookUpForCommand(host: string, hints = 0): Promise<readonly LookupAddress[]> {
+  const key = `${hints} ${host}`
+  const known = outcomes.get(key)
+  if (known !== undefined) return known
+  const beganMs = performance.now()
+  const lookup = process.getBuiltinModule('node:dns/promises').lookup(host, { all: true, hints })
+  const outcome = new Promise<readonly LookupAddress[]>((resolve, reject) => {
+    const timer = setTimeout(() => {
+      reject(Object.assign(new Error(`DNS gave no answer for ${host} within ${TIMEOUT_MS / 1000} s`), { code: 'EAI_AGAIN' }))
+    }, TIMEOUT_MS).unref()
+    const conclude = (): void => {
+      clearTimeout(timer)
+      // An answer that comes after the timeout serves later callers.
+      outcomes.set(key, lookup)
+      if (performance.now() - beganMs < SLOW_MS) outcomes.delete(key)
+      else setTimeout(() => outcomes.delete(key), REUSE_MS).unref()
+      lookup.then(resolve, reject)
+    }
+    lookup.then(conclude, conclude)
+  })
+  outcomes.set(key, outcome)
+  return outcome
+}
+
+/** The `lookup` option for a command's sockets. */
+export const commandLookup: LookupFunction = (host, { all }, done) => {
+  lookUpForSocket(host).then(
+    (found) => (all === true ? done(null, [...found]) : done(null, found[0]?.address ?? '', found[0]?.family)),
+    (error: Error) => done(error, []),
+  )
+}
+
+/** Resolves when a socket with `commandLookup` can connect to the host, or fail, without a long wait for DNS. */
+export async function awaitLookup(host: string): Promise<void> {
+  await lookUpForSocket(host).catch(() => {})
+}
+
+/** Like `net.connect`, omits the address families that this machine does not have. */
+function lookUpForSocket(host: string): Promise<readonly LookupAddress[]> {
+  return lookUpForCommand(host, process.platform === 'win32' ? 0 : process.getBuiltinModule('node:dns').ADDRCONFIG)
+}
