@@ -155,6 +155,29 @@ function makeSubjects(): void {
   writeFileSync(made('subjects.json'), `${JSON.stringify(rows, null, 2)}\n`)
 }
 
+/** The common name and the alternative names of each certificate for the tests of hostname verification. */
+const HOSTNAMES = {
+  zk1: ['zk1', 'DNS:zk1.members.test'],
+  zk2: ['zk2', 'DNS:zk2.members.test'],
+  zk3: ['zk3', 'DNS:zk3.members.test'],
+  zk4: ['zk4', 'DNS:zk4.members.test'],
+  wildcard: ['wildcard', 'DNS:*.members.test'],
+  subject: ['zk1.members.test', ''],
+  subjectWithAddress: ['zk1.members.test', 'IP:192.0.2.9'],
+  subjectWithName: ['zk1.members.test', 'DNS:other.test'],
+  addressAsName: ['192.0.2.1', 'DNS:192.0.2.1'],
+} as const
+
+/** Writes a key and a self-signed certificate for each of `HOSTNAMES`. */
+function makeHostnames(): void {
+  const entries = Object.entries(HOSTNAMES).map(([label, [commonName, names]]) => {
+    const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-noenc', '-keyout', '-']
+    const extension = names === '' ? [] : ['-addext', `subjectAltName=${names}`]
+    return [label, openssl('req', '-x509', '-subj', `/CN=${commonName}`, ...key, ...extension, '-days', DAYS)]
+  })
+  writeFileSync(made('hostnames.json'), `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`)
+}
+
 try {
   makeAuthority('authority')
   makeAuthority('stranger')
@@ -175,6 +198,7 @@ try {
   makeTrustStores()
   makeRevocationList()
   makeSubjects()
+  makeHostnames()
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }

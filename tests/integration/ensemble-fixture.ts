@@ -31,6 +31,10 @@ export interface EnsembleOptions {
   readonly properties?: Properties
   /** Parts of every server's runtime to replace. */
   readonly runtime?: Partial<Runtime>
+  /** Like `runtime`, for one server. */
+  readonly runtimeOf?: (id: number) => Partial<Runtime>
+  /** The host in a member's line. Its runtime must resolve it to loopback. */
+  readonly hostOf?: (id: number) => string
   /** Adds the client ports to the members' lines. */
   readonly tellsClientPorts?: boolean
   /** Each admin port follows its client port, so that the consoles find each other. */
@@ -76,7 +80,7 @@ export class EnsembleFixture implements AsyncDisposable {
       const role = index < voters ? 'participant' : 'observer'
       return [
         `server.${index + 1}`,
-        `${HOST}:${quorum}:${election}:${role}${tellsClientPorts ? `;${HOST}:${client}` : ''}`,
+        `${options.hostOf?.(index + 1) ?? HOST}:${quorum}:${election}:${role}${tellsClientPorts ? `;${HOST}:${client}` : ''}`,
       ] as const
     })
     const disk = runtime.disk ?? nodeRuntime().disk
@@ -87,7 +91,10 @@ export class EnsembleFixture implements AsyncDisposable {
       disk.writeFile(join(dataDir, 'myid'), new TextEncoder().encode(`${id}\n`))
       const admin = hasAdminPorts ? { 'admin.serverPort': client + 1 } : {}
       const ownProperties = { ...admin, ...Object.fromEntries(members), clientPort: client, dataDir }
-      return ServerFixture.member({ ...DEFAULTS, ...properties }, { id, port: client, directory, runtime, ownProperties })
+      return ServerFixture.member(
+        { ...DEFAULTS, ...properties },
+        { id, port: client, directory, runtime: { ...runtime, ...options.runtimeOf?.(id) }, ownProperties },
+      )
     })
     return new EnsembleFixture(directory, ports, servers)
   }

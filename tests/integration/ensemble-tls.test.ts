@@ -5,8 +5,11 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import { nodeRuntime } from '@tskeeper/server'
 import type { Properties } from '@tskeeper/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { Network } from '../../packages/server/src/runtime/network.ts'
+import { certifiedHostOf, writeMemberStores } from '../support/member-certificates.ts'
 import { freePort } from '../support/server-process.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 
@@ -114,6 +117,42 @@ test('an ensemble switches to TLS one member at a time, while a majority keeps s
   await ensemble.startServer(3)
   await ensemble.eventually('the others refuse it', async () => ensemble.logger(1).linesWith('No TLS with').at(0) ?? null)
   expect(await ensemble.mode(3)).toBeNull()
+})
+
+test.each(['fails', 'hangs'] as const)('members with host names elect a leader and are observed while DNS %s', async (outage) => {
+  const failure = Object.assign(new Error('EAI_AGAIN'), { code: 'EAI_AGAIN' })
+  const reverse = vi.spyOn(process.getBuiltinModule('node:dns').promises, 'lookupService').mockRejectedValue(failure)
+  onTestFinished(() => reverse.mockRestore())
+  let isDown = false
+  const real = nodeRuntime().network
+  const runtimeOf = (id: number): { network: Network } => ({
+    network: {
+      listen: real.listen.bind(real),
+      connect: real.connect.bind(real),
+      lookUp: (_name, done) => {
+        if (!isDown || id === 4) done(null, ['127.0.0.1'])
+        else if (outage === 'fails') setImmediate(done, failure, [])
+      },
+    },
+  })
+  await using ensemble = await EnsembleFixture.prepare(3, {
+    observers: 1,
+    hostOf: certifiedHostOf,
+    runtimeOf,
+    properties: { observerMasterPort: await freePort() },
+  })
+  const start = (id: number) => ensemble.startServer(id, writeMemberStores(ensemble.directory, id))
+  await Promise.all([1, 2, 3].map(start))
+  const leader = await ensemble.whenServing()
+
+  // Only the observer can still look up names. It has never connected to the voters.
+  isDown = true
+  await ensemble.stopServer(leader)
+  await start(4)
+  const client = await ensemble.connect(await ensemble.whenServing())
+  await client.create('/without-dns')
+  expect((await ensemble.tree(4)).map(({ path }) => path)).toContain('/without-dns')
+  expect(reverse).not.toHaveBeenCalled()
 })
 
 test.each([

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
-import { verifyPeerHostname } from '../../../src/runtime/node/tls-acceptor.ts'
+import { verifyPeerHostname } from '../../../src/runtime/node/peer-hostname.ts'
 
 const ADDRESS = '127.0.0.7'
 const NAME = 'elsewhere.example'
@@ -21,7 +21,7 @@ function resolver({ system = ADDRESS, records = [] as string[], forward = ADDRES
 }
 
 const check = (areNamesLookedUp = true) =>
-  verifyPeerHostname(certificate, null, ADDRESS, { areNamesLookedUp, settingPrefix: 'ssl.quorum.' })
+  verifyPeerHostname(certificate, { host: null, address: ADDRESS }, { areNamesLookedUp, settingPrefix: 'ssl.quorum.' })
 
 test.each([
   ['the first name of a line in the hosts file', { system: NAME }],
@@ -41,8 +41,33 @@ test("the subject's name does not count if the certificate lists other addresses
   resolver({ system: NAME })
   const checkHost = vi.spyOn(X509Certificate.prototype, 'checkHost')
   const withAddress = new X509Certificate(readFileSync(new URL('../../security/tls/golden/server.pem', import.meta.url)))
-  await expect(verifyPeerHostname(withAddress, null, ADDRESS, { areNamesLookedUp: true })).rejects.toThrow(
+  await expect(verifyPeerHostname(withAddress, { host: null, address: ADDRESS }, { areNamesLookedUp: true })).rejects.toThrow(
     `not for ${ADDRESS}, ${NAME}`,
   )
   expect(checkHost).toHaveBeenCalledWith(NAME, { subject: 'never' })
+})
+
+test('connections from one address share its pending lookup, and no answer is kept', async () => {
+  resolver({ system: NAME })
+  const { lookupService } = process.getBuiltinModule('node:dns').promises
+  await Promise.all(Array.from({ length: 50 }, () => check()))
+  expect(lookupService).toHaveBeenCalledTimes(1)
+  resolver({ system: NAME, forward: '127.0.0.8' })
+  await expect(check()).rejects.toThrow('the certificate is for')
+})
+
+test.each([
+  ['lookupService', ADDRESS],
+  ['lookup', 'first.example'],
+  ['reverse', ADDRESS],
+] as const)('if %s gets no answer, the error blames the lookup and not the certificate', async (call, subject) => {
+  resolver({ system: 'first.example' })
+  const fail = (code: string) =>
+    vi.spyOn(process.getBuiltinModule('node:dns').promises, call).mockRejectedValue(Object.assign(new Error(code), { code }))
+  fail('EAI_AGAIN')
+  await expect(check()).rejects.toThrow(
+    `cannot check whether ${ADDRESS} is a host of its certificate (DNS:${NAME}): the lookup of ${subject} failed (EAI_AGAIN);`,
+  )
+  fail('ENOTFOUND')
+  await expect(check()).rejects.toThrow(`the certificate is for DNS:${NAME}, not for ${ADDRESS}`)
 })
