@@ -43,6 +43,7 @@ They need root, unshare, ip and nft.
   --failures        measures the scenarios of the manual's page "What happens if ...?"
   --fail SCENARIO   measures this scenario; can be repeated
   --sync-ms N       the time of a sync on a healthy disk (default: ${FAST.syncMs})
+  --tls             uses TLS between the members, with certificates for their host names
   --server NAME     measures only 'ours' or 'apache'
   --logs DIR        keeps the servers' logs
 
@@ -76,6 +77,7 @@ const options = readCommandLine(
       failures: { type: 'boolean' },
       fail: { type: 'string', multiple: true },
       'sync-ms': { type: 'string' },
+      tls: { type: 'boolean' },
       server: { type: 'string' },
       logs: { type: 'string' },
     },
@@ -84,8 +86,8 @@ const options = readCommandLine(
     const only = parseRegexOption('--only', values.only ?? '')
     const named = [...(values.failures ? DOCUMENTED_SCENARIOS : []), ...fail].map(parseScenario)
     const hasFailures = named.length > 0
-    if (!hasFailures && (values['sync-ms'] ?? values.server ?? values.logs) !== undefined)
-      throw new UsageError('--sync-ms, --server and --logs need --failures or --fail')
+    if (!hasFailures && (values['sync-ms'] ?? values.tls ?? values.server ?? values.logs) !== undefined)
+      throw new UsageError('--sync-ms, --tls, --server and --logs need --failures or --fail')
     const scenarios = named.filter(({ name }) => only.test(name))
     const cells = hasFailures ? [] : CELLS.filter((cell) => only.test(nameOf(cell)))
     const hasInterruptions = !hasFailures && only.test('interruptions')
@@ -102,6 +104,7 @@ const options = readCommandLine(
       scenarios,
       checkout,
       servers: server === null ? SERVERS : [server],
+      hasTls: values.tls === true,
       logs: values.logs,
       syncMs: numberOption(values, 'sync-ms', FAST.syncMs, integerAtLeast(0)),
       repeats: numberOption(values, 'repeat', 1, integerAtLeast(1)),

@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
+import { certifiedHostOf, writeMemberStores } from '../../support/member-certificates.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import type { ServerConfig, ServerTarget } from '../../support/server-process.ts'
 import { MemoryMount } from '../temporary-mount.ts'
@@ -30,6 +31,13 @@ export async function inOwnNamespaces(work: () => Promise<void>): Promise<void> 
   process.exitCode = child.exitCode ?? 1
 }
 
+export interface FailingEnsembleOptions {
+  readonly checkout: string | undefined
+  readonly syncMs: number
+  /** The members use TLS between them, with certificates for their host names. */
+  readonly hasTls: boolean
+}
+
 /** Use it only within `inOwnNamespaces`. */
 export class FailingEnsemble implements AsyncDisposable {
   readonly members: ProcessEnsemble
@@ -42,10 +50,10 @@ export class FailingEnsemble implements AsyncDisposable {
     nft(`add table ${TABLE}; add chain ${TABLE} input { type filter hook input priority 0; }`)
   }
 
-  static async start(target: ServerTarget, checkout: string | undefined, syncMs: number): Promise<FailingEnsemble> {
+  static async start(target: ServerTarget, { checkout, syncMs, hasTls }: FailingEnsembleOptions): Promise<FailingEnsemble> {
     const members = await ProcessEnsemble.plan([{ target }, { target }, { target }], {
       config: { ...DEFAULT_TIMES, preAllocSize: null },
-      memberConfig: () => ensemble.memberList(),
+      memberConfig: (id) => ({ ...ensemble.memberList(), ...(hasTls && ensemble.tlsSettings(id)) }),
       // member-host.c knows only IPv4.
       javaFlags: [...JAVA_HEAP, '-Djava.net.preferIPv4Stack=true'],
       checkout: () => checkout,
@@ -105,8 +113,13 @@ export class FailingEnsemble implements AsyncDisposable {
   }
 
   private memberList(): ServerConfig {
-    const lineOf = (id: number): string => this.members.memberText(id).replace(/^[^:]+/, `zk${id}.test`)
+    const lineOf = (id: number): string => this.members.memberText(id).replace(/^[^:]+/, certifiedHostOf(id))
     return Object.fromEntries(this.members.ids.map((id) => [`server.${id}`, lineOf(id)]))
+  }
+
+  private tlsSettings(id: number): ServerConfig {
+    // Otherwise Apache's 3.9 does not verify host names.
+    return { ...writeMemberStores(this.members.directory, id), 'fips-mode': 'false' }
   }
 
   private controlFile(name: 'sync-ms' | 'dns-down', id: number): string {

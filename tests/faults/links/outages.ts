@@ -8,15 +8,13 @@ import { type Lease, Lock } from '@tskeeper/recipes'
 import type { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import type { ServerTarget } from '../../support/server-process.ts'
 import { delay } from '../suite.ts'
-import { FailingEnsemble } from './failing-ensemble.ts'
+import { FailingEnsemble, type FailingEnsembleOptions } from './failing-ensemble.ts'
 import type { Scenario, Step } from './failures.ts'
 import { COLUMNS, longestPauseMs, type Outage, STALLED_MS } from './outage-report.ts'
 
-export interface OutageOptions {
+export interface OutageOptions extends FailingEnsembleOptions {
   readonly servers: readonly ServerTarget[]
-  readonly checkout: string | undefined
   readonly repeats: number
-  readonly syncMs: number
   /** The directory that receives the servers' logs. */
   readonly logs: string | undefined
 }
@@ -168,7 +166,7 @@ async function measure(ensemble: FailingEnsemble, steps: readonly Step[]): Promi
 }
 
 async function printRun({ name, steps }: Scenario, server: ServerTarget, run: number, options: OutageOptions): Promise<Outage> {
-  await using ensemble = await FailingEnsemble.start(server, options.checkout, options.syncMs)
+  await using ensemble = await FailingEnsemble.start(server, options)
   const outage = await measure(ensemble, steps)
   const figures = Object.entries(COLUMNS).map(([column, textOf]) => `${column} ${textOf([outage])}`)
   console.log(`${name}, ${server}: ${figures.join(', ')}; ${outage.members}`)
