@@ -12,7 +12,8 @@ afterEach(() => {
 test('the last good name of an address serves while DNS fails or hangs, but not against an answer', async () => {
   vi.useFakeTimers()
   const found = { address: ADDRESS, family: 4 }
-  vi.spyOn(dns, 'lookup').mockImplementation((async (_name: string, options?: object) => (options ? [found] : found)) as never)
+  vi.spyOn(dns, 'lookup').mockImplementation((async (_name: string, options?: object) =>
+    options ? [found] : found) as typeof dns.lookup)
   const reverse = vi.spyOn(dns, 'lookupService')
   const names = new CanonicalNames()
   const outcomes: (string | null)[] = []

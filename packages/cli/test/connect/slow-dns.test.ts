@@ -11,8 +11,9 @@ afterEach(() => {
 
 /** Every name resolves to loopback after `delayMs`. */
 function resolver(delayMs: number) {
-  const answer = () => new Promise((resolve) => setTimeout(resolve, delayMs, [{ address: '127.0.0.1', family: 4 }]))
-  return vi.spyOn(process.getBuiltinModule('node:dns/promises'), 'lookup').mockImplementation(answer as never)
+  const dns = process.getBuiltinModule('node:dns/promises')
+  const answer = (_name: string) => new Promise((resolve) => setTimeout(resolve, delayMs, [{ address: '127.0.0.1', family: 4 }]))
+  return vi.spyOn(dns, 'lookup').mockImplementation(answer as typeof dns.lookup)
 }
 
 async function listen(): Promise<number> {

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { readLocalConfig } from '../../src/connect/local-config.ts'
 import { checkLocalCertificateName } from '../../src/doctor/startup-checks.ts'
 import { runCommand } from '../../src/run-command.ts'
@@ -84,6 +84,15 @@ test.each([
   const { config } = member(() => ['sslQuorum=true', 'ssl.quorum.allowReverseDnsLookup=false', ...stores, line])
   const problem = expect.stringMatching(/elsewhere\.pem: .*not for 127\.0\.0\.1.*ssl\.quorum\.hostnameVerification=false/)
   expect(config && (await checkLocalCertificateName(config))).toMatchObject(Array.from({ length: count }, () => ({ problem })))
+})
+
+test("a failed lookup of a member's host skips the check of its certificate, and does not blame it", async () => {
+  const lookup = vi.spyOn(process.getBuiltinModule('node:dns/promises'), 'lookup').mockRejectedValue(new Error('EAI_AGAIN'))
+  onTestFinished(() => lookup.mockRestore())
+  const { config } = member(() => ['sslQuorum=true', `ssl.quorum.keyStore.location=${golden('elsewhere.pem')}`])
+  expect(config && (await checkLocalCertificateName(config))).toMatchObject([
+    { isUnchecked: true, problem: expect.stringContaining('failed (EAI_AGAIN)') },
+  ])
 })
 
 test('the warnings of the login file are reported', () => {
