@@ -30,17 +30,18 @@ export class CanonicalNames {
   }
 
   private async lookUp(address: string, port: number): Promise<string | null> {
+    let name = this.known.get(address) ?? null
     try {
-      const name = await confirmedName(address, port)
-      this.known.delete(address)
-      this.known.set(address, name)
-      for (const oldest of [...this.known.keys()].slice(0, -ADDRESSES_MAX)) this.known.delete(oldest)
+      name = await confirmedName(address, port)
       setTimeout(() => this.lookups.delete(address), NAME_LIFE_MS).unref()
-      return name
     } catch {
       this.lookups.delete(address)
-      return this.known.get(address) ?? null
     }
+    // Also keep the null of an address whose lookups have always failed. Otherwise each login would wait for DNS again.
+    this.known.delete(address)
+    this.known.set(address, name)
+    for (const oldest of [...this.known.keys()].slice(0, -ADDRESSES_MAX)) this.known.delete(oldest)
+    return name
   }
 }
 

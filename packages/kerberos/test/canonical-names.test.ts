@@ -28,3 +28,19 @@ test('the last good name of an address serves while DNS fails or hangs, but not 
   expect(outcomes).toEqual([null, 'one.test', 'one.test', null, null, 'two.test', 'two.test', 'two.test'])
   expect(reverse).toHaveBeenCalledTimes(7)
 })
+
+test('only the first login waits for a reverse lookup that never answers', async () => {
+  vi.useFakeTimers()
+  vi.spyOn(dns, 'lookup').mockResolvedValue({ address: ADDRESS, family: 4 })
+  vi.spyOn(dns, 'lookupService').mockImplementation(
+    () => new Promise((_, reject) => setTimeout(reject, 20_000, new Error('EAI_AGAIN'))),
+  )
+  const names = new CanonicalNames()
+  const waits: number[] = []
+  for (const pauseMs of [21_000, 100_000, 21_000]) {
+    const beganMs = Date.now()
+    void names.of(ADDRESS, 2181).then(() => waits.push(Date.now() - beganMs))
+    await vi.advanceTimersByTimeAsync(pauseMs)
+  }
+  expect(waits).toEqual([20_000, 200, 200])
+})

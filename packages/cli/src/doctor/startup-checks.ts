@@ -127,13 +127,6 @@ export async function checkLocalCertificateName(config: ServerConfig): Promise<r
   const reason = config.peerTls === null ? undefined : await whyOwnNameIsRefused(config, new NodeDisk()).catch(() => undefined)
   if (reason === undefined) return null
   if (reason === null) return []
-  if (/the lookup of \S+ failed/.test(reason))
-    return [
-      skippedCheckFinding(
-        `The host name in the certificate of server ${config.myId} was not checked: ${reason}`,
-        'Run the command again when DNS answers.',
-      ),
-    ]
   return [
     {
       severity: 'warning',

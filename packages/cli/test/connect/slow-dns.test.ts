@@ -34,9 +34,18 @@ test('with a dead name server before a working one, a server is reachable, and i
   await vi.advanceTimersByTimeAsync(30_000)
   lookup.mockRejectedValue(Object.assign(new Error('gone'), { code: 'ENOTFOUND' }))
   expect(await tcpConnectProblem('slow.test', port)).toBe('the host name cannot be resolved')
-  // A quick outcome is not kept.
+  // A quick outcome is kept only for a moment.
+  await vi.advanceTimersByTimeAsync(1)
   lookup.mockResolvedValue([{ address: '127.0.0.1', family: 4 }] as never)
   expect(await tcpConnectProblem('slow.test', port)).toBeNull()
+})
+
+test('a probe needs one lookup if DNS is only a little slow', async () => {
+  const [lookup, port] = [resolver(400), await listen()]
+  const problem = tcpConnectProblem('far.test', port)
+  await vi.advanceTimersByTimeAsync(400)
+  expect(await problem).toBeNull()
+  expect(lookup).toHaveBeenCalledTimes(1)
 })
 
 test('a lookup that hangs is reported as such, is not repeated, and its late answer is used', async () => {

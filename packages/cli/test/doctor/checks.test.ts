@@ -56,6 +56,8 @@ test('a member whose lookup gets no answer is not reported as down', () => {
   expect(headline(exampleMember(1), exampleMember(2), hidden(3))).toBe(
     `warning: Server 3 (zk3:2181): It could not be asked: ${DNS_PROBLEM}.`,
   )
+  const looking = exampleMember(1, { diagnosis: null, client: { kind: 'not serving' } })
+  expect(headline(looking, hidden(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
   expect(headline(unreachableMember(1), unreachableMember(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
 })
 

@@ -86,12 +86,12 @@ test.each([
   expect(config && (await checkLocalCertificateName(config))).toMatchObject(Array.from({ length: count }, () => ({ problem })))
 })
 
-test("a failed lookup of a member's host skips the check of its certificate, and does not blame it", async () => {
+test('a certificate that needs DNS gets its warning while DNS fails, and the warning names the failed lookup', async () => {
   const lookup = vi.spyOn(process.getBuiltinModule('node:dns/promises'), 'lookup').mockRejectedValue(new Error('EAI_AGAIN'))
   onTestFinished(() => lookup.mockRestore())
   const { config } = member(() => ['sslQuorum=true', `ssl.quorum.keyStore.location=${golden('elsewhere.pem')}`])
   expect(config && (await checkLocalCertificateName(config))).toMatchObject([
-    { isUnchecked: true, problem: expect.stringContaining('failed (EAI_AGAIN)') },
+    { severity: 'warning', problem: expect.stringContaining('failed (EAI_AGAIN)') },
   ])
 })
 

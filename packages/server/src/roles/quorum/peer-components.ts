@@ -287,6 +287,8 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const hostsOf = (): string[] => {
       const { committed, lastSeen } = this.membership
       const members = [...committed.membership.members.values(), ...lastSeen.membership.members.values()]
+      // This server comes first, because its ports wait for its own name, and few lookups run at a time.
+      members.sort((one, other) => Number(other.id === this.serverId) - Number(one.id === this.serverId))
       return members.flatMap(({ addresses }) => addresses.map(({ host }) => host))
     }
     sasl?.peers?.followMembers(hostsOf)

@@ -1,15 +1,15 @@
 // Host name lookups for commands, which ask for one name many times in a row. If the first name server is dead, each lookup takes
-// 5 s, longer than the timeouts of most probes. So a probe waits for the lookup before its timeout starts, and a slow lookup is not
-// repeated. While DNS is healthy, nothing is kept.
+// 5 s, longer than the timeouts of most probes. So a probe waits for the lookup before its timeout starts, and an outcome is reused
+// for a time that grows with its cost. While DNS is healthy, that is a few milliseconds.
 
 import type { LookupAddress } from 'node:dns'
 import type { LookupFunction } from 'node:net'
 
-/** Enough for two dead name servers before a working one, at the resolver's default of 5 s each. */
+/** Longer than two dead name servers take, at the resolver's default of 5 s each. It includes the wait for a thread of the pool. */
 const TIMEOUT_MS = 11_000
-const SLOW_MS = 1000
-/** How long the outcome of a slow lookup is reused. */
-const REUSE_MS = 30_000
+/** An outcome is reused for this many times the duration of its lookup, up to `REUSE_MAX_MS`. */
+const REUSE_FACTOR = 10
+const REUSE_MAX_MS = 30_000
 
 const outcomes = new Map<string, Promise<readonly LookupAddress[]>>()
 
@@ -28,8 +28,7 @@ export function lookUpForCommand(host: string, hints = 0): Promise<readonly Look
       clearTimeout(timer)
       // An answer that comes after the timeout serves later callers.
       outcomes.set(key, lookup)
-      if (performance.now() - beganMs < SLOW_MS) outcomes.delete(key)
-      else setTimeout(() => outcomes.delete(key), REUSE_MS).unref()
+      setTimeout(() => outcomes.delete(key), Math.min(REUSE_FACTOR * (performance.now() - beganMs), REUSE_MAX_MS)).unref()
       lookup.then(resolve, reject)
     }
     lookup.then(conclude, conclude)

@@ -10,7 +10,7 @@ import { lookUpForCommand } from '../../runtime/node/command-dns.ts'
 import { type TlsPeer, verifyPeerHostname } from '../../runtime/node/peer-hostname.ts'
 import { loadTlsOptions } from './key-material.ts'
 
-/** Returns the reason for a refusal or the failed lookup that prevents the check, or null. Throws a `StartupError` if a store is unusable. */
+/** Returns the reason for a refusal, or null. Throws a `StartupError` if a store is unusable. */
 export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerConfig, disk: Disk): Promise<string | null> {
   const member = myId === null ? undefined : membership?.members.get(myId)
   if (member === undefined || !peerTls?.isServerNameChecked) return null
@@ -18,9 +18,7 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   for (const { host } of member.addresses) {
     // Skip a wildcard address: the other members' `server.N` lines have this member's real address.
     if (isAnyAddress(host)) continue
-    const found = await lookUpForCommand(host).catch((error: Error) => error)
-    if (found instanceof Error) return `the lookup of ${host} failed (${found.message})`
-    const addresses = found.map(({ address }) => address)
+    const addresses = (await lookUpForCommand(host).catch(() => [])).map(({ address }) => address)
     const members: MemberHosts = { lookUp: async (isWanted) => (isWanted(host) ? [{ name: host, addresses, error: null }] : []) }
     const reason =
       (await whyRefused(peerTls, { host, members }, addresses, disk)) ??
@@ -48,5 +46,7 @@ async function whyRefused(
       ),
     ),
   )
-  return failures.includes(null) ? null : `${tls.keyStore.key}.location=${tls.keyStore.path}: ${failures[0]}`
+  return failures.length === 0 || failures.includes(null)
+    ? null
+    : `${tls.keyStore.key}.location=${tls.keyStore.path}: ${failures[0]}`
 }
