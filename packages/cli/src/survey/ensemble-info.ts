@@ -182,10 +182,7 @@ export function isHiddenByDns({ client, diagnosis }: MemberInfo): boolean {
 
 /** Whether a quorum may serve among members that this machine cannot look up. Members use their cached addresses meanwhile. */
 export function isQuorumHiddenByDns(members: readonly MemberInfo[], membership: Membership | null): boolean {
-  // A member that runs without a leader suggests that the others are really down: some resolvers fail for any name that is gone.
-  const isLeaderless = (member: MemberInfo): boolean =>
-    !isServing(member) && (member.diagnosis !== null || member.client.kind === 'not serving' || member.client.kind === 'report')
-  if (!members.some(isHiddenByDns) || members.some(isLeaderless)) return false
+  if (!members.some(isHiddenByDns)) return false
   const ids = members.flatMap((member) => (isServing(member) || isHiddenByDns(member) ? (member.id ?? []) : []))
   return membership === null || makeQuorumVerifier(membership).containsQuorum(new Set(ids))
 }

@@ -57,7 +57,10 @@ test('a member whose lookup gets no answer is not reported as down', () => {
     `warning: Server 3 (zk3:2181): It could not be asked: ${DNS_PROBLEM}.`,
   )
   const looking = exampleMember(1, { diagnosis: null, client: { kind: 'not serving' } })
-  expect(headline(looking, hidden(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
+  // The others may be down, or serve without a member that waits for DNS itself. The advice must fit both.
+  expect(checkQuorum(exampleEnsembleInfo([looking, hidden(2), hidden(3)]))).toMatchObject([
+    { problem: expect.stringMatching(/^It is unknown/), remedy: expect.stringContaining('Start the members that are stopped') },
+  ])
   expect(headline(unreachableMember(1), unreachableMember(2), hidden(3))).toMatch(/^error: The ensemble has no quorum/)
 })
 

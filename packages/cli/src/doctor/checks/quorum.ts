@@ -16,8 +16,9 @@ import {
 import type { Finding } from '../finding.ts'
 
 const DNS_OUTAGE = {
-  meaning: 'Running members use the addresses that they know. Restart none of them: it would wait for DNS.',
-  remedy: DNS_ADVICE,
+  meaning:
+    'Running members use the addresses that they know. But some resolvers also fail for the name of a member that is down.',
+  remedy: `${DNS_ADVICE} Start the members that are stopped, but restart none that runs: it would wait for DNS.`,
 }
 
 /** Reports a lost quorum, or else each member that is not serving. */
