@@ -318,6 +318,8 @@ export class FastLeaderElection {
   synchronised(epoch: number): void {
     this.servingEpoch = epoch
     this.announced = null
+    // A leader transfer keeps the round, so the successor would take this leader for a rival.
+    this.peers.wonRounds.clear()
     this.excludedCandidates.forget()
     this.isYielding = false
     // Trust the disk now: it has the leader's history, and the next role may begin without an election.
@@ -349,7 +351,7 @@ export class FastLeaderElection {
     this.peers.wonRounds.delete(from)
     if (notification.state === PeerState.leading && notification.leader === from) {
       this.announced = notification
-      this.peers.wonRounds.set(from, notification.electionEpoch)
+      if (this.servingEpoch === null) this.peers.wonRounds.set(from, notification.electionEpoch)
     }
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {

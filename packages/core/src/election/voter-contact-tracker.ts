@@ -8,7 +8,7 @@ export class VoterContactTracker {
   readonly newDisks: Set<number> = new Set()
   /** Voters that this server could not reach since the search began, and that have sent nothing since then. */
   readonly absent: Set<number> = new Set()
-  /** The voters whose last notification since the search began said that they lead, each with the round that it has won. */
+  /** The voters whose last notification since the search began said that they lead, each with its round. Empty while this server serves. */
   readonly wonRounds: Map<number, number> = new Map()
   private readonly known = new Set<number>()
   private readonly heard = new Set<number>()

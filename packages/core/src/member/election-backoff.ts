@@ -10,12 +10,8 @@ const LONGEST_OUTSIDE_PAUSE_MS = 30_000
 const FIRST_CONTRADICTED_PAUSE_MS = 25
 const LONGEST_CONTRADICTED_PAUSE_MS = 2000
 
-/** How long before `initLimit` a follower reports a silent winner at the latest. */
-const LAST_REPORT_MS = 500
-
 export interface ElectionBackoffSettings {
   readonly tickTimeMs: number
-  readonly initLimit: number
   readonly quorum: Readonly<Record<'leaderSilenceLimitMs' | 'leaderConnectDelayMs' | 'observerElectionDelayMs', number>>
 }
 
@@ -111,14 +107,9 @@ export class ElectionBackoff {
     return 2 ** (this.givenUp.get(leaderId) ?? 0)
   }
 
-  /**
-   * How long to wait for the first answer of an election winner, which must sync its epochs to disk first. The doubling ends just before
-   * `initLimit`. A follower leaves then anyway, and without its report the voters would never exclude the winner at the same time.
-   */
+  /** How long to wait for the first answer of an election winner, which must sync its epochs to disk first. */
   joinLimitMs(leaderId: number): number {
-    const { quorum, initLimit, tickTimeMs } = this.config
-    const firstMs = 2 * quorum.leaderSilenceLimitMs
-    return Math.max(firstMs, Math.min(firstMs * this.backoffOf(leaderId), initLimit * tickTimeMs - LAST_REPORT_MS))
+    return 2 * this.config.quorum.leaderSilenceLimitMs * this.backoffOf(leaderId)
   }
 
   /** Returns the backoff in milliseconds. */

@@ -627,11 +627,28 @@ test('a server with a leader does not answer other servers that have a leader', 
 })
 
 test('a voter that has won the same round is a rival until it looks again, but a former leader is none', () => {
-  const { election, effects } = leadingServer()
+  const { election, effects } = makeElection(2, majorityOf(3))
+  election.lookForLeader(0, 0, 0)
+  election.notification(1, notify(2), 0)
+  election.timer(effects.dueMs, true)
+  expect(effects.take().at(-1)).toBe('LEADING 2 round 1 by 1,2')
   election.notification(1, notify(1, { state: LEADING, electionEpoch: 0 }), 900)
   election.notification(3, notify(3, { state: LEADING }), 900)
   expect([election.rivals, effects.take()]).toEqual([[3], []])
   election.notification(3, notify(3, { electionEpoch: 2 }), 1900)
+  expect(election.rivals).toEqual([])
+})
+
+test('the leader that a server has served under is no rival after a leader transfer', () => {
+  const { election } = makeElection(1, majorityOf(3))
+  election.lookForLeader(0, 0, 0)
+  election.notification(2, notify(3, { state: FOLLOWING }), 0)
+  election.notification(3, notify(3, { state: LEADING }), 0)
+  expect(election.state).toBe(FOLLOWING)
+  election.synchronised(1)
+  election.notification(3, notify(3, { state: LEADING, peerEpoch: 1 }), 900)
+  election.beginLooking(1000)
+  election.assumeRole(PeerState.leading)
   expect(election.rivals).toEqual([])
 })
 

@@ -3,7 +3,7 @@ import { ElectionBackoff } from '../../src/member/election-backoff.ts'
 
 function makePause(): ElectionBackoff {
   const quorum = { leaderSilenceLimitMs: 900, leaderConnectDelayMs: 100, observerElectionDelayMs: 0 }
-  return new ElectionBackoff({ tickTimeMs: 2000, initLimit: 10, quorum }, { below: () => 0 })
+  return new ElectionBackoff({ tickTimeMs: 2000, quorum }, { below: () => 0 })
 }
 
 test('a winner has failed after two failed joins, unless histories conflict', () => {
@@ -22,13 +22,4 @@ test('the wait for an abandoned winner doubles until this server serves', () => 
   expect([pause.joinLimitMs(2), pause.joinLimitMs(3)]).toEqual([1800, 3600])
   pause.served()
   expect(pause.joinLimitMs(3)).toBe(1800)
-})
-
-test('the wait for a winner ends before initLimit, so that a follower reports it before it leaves', () => {
-  const pause = makePause()
-  const waits = Array.from({ length: 5 }, () => {
-    pause.leaderAbandoned(3)
-    return pause.joinLimitMs(3)
-  })
-  expect(waits).toEqual([3600, 7200, 14_400, 19_500, 19_500])
 })

@@ -27,12 +27,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
   }
   const quorum = { isObserverLogging: false, leaderSilenceLimitMs: 0, leaderConnectDelayMs: 0, observerElectionDelayMs: 0 }
   const found = { hasDatabase: true, awaitsLeader: false, hasReplayed: false }
-  const options = {
-    serverId: 1,
-    config: { tickTimeMs: 2000, initLimit: 10, dbAutocreate: true, quorum },
-    random: { below: () => 0 },
-    found,
-  }
+  const options = { serverId: 1, config: { tickTimeMs: 2000, dbAutocreate: true, quorum }, random: { below: () => 0 }, found }
   const member = new MemberLifecycle(options, info as unknown as MemberRuntimeState, recorder({}) as MemberEffects)
   return { member, info, take: () => calls.splice(0) }
 }

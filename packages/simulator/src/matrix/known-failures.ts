@@ -29,7 +29,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
   },
   {
     cause: 'after a long outage, a follower waits until initLimit for a winner whose port is or was blocked',
-    cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive']
+    cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive', 'hung-disk']
       .flatMap((absence) => [...atTwoMembers('blocked-port', absence), ...atTwoMembers(absence, 'blocked-port')])
       .concat(
         ['leader', 'follower'].flatMap((role) => [
@@ -41,7 +41,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
     outageMs: 23_000,
     apache: 'over 40 s, against our 19.6 s',
     manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
-    example: { cell: 'blocked-port@leader+pause@follower', seed: 1 },
+    example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
   },
 ]
 

@@ -1,6 +1,7 @@
 // Elections that once stalled, set up step by step. A schedule's seed would not do, because its course changes with the code.
 
-import { ElectionBackoff, ExcludedCandidates, MemberLifecycle } from '@tskeeper/core'
+import { readFileSync } from 'node:fs'
+import { ExcludedCandidates, MemberLifecycle } from '@tskeeper/core'
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, onTestFinished, test } from 'vitest'
 import { ConsensusEnsemble } from '../../src/consensus/ensemble.ts'
@@ -62,32 +63,30 @@ test.each([1, 200, 500])(
   },
 )
 
-/**
- * Server 5 is ahead, and 3 and 4 pass its vote on to 1, which cannot reach it. So a quorum follows a server that never wins. They exclude it
- * together only if server 1 reports its silence before `initLimit` ends the attempt to connect.
- */
-function pauseUnderRelayedCandidate(): number {
+// An accepted failure. Server 5 is ahead, and 3 and 4 pass its vote on to 1, which cannot reach it. So a quorum follows a server that never
+// wins. They would exclude it together if server 1 reported its silence, but that wait has doubled beyond `initLimit`, which ends the attempt
+// to connect. A cap on the wait would stop elections on slow links with short ticks.
+test('with groups and short ticks, a candidate that reaches only a part of the quorum stops it, as the manual says', () => {
   const groups = ['group.1=1', 'group.2=2', 'group.3=3:4:5', 'weight.3=2', 'weight.4=2']
   const settings = {
     ...steadySettings(5, { tickTime: 500, 'leader.silenceLimitMs': 1000 }),
     members: quorumVerifierFromIds(idsUpTo(5), [], groups),
   }
   const cuts = [[1, 5] as const, [5, 1] as const]
-  const cell = { leaderId: 5, isIdle: false, roundTripMs: 1, syncMs: 1, state: stateOf(5, { 2: 'dead' }, cuts) }
-  return runStateCell(cell, { settings })
-}
+  const cell = { leaderId: 5, isIdle: false, roundTripMs: 1, syncMs: 1 }
 
-test('with groups and short ticks, a quorum gives up a candidate that reaches only a part of it', () => {
-  expect(pauseUnderRelayedCandidate()).toBeLessThan(20_000)
+  expect(runStateCell({ ...cell, state: stateOf(5, { 2: 'dead' }, cuts) }, { settings })).toBe(Number.POSITIVE_INFINITY)
+  expect(runStateCell({ ...cell, state: stateOf(5, { 2: 'dead', 5: 'dead' }, cuts) }, { settings })).toBeLessThan(5000)
+  expect(readFileSync(new URL('../../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(
+    'with groups, if a voter reaches only part of a quorum; with short ticks, it may then last until that voter is stopped',
+  )
 })
 
-test('planted bug: the wait for a candidate that never answers outgrows initLimit', () => {
-  const joinLimitMs = () =>
-    function (this: ElectionBackoff, leaderId: number) {
-      return 2000 * this.backoffOf(leaderId)
-    }
-  onTestFinished(patchMethod(ElectionBackoff, 'joinLimitMs', joinLimitMs))
-  expect(pauseUnderRelayedCandidate()).toBe(Number.POSITIVE_INFINITY)
+// The first answer takes two round trips. With short ticks, only a wait that doubles beyond `initLimit` covers them.
+test.each([1, 5])('five voters with short ticks and slow links replace their dead leader %i', (leaderId) => {
+  const settings = steadySettings(5, { tickTime: 500, initLimit: 5 })
+  const cell = { leaderId, isIdle: false, roundTripMs: 1500, syncMs: 1, state: stateOf(5, { [leaderId]: 'dead' }) }
+  expect(runStateCell(cell, { settings })).toBeLessThan(30_000)
 })
 
 /** Of four voters, server 1 has the best vote and a blocked port. The quorum needs it or server 4, which the others have passed over before. */
