@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { NIGHTLY_JOBS } from '../../../../../tests/suites/table.ts'
 import { supportsNativeHandles, TESTED_NODE_MAJORS } from '../../../src/runtime/node/stream-binding.ts'
 
 test.each([
@@ -13,8 +14,13 @@ test.each([
   expect(supportsNativeHandles(versions)).toBe(isTested)
 })
 
-test.each(['ci.yml', 'nightly.yml'])('%s runs on every version of Node whose native handles are used', (name) => {
-  const workflow = readFileSync(new URL(`../../../../../.github/workflows/${name}`, import.meta.url), 'utf8')
+test('ci.yml runs on every version of Node whose native handles are used', () => {
+  const workflow = readFileSync(new URL('../../../../../.github/workflows/ci.yml', import.meta.url), 'utf8')
   const majors: unknown = JSON.parse(/^ +node: (\[.*\])/m.exec(workflow)?.[1] ?? '[]')
+  expect(majors).toEqual(expect.arrayContaining([...TESTED_NODE_MAJORS]))
+})
+
+test.each(['whole client', 'memory under faults'])('so does the nightly suite "%s"', (suite) => {
+  const majors = NIGHTLY_JOBS.filter(({ name }) => name === suite).map(({ nodeVersion }) => nodeVersion)
   expect(majors).toEqual(expect.arrayContaining([...TESTED_NODE_MAJORS]))
 })
