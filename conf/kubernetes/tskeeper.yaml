@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.9.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "8f26e83b30e6a77b8e02068e2d5825373e4fbab689f995dfe0c81a12e683eee9"
+        checksum/settings: "282e5db39c35d4fe7b2fda004c7362030121cfd71e9fa4d764dda4e7fa7cccd9"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
