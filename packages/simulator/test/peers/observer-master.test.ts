@@ -156,6 +156,29 @@ const moves: readonly (readonly [string, (setting: Setting, other: PeerLink) => 
 ]
 
 for (const [where, move] of moves) {
+  test(`an observer's report keeps a session alive after its move to ${where}, but does not change its timeout`, async () => {
+    const setting = await Setting.start()
+    const [old, other] = [await setting.observe(11), await setting.observe(12)]
+    await setting.takeUpOver(old)
+    await move(setting, other)
+    // A request for leases is a revalidation, too, for session 0.
+    const resumption = setting.leader.received.findLast(
+      ({ type, data }) => type === QuorumPacketType.revalidate && data?.[0] !== 0,
+    )?.data
+    const report = async () => {
+      setting.leader.send([QuorumPacketType.ping, EPOCH])
+      await setting.peers.pass(ARRIVAL_MS)
+      return setting.leader.received.findLast(({ type }) => type === QuorumPacketType.ping)?.data
+    }
+    await report()
+    expect(await report()).toEqual(new Uint8Array(0))
+
+    old.send([QuorumPacketType.ping, EPOCH, touch(777)])
+    await setting.peers.pass(ARRIVAL_MS)
+
+    expect(await report()).toEqual(resumption)
+  })
+
   test(`a request that an observer sends when its session has moved to ${where} does not reach the leader (rule holder-only)`, async () => {
     const setting = await Setting.start()
     const [old, other] = [await setting.observe(11), await setting.observe(12)]

@@ -164,7 +164,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   revalidate(sessionId: bigint, timeoutMs: number): void {
     const link = this.openLink()
     if (link === null) return
-    this.learner.observers?.takenUpHere(sessionId)
+    this.learner.observers?.takenUpHere(sessionId, timeoutMs)
     // Drop the old connection's unreported activity: reporting it later would restore the session's old timeout.
     this.learner.serving?.touched.movedAway(sessionId)
     this.expectReply(sessionId, null)

@@ -161,9 +161,9 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
   }
 
   /** Records that the session has moved to the follower itself. */
-  takenUpHere(sessionId: bigint): void {
+  takenUpHere(sessionId: bigint, timeoutMs: number): void {
     // Track the move for any existing session, because an observer may still have a connection for it from an earlier epoch.
-    this.sessions.takenUpHere(sessionId, this.deps.replica.database.sessions.has(sessionId))
+    this.sessions.takenUpHere(sessionId, timeoutMs, this.deps.replica.database.sessions.has(sessionId))
   }
 
   /** True if one of the observers serves this session. */
@@ -196,8 +196,7 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
       else this.touched(link, reader)
       return
     }
-    const isForwarded =
-      type === QuorumPacketType.revalidate ? this.awaitReply(link, reader.readLong(), zxid) : this.admits(link, reader)
+    const isForwarded = type === QuorumPacketType.revalidate ? this.awaitReply(link, reader, zxid) : this.admits(link, reader)
     if (isForwarded) this.upstream.forward(bytes.subarray(packet.start, end))
   }
 
@@ -205,7 +204,10 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
     while (reader.remaining() >= TOUCH_SIZE) {
       const sessionId = reader.readLong()
       const timeoutMs = reader.readInt()
-      if (!this.sessions.hasMoved(sessionId, link)) this.upstream.touched(sessionId, timeoutMs)
+      // Report the activity even if the session has moved: the observer may still answer its client, and gets a lease for this report. But
+      // the leader takes a timeout from this follower, so it must be the holder's.
+      const holderMs = this.sessions.hasMoved(sessionId, link) ? this.sessions.timeoutOf(sessionId) : null
+      this.upstream.touched(sessionId, holderMs ?? timeoutMs)
     }
   }
 
@@ -230,19 +232,20 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
       this.closeLink(link, `it sent a request for the session ${hexText(sessionId)}, which has moved to another server`)
       return false
     }
-    if (op === Op.createSession) this.sessions.takenUp(sessionId, link)
+    if (op === Op.createSession) this.sessions.takenUp(sessionId, link, null)
     else if (op === Op.sync) this.upstream.awaitSync(() => this.releaseSync(link))
     return true
   }
 
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
-  private awaitReply(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
+  private awaitReply(link: QuorumLink, reader: ByteReader, zxid: number): boolean {
+    const sessionId = reader.readLong()
     if (sessionId === LEASE_PROBE_SESSION_ID) {
       this.upstream.requestLeases(() => sendRevalidationReply(link, zxid, sessionId, FAILED_REVALIDATION))
       return false
     }
     this.deps.metrics.quorum.revalidationsForLearners++
-    this.sessions.takenUp(sessionId, link)
+    this.sessions.takenUp(sessionId, link, reader.readInt())
     this.upstream.movedAway(sessionId)
     this.upstream.awaitRevalidation(sessionId, (revalidation) => sendRevalidationReply(link, zxid, sessionId, revalidation))
     return true
@@ -322,27 +325,32 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
  * observer or resumed.
  */
 class SessionHolders {
-  private readonly holders = new Map<bigint, QuorumLink | null>()
+  /** `timeoutMs` is that of the last resumption; null for a session that has had none. */
+  private readonly holders = new Map<bigint, { link: QuorumLink | null; readonly timeoutMs: number | null }>()
 
   /** Records that the session was created or resumed on this observer. */
-  takenUp(sessionId: bigint, link: QuorumLink): void {
-    this.holders.set(sessionId, link)
+  takenUp(sessionId: bigint, link: QuorumLink, timeoutMs: number | null): void {
+    this.holders.set(sessionId, { link, timeoutMs })
   }
 
   /** Records that the session was resumed on the follower itself. */
-  takenUpHere(sessionId: bigint, isKnown: boolean): void {
-    if (isKnown || this.holders.has(sessionId)) this.holders.set(sessionId, null)
+  takenUpHere(sessionId: bigint, timeoutMs: number, isKnown: boolean): void {
+    if (isKnown || this.holders.has(sessionId)) this.holders.set(sessionId, { link: null, timeoutMs })
   }
 
   /** True if the session has moved from this observer to another server. */
   hasMoved(sessionId: bigint, link: QuorumLink): boolean {
     const holder = this.holders.get(sessionId)
-    return holder !== undefined && holder !== link
+    return holder !== undefined && holder.link !== link
+  }
+
+  timeoutOf(sessionId: bigint): number | null {
+    return this.holders.get(sessionId)?.timeoutMs ?? null
   }
 
   /** True if an observer holds the session. */
   isElsewhere(sessionId: bigint): boolean {
-    return (this.holders.get(sessionId) ?? null) !== null
+    return (this.holders.get(sessionId)?.link ?? null) !== null
   }
 
   ended(sessionId: bigint): void {
@@ -352,8 +360,8 @@ class SessionHolders {
   /** Releases the sessions of a disconnected observer. Open ones pass to the follower, so that other observers cannot write for them. */
   linkClosed(link: QuorumLink, existing: ReadonlyMap<bigint, number>): void {
     for (const [sessionId, holder] of this.holders) {
-      if (holder !== link) continue
-      if (existing.has(sessionId)) this.holders.set(sessionId, null)
+      if (holder.link !== link) continue
+      if (existing.has(sessionId)) holder.link = null
       else this.holders.delete(sessionId)
     }
   }
