@@ -102,6 +102,8 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: 'TSKEEPER_OPERATIONS=30000 TSKEEPER_GRANTS=1000 TSKEEPER_TERMS=150 npm run --silent test:client',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
+  // All planted bugs together would come close to a suite's time limit.
+  { stage: 3, lane: 1, name: 'other planted bugs', command: 'npm run --silent sim:mutants -- --quick --shard 2/2' },
   { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
   { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm --rounds 5` },
   {
@@ -153,7 +155,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
-  { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick' },
+  { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick --shard 1/2' },
   { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'npm run --silent node:mutants' },
   // The other failures run at night, with `faults`.
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
