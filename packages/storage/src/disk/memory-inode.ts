@@ -95,13 +95,23 @@ export class Inode {
     return left
   }
 
+  /**
+   * Syncs the changes from `from` to `upTo`, and the earlier writes that they overwrite. A kernel syncs the current content of a page, so
+   * the older bytes can never replace the newer ones afterwards.
+   */
   makeDurable(upTo: number, from = 0): void {
+    const chosen = this.pending.filter(({ sequence }) => sequence >= from && sequence <= upTo)
     this.pending = this.pending.filter(({ sequence, change }) => {
-      if (sequence < from || sequence > upTo) return true
+      if (sequence > upTo || (sequence < from && !chosen.some((later) => overlaps(change, later.change)))) return true
       this.apply(this.durable, change)
       return false
     })
   }
+}
+
+function overlaps(one: DiskChange, other: DiskChange): boolean {
+  if (one.kind !== 'write' || other.kind !== 'write') return false
+  return one.position < other.position + other.bytes.length && other.position < one.position + one.bytes.length
 }
 
 /** Creates a write change. `bytes` must not be modified afterwards. */

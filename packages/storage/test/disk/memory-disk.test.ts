@@ -152,3 +152,19 @@ test('an asynchronous write takes effect when it completes, and can fail like a 
   disk.completeSyncs()
   expect(outcomes).toMatchObject([null, { code: 'EIO' }])
 })
+
+test('a later sync does not put older bytes over a durable write, which syncs no other range', async () => {
+  const disk = new MemoryDisk()
+  disk.scheduleSync = queueMicrotask
+  disk.scheduleCall = queueMicrotask
+  const file = disk.open('/f', 'create')
+  disk.syncDirectory('/')
+  const write = (byte: number, position: number) => file.write(Uint8Array.of(byte), 0, 1, position)
+  write(1, 0)
+  write(2, 1)
+  await new Promise((resolve) => file.writeDurably?.(Uint8Array.of(3), 0, 1, 1, resolve))
+  expect([...disk.lookAfterCrash().readFile('/f')]).toEqual([0, 3])
+  file.datasyncNow()
+  disk.crash()
+  expect([...disk.readFile('/f')]).toEqual([1, 3])
+})
