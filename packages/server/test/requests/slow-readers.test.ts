@@ -12,6 +12,7 @@ const LARGE = new Uint8Array(300_000)
 const get = (path: string, isWatched = false) => readRequest(1, Op.getData, path, isWatched)
 const many = (count: number, request: Uint8Array) => Array.from({ length: count }, () => request)
 const WRITE = setDataRequest(2, '/other')
+const write = (bytes: number) => setDataRequest(3, '/other', new Uint8Array(bytes))
 
 type Load = [name: string, requests: Uint8Array[], settings: Record<string, number>]
 
@@ -20,6 +21,13 @@ const READS: Load[] = [
   ['one large reply', [get('/large')], {}],
   ['a burst of reads', many(800, get('/small')), {}],
   ['a burst of reads with watches', many(800, get('/small', true)), {}],
+]
+/** Requests that take up to `jute.maxbuffer` together. */
+const UPLOADS: [name: string, requests: Uint8Array[]][] = [
+  ['a write of 100 KB', [write(100_000)]],
+  ['a write of nearly 1 MiB', [write(1_048_000)]],
+  ['20 writes of 50 KB', many(20, write(50_000))],
+  ['5,000 reads', many(5000, get('/other'))],
 ]
 /** Each of these makes the server pause the socket for a reason of its own. */
 const HELD: Load[] = [
@@ -68,6 +76,31 @@ describe.each([{}, { ioThreads: 1 }])('with %o', (threads) => {
     expect(isExpired()).toBe(true)
   })
 
+  describe.each(READS)('behind %s', (_, reads) => {
+    test.each(UPLOADS)('%s hides no pings', async (_name, uploads) => {
+      const { server, client, pass, isExpired } = await start()
+      client.send(...reads)
+      server.settle()
+      client.send(...uploads)
+      pass(10, () => client.send(PING))
+      expect([isExpired(), client.isClosed]).toEqual([false, false])
+      client.startReading()
+      server.settle()
+      expect(client.takeReplies()).toHaveLength(reads.length + uploads.length + 30)
+    })
+  })
+
+  test('a large write hides no pings behind a list that the server builds in steps', async () => {
+    const { server, client, pass, isExpired } = await start()
+    client.startReading()
+    client.send(...Array.from({ length: 12_000 }, (_, index) => createRequest(1, `/other/a-long-name-${index}`)))
+    server.settle()
+    client.isReading = false
+    client.send(readRequest(1, Op.getChildren, '/other', true), write(100_000))
+    pass(4, () => client.send(PING))
+    expect([isExpired(), client.isClosed]).toEqual([false, false])
+  })
+
   test.each(HELD)('unread replies do not end the wait for a stalled disk: %s', async (_, requests, settings) => {
     const { server, client, pass, isExpired } = await start(settings)
     server.isDiskHeld = true
@@ -80,7 +113,7 @@ describe.each([{}, { ioThreads: 1 }])('with %o', (threads) => {
     const { server, client, pass, isExpired } = await start()
     client.send(...many(writeCount, WRITE), ...many(20, get('/large')))
     server.settle()
-    client.send(setDataRequest(3, '/other', new Uint8Array(100_000)))
+    client.send(...many(2, write(600_000)))
     pass(4, () => {
       client.send(PING)
       client.handler.onDrain()
@@ -104,16 +137,16 @@ describe.each([{}, { ioThreads: 1 }])('with %o', (threads) => {
     expect(isExpired()).toBe(true)
   })
 
-  test('the server reads 64 KiB from a client that does not read, and then expires it', async () => {
+  test('the server reads 64 KiB plus jute.maxbuffer from a client that does not read, and then expires it', async () => {
     const { server, client, pass, isExpired } = await start()
     client.send(get('/large'))
     server.settle()
     let kibibytes = 0
-    for (; client.isRead && kibibytes < 1000; kibibytes++) {
+    for (; client.isRead && kibibytes < 2000; kibibytes++) {
       client.send(get('/'.padEnd(1024 - 17, 'x')))
       server.settle()
     }
-    expect([kibibytes, client.takeReplies().length]).toEqual([64, 1])
+    expect([kibibytes, client.takeReplies().length]).toEqual([64 + 1024, 1])
     pass(2, () => client.send(PING))
     expect(isExpired()).toBe(true)
   })

@@ -74,8 +74,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     SocketPauseState,
     'apply',
     (original) =>
-      function (this: SocketPauseState, socket: NetworkConnection, inputBytes: number) {
-        original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes)
+      function (this: SocketPauseState, socket: NetworkConnection, inputBytes: number, frameLengthMax: number) {
+        original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes, frameLengthMax)
       },
   ),
   // Patch the socket that the client passes to its transport, because the client's bundle exports no internal classes.

@@ -329,7 +329,12 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   }
 
   continueOutput(): void {
-    if (!this.isBlocked || !this.sendAhead()) return
+    if (!this.isBlocked) return
+    if (!this.sendAhead()) {
+      // The output may now wait for the client instead of the server, which allows more input.
+      if (this.pause.isPaused) this.service.continueInput(this)
+      return
+    }
     this.pause.setOutputReason(0)
     // Reports the freed memory first, so that the next replies count as new growth.
     this.checkMemory()

@@ -35,7 +35,7 @@ export const PauseReason = {
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
 export type OutputPauseReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
 
-/** A connection that cannot get replies is still read until this much input is buffered, because its pings keep its session alive. */
+/** A connection that cannot get replies is still read until at least this much is buffered, because its pings keep its session alive. */
 export const READ_AHEAD_BYTES: number = 64 * 1024
 
 /** While one of these reasons applies, no replies can be sent. */
@@ -93,8 +93,10 @@ export class SocketPauseState {
   }
 
   /** Pauses or resumes the socket. `inputBytes` is the length of the connection's unhandled input. */
-  apply(socket: NetworkConnection, inputBytes: number): void {
-    const isPaused = this.blocksInput || (this.blocksOutput && inputBytes >= READ_AHEAD_BYTES)
+  apply(socket: NetworkConnection, inputBytes: number, frameLengthMax: number): void {
+    // Only pings keep a slow reader's session alive, and they may follow a large write. A wait for the server counts as activity anyway.
+    const inputBytesMax = READ_AHEAD_BYTES + (this.has(PauseReason.REPLIES_UNREAD) ? frameLengthMax : 0)
+    const isPaused = this.blocksInput || (this.blocksOutput && inputBytes >= inputBytesMax)
     if (isPaused === this.isPaused) return
     this.isPaused = isPaused
     if (isPaused) socket.pause()

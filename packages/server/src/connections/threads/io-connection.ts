@@ -10,7 +10,7 @@ import type { Clock } from '../../runtime/runtime.ts'
 import { InputBuffer, NOT_SERVING_FRAME_LENGTH_MAX } from '../listener/input-buffer.ts'
 import type { OutputBufferPool } from '../listener/output-buffer-pool.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
-import { PauseReason, SocketPauseState } from '../listener/socket-pause-state.ts'
+import { PauseReason, READ_AHEAD_BYTES, SocketPauseState } from '../listener/socket-pause-state.ts'
 import type { RequestTimeBudget } from '../request-time-budget.ts'
 import { ConnectionReadStats } from './connection-read-stats.ts'
 import { IoThreadOutputBuffer } from './io-output.ts'
@@ -383,9 +383,10 @@ export class IoConnection implements ConnectionHandler {
     readPause.set(PauseReason.REPLIES_UNREAD, this.output.isBlocked)
     readPause.set(PauseReason.INPUT_UNREAD, this.unreadBytes > UNREAD_BYTES_MAX)
     const isUnapproved = this.unaccountedCount > 0 && this.deps.held.bytes > HELD_BYTES_MAX
-    // Skip this pause while output is blocked: input is bounded then, and a stalled main thread must not delay a slow reader's pings.
-    readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !this.output.isBlocked)
-    if (state === State.OPEN) readPause.apply(socket, this.input.size)
+    // A stalled main thread must not delay a slow reader's pings, so a little input needs no approval.
+    const isExempt = this.output.isBlocked && this.input.size < READ_AHEAD_BYTES
+    readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !isExempt)
+    if (state === State.OPEN) readPause.apply(socket, this.input.size, this.deps.frameLengthMax)
     else if (state === State.ENDING) readPause.release(socket)
   }
 }
