@@ -104,7 +104,7 @@ export {
   parseMembershipText,
   participants,
 } from './membership/membership.ts'
-export { makeQuorumVerifier, type QuorumVerifier } from './membership/quorum-verifier.ts'
+export { makeQuorumVerifier, mayNeedRemovedVoter, type QuorumVerifier } from './membership/quorum-verifier.ts'
 export {
   collidesWithPeerPort,
   epochToExceedForReconfig,

@@ -8,6 +8,7 @@ import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { TappedFrameSplitter } from '../src/invariants/client-traffic-checker.ts'
 import { patchMethod } from '../src/probe/patch-method.ts'
+import { memberLine } from '../src/workload/reconfig-client.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { NO_OP_TAP } from '../src/world/virtual-network.ts'
@@ -186,12 +187,14 @@ interface Shrink {
   readonly syncMs: number
   readonly end: 'crash' | 'killProcess'
   readonly isConfigUnwritable?: boolean
+  /** A remaining member that does not start again. */
+  readonly lost?: number
 }
 
 /** All servers end at the reply, and only the remaining members start again. */
-async function servesAfter({ size, leaving, asked, syncMs, end, isConfigUnwritable }: Shrink): Promise<boolean> {
+async function servesAfter({ size, leaving, asked, syncMs, end, isConfigUnwritable, lost }: Shrink): Promise<boolean> {
   const scene = await ensemble(size)
-  const staying = scene.nodes.filter((_, rank) => !leaving.includes(rank))
+  const staying = scene.nodes.filter((_, rank) => !leaving.includes(rank) && rank !== lost)
   for (const node of staying) syncsTake(node, syncMs)
   if (isConfigUnwritable) for (const node of staying) refuseWrites(node, CONFIG_DIRECTORY)
   const operator = scene.remove(asked, leaving)
@@ -213,6 +216,9 @@ const SHRINKS = [
   { size: 3, leaving: [0, 2], askers: [1] },
   { size: 3, leaving: [2], askers: [0, 1, 2] },
   { size: 3, leaving: [0], askers: [0, 1] },
+  { size: 4, leaving: [3], lost: 2, askers: [0, 1] },
+  { size: 5, leaving: [4], lost: 3, askers: [0, 1, 4] },
+  { size: 5, leaving: [0], lost: 3, askers: [0, 1] },
   { size: 5, leaving: [3, 4], askers: [1, 4] },
   { size: 5, leaving: [0, 4], askers: [0, 1] },
   { size: 5, leaving: [2, 3, 4], askers: [0, 1, 4] },
@@ -234,8 +240,35 @@ test('planted bug: a member answers a reconfig at its commit', async () => {
   expect(await servesAfter({ size: 3, leaving: [1, 2], asked: 0, syncMs: 100, end: 'crash' })).toBe(false)
 })
 
+const HARMLESS_CHANGES = [
+  { size: 3, joining: [memberLine(4, 'observer')] },
+  { size: 3, joining: [memberLine(4, 'participant')] },
+  { size: 3, leaving: [1] },
+  { size: 5, leaving: [1] },
+].flatMap((row) => [0, -1].map((asked) => ({ ...row, asked })))
+
+/** Runs until the reply. Returns its delay, and whether the member that was asked has stored the list. */
+async function reconfigure({ size, asked, ...change }: (typeof HARMLESS_CHANGES)[number], syncMs: number) {
+  const scene = await ensemble(size)
+  const { client } = await scene.observedClient(asked)
+  for (const node of scene.nodes) syncsTake(node, syncMs)
+  const sentMs = scene.world.nowMs
+  let isAnswered = false
+  void client.reconfig(change).then(() => (isAnswered = true))
+  await scene.pass(30_000, () => isAnswered)
+  const node = scene.at(asked)
+  const stored = node.readConfig(node.disk.disk.lookAfterCrash()).membership
+  return { delayMs: scene.world.nowMs - sentMs, isStored: stored?.members.size !== size }
+}
+
+test.each(HARMLESS_CHANGES)('if no quorum needs a removed voter, the reply waits only for a fast disk: %j', async (change) => {
+  // The C client gives up after two thirds of its session timeout.
+  expect((await reconfigure(change, 800)).delayMs).toBeLessThan((2 * 10_000) / 3)
+  expect((await reconfigure(change, 20)).isStored).toBe(true)
+})
+
 test.each([0, 1])('rank %i serves reads while its disk turns slow between a proposal and its activation', async (rank) => {
-  const scene = await ensemble(3)
+  const scene = await ensemble(4)
   const node = scene.at(rank)
   node.changeListeners.add((_operation, path) => /dynamic\.\d/.test(path) && syncsTake(node, 1000))
   const operator = scene.remove(rank, [2])
@@ -282,7 +315,7 @@ test.each(
     [0, 1].flatMap((rank) => [false, true].map((isPipelined) => ({ ioThreads, rank, isPipelined }))),
   ),
 )('each ping is answered once, and reveals no zxid ahead of the held output: %j', async ({ ioThreads, rank, isPipelined }) => {
-  const scene = await ensemble(3, { ioThreads })
+  const scene = await ensemble(4, { ioThreads })
   const { client, wire, remove } = await scene.observedClient(rank)
   const [before] = wire.replies.splice(0).slice(-1)
   for (const node of scene.nodes) syncsTake(node, 1000)
@@ -302,12 +335,12 @@ test.each(
 })
 
 test('no ping is answered after the lease', async () => {
-  const scene = await ensemble(3)
+  const scene = await ensemble(4)
   const { wire, remove } = await scene.observedClient(1)
   atActivation(scene.at(1), () => hangConfigDirectory(scene.at(1)))
   remove(2)
   await scene.pass(2500)
-  for (const rank of [0, 2]) scene.at(rank).crash()
+  for (const rank of [0, 2, 3]) scene.at(rank).crash()
   const leaseEndMs = scene.world.nowMs + 10_000 / 3
   await scene.pass(10_000)
 
@@ -320,7 +353,7 @@ test.each([0, 1])('rank %i with a hung disk closes the connection of the caller 
   const bystander = scene.connect(scene.at(rank))
   await scene.pass(500)
   syncsTake(scene.at(rank), HANG_MS)
-  const operator = scene.remove(rank, [4])
+  const operator = scene.remove(rank, [3, 4])
   await scene.pass(30_000, () => bystander.isClosed)
   await scene.pass(100)
 
@@ -328,7 +361,7 @@ test.each([0, 1])('rank %i with a hung disk closes the connection of the caller 
 })
 
 test('pings do not keep the caller on a member whose configuration directory hangs', async () => {
-  const scene = await ensemble(3)
+  const scene = await ensemble(4)
   const { wire, remove } = await scene.observedClient(1)
   atActivation(scene.at(1), () => hangConfigDirectory(scene.at(1)))
   remove(2)
@@ -338,7 +371,7 @@ test('pings do not keep the caller on a member whose configuration directory han
 })
 
 test.each([0, 4000])('a slow disk that hangs %i ms into the activation ends the wait for a new leader', async (afterMs) => {
-  const scene = await ensemble(3)
+  const scene = await ensemble(4)
   const node = scene.at(1)
   const bystander = scene.connect(node)
   await scene.pass(500)

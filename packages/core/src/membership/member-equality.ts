@@ -24,7 +24,8 @@ export function hasSameQuorumAddresses(one: Member, other: Member): boolean {
   return isSameSet(one.addresses.map(quorumAddress), other.addresses.map(quorumAddress))
 }
 
-function hasSameAddresses(one: Member, other: Member): boolean {
+/** Whether both have the same quorum and election addresses. */
+export function hasSameAddresses(one: Member, other: Member): boolean {
   return isSameSet(one.addresses.map(fullAddress), other.addresses.map(fullAddress))
 }
 

@@ -1,7 +1,7 @@
 // Decides whether a set of servers is a quorum of a configuration. Any two quorums of one configuration intersect; all guarantees
 // of an ensemble depend on that.
 
-import { isSameMembership } from './member-equality.ts'
+import { hasSameAddresses, isSameMembership } from './member-equality.ts'
 import type { Membership, QuorumHierarchy } from './membership.ts'
 import type { Member } from './server-line.ts'
 
@@ -44,6 +44,21 @@ export function makeQuorumVerifier(membership: Membership): QuorumVerifier {
   return membership.hierarchy === null
     ? new MajorityVerifier(membership)
     : new HierarchicalVerifier(membership, membership.hierarchy)
+}
+
+/**
+ * Whether a quorum of `next` may need a removed voter if it restarts with the list `previous`. A voter that became an observer or changed
+ * its address counts as removed.
+ */
+export function mayNeedRemovedVoter(previous: QuorumVerifier, next: QuorumVerifier): boolean {
+  const keptCount = [...previous.voters].filter((id) => {
+    const [before, after] = [previous.member(id), next.member(id)]
+    return before !== null && after?.role === 'participant' && hasSameAddresses(before, after)
+  }).length
+  if (keptCount === previous.voters.size) return false
+  if (previous.membership.hierarchy !== null || next.membership.hierarchy !== null) return true
+  const absentCountMax = Math.floor((next.voters.size - 1) / 2)
+  return (keptCount - absentCountMax) * 2 <= previous.voters.size
 }
 
 /** A quorum is more than half of the voters. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseMembership } from '../../src/membership/membership.ts'
-import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
+import { makeQuorumVerifier, mayNeedRemovedVoter, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 
 function verifier(lines: Readonly<Record<string, string>>): QuorumVerifier {
   return makeQuorumVerifier(parseMembership(new Map(Object.entries(lines)), 7, false))
@@ -131,4 +131,29 @@ test('a superset of a quorum is a quorum', () => {
     }),
     { numRuns: 2000 },
   )
+})
+
+test('a removal may need the removed voters exactly if some new quorum is no old quorum', () => {
+  const lists = Array.from({ length: 63 }, (_, index) => [1, 2, 3, 4, 5, 6].filter((id) => ((index + 1) >> (id - 1)) & 1))
+  const configs = lists.map((ids) => verifier(Object.fromEntries(ids.map((id) => [`server.${id}`, `h${id}:1:2`]))))
+  for (const next of configs) {
+    const quorums = lists.map((ids) => new Set(ids.filter((id) => next.voters.has(id)))).filter((ids) => next.containsQuorum(ids))
+    for (const previous of configs) {
+      const removes = [...previous.voters].some((id) => !next.voters.has(id))
+      expect(mayNeedRemovedVoter(previous, next)).toBe(removes && quorums.some((ids) => !previous.containsQuorum(ids)))
+    }
+  }
+})
+
+test.each([
+  ['h2:1:2:observer', true],
+  ['other:1:2', true],
+  ['h2:1:3', true],
+  ['h2:1:2;2181', false],
+])('a voter whose line becomes %s counts as removed: %s', (line, isRemoved) => {
+  expect(mayNeedRemovedVoter(majorityOf(2), verifier({ 'server.1': 'h1:1:2', 'server.2': line }))).toBe(isRemoved)
+})
+
+test('with groups, any removed voter may be needed', () => {
+  expect([7, 8].map((count) => mayNeedRemovedVoter(verifier(GROUPS), majorityOf(count)))).toEqual([true, false])
 })

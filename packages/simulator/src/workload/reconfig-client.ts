@@ -28,7 +28,7 @@ export interface ReconfigClientDeps {
 
 type Change = { readonly joining: string[] } | { readonly leaving: number[] } | { readonly members: string[] }
 
-function memberLine(id: number, role: 'participant' | 'observer'): string {
+export function memberLine(id: number, role: 'participant' | 'observer'): string {
   return `server.${id}=${serverConfigLine(id, role)}`
 }
 
@@ -106,7 +106,9 @@ export class ReconfigClient {
       throw error
     })
     this.deps.recordEvent(this.deps.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
-    settle(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
+    const asked = voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0
+    // The reply to an addition does not promise that its sender has stored the list.
+    settle(role === 'participant' ? 0 : asked)
   }
 
   private failed(error: unknown): void {

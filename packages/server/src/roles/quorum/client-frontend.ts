@@ -25,6 +25,8 @@ const CLOSE_WAIT_MS = 100
 const CLOSE_CHECK_MS = 5
 /** If a disk operation takes longer, a member without a leader disconnects the client that waits for its reconfig reply. */
 const HUNG_CALL_MS = 2500
+/** Every reconfig reply waits up to this long for the stored list, because a script may read the configuration files next. */
+const STORE_WAIT_MS = 500
 
 /** The route to the leader, which a role supplies while it serves. */
 export interface LeaderRoute {
@@ -103,7 +105,7 @@ export class ClientFrontend {
 
   // --- the reply to a reconfig -----------------------------------------------------------------
 
-  /** Holds a reconfig's reply until the new config is stored. Until then a restart needs the removed servers, so they must stay up. */
+  /** Holds a reconfig's reply until the new config is stored. Until then a restart may need the removed voters. */
   private holdReply(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
@@ -122,12 +124,14 @@ export class ClientFrontend {
   private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: LeaderRoute): void {
     const { membership, serverId, runtime } = this.deps
     const release = (): void => {
+      if (!this.reconfigs.delete(slot)) return
       const reason = this.awaitingDisk.get(connection)
       this.awaitingDisk.delete(connection)
-      if (this.reconfigs.delete(slot)) slot.close()
+      slot.close()
       // Close gracefully, because a TCP reset could discard the reply.
       if (reason != null) this.close(connection, reason, 'end')
     }
+    if (!membership.mayNeedRemovedVoter) runtime.timers.after(STORE_WAIT_MS, release)
     if (membership.committed.member(serverId) === null && !membership.endsRole) return grantor.confirm([], release)
     this.awaitingDisk.set(connection, null)
     // Deferred, because the connection may handle its next requests, and the caller is in the middle of a commit.

@@ -1,4 +1,11 @@
-import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
+import {
+  formatMembership,
+  type MemberRole,
+  mayNeedRemovedVoter,
+  processReconfig,
+  type QuorumVerifier,
+  type ReconfigOutcome,
+} from '@tskeeper/core'
 import type { Replica } from '../../persistence/replica.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 
@@ -46,6 +53,8 @@ export class EnsembleMembership {
   role: MemberRole
   /** The last result of `activate`. */
   endsRole = false
+  /** Whether a crash before `committed` is stored could make the ensemble wait for a voter that this list has removed. */
+  mayNeedRemovedVoter = false
   /** The monotonic time at which storing a configuration last made progress. */
   progressMs = 0
   private readonly deps: EnsembleMembershipDeps
@@ -116,6 +125,7 @@ export class EnsembleMembership {
       currentLeader: this.deps.currentLeader(),
     }
     const outcome = processReconfig(state, config, suggestedLeader, zxid, restartsElection)
+    if (outcome.isNewer) this.mayNeedRemovedVoter = mayNeedRemovedVoter(this.committed, outcome.committed)
     this.committed = outcome.committed
     this.lastSeen = outcome.lastSeen
     if (this.deps.isArchive !== true) this.role = outcome.role
