@@ -25,6 +25,8 @@ export class FakeServer {
   /** Whether the server refuses to resume existing sessions. */
   isForgetful = false
   authCode = 0
+  /** Whether the server disconnects a client that sends credentials, as it does after another ensemble's name. */
+  rejectsName = false
   /**
    * The server's last zxid. If set, the server disconnects clients that have seen a newer one, and answers syncs automatically.
    */
@@ -202,6 +204,7 @@ export class FakeConnection implements TransportConnection {
       return
     }
     this.received.push(request)
+    if (request.xid === Xid.auth && this.#server.rejectsName) return this.breakOff()
     if (request.xid === Xid.auth) this.reply(request, 0n, undefined, this.#server.authCode)
     const setsWatches = request.op === Op.setWatches || request.op === Op.setWatches2
     if (setsWatches && this.#server.answersSetWatches) this.reply(request, 1n)

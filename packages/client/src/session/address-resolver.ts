@@ -8,10 +8,17 @@ import { shuffled } from './shuffled.ts'
 export class AddressResolver {
   readonly #runtime: ClientRuntime
   readonly #tls: TlsOptions | null
+  /** The result of each name's last successful lookup. */
+  readonly #known = new Map<string, readonly string[]>()
 
   constructor(runtime: ClientRuntime, tls: TlsOptions | null) {
     this.#runtime = runtime
     this.#tls = tls
+  }
+
+  /** The last known addresses of a server. Until a lookup succeeds, its name stands for them. */
+  addressesOf({ host, port }: HostPort): HostPort[] {
+    return (this.#known.get(host) ?? [host]).map((address) => ({ host: address, port }))
   }
 
   /**
@@ -26,6 +33,7 @@ export class AddressResolver {
         tls: this.#tls,
       }))
       const problem = error ?? (targets.length === 0 ? new Error(`${server.host} has no address`) : null)
+      if (problem === null) this.#known.set(server.host, addresses)
       done(problem === null ? targets : [], problem)
     })
   }

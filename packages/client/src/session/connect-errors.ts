@@ -1,6 +1,7 @@
 import { type Logger } from '@tskeeper/protocol/basics'
 import { inspected } from '../callback-errors.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
+import { ZooKeeperError } from '../errors.ts'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 
 /** If there is no first session after this time, the client logs the connection errors. */
@@ -53,6 +54,12 @@ export class ConnectErrorReporter {
     this.#alarm?.cancel()
     this.#alarm = null
   }
+}
+
+/** Explains a connection that closed while the ensemble's name was unanswered, which is how servers reject a name. */
+export function nameNotAcceptedError(cause: Error): ZooKeeperError {
+  const message = `${cause.message}; it has not accepted the ensemble's name (ensembleAuthName), and may belong to another ensemble`
+  return new ZooKeeperError('CONNECTION_LOSS', message, { wireCode: -4, cause })
 }
 
 function describe(server: string, error: Error): string {

@@ -21,6 +21,8 @@ export class CredentialList {
   #unanswered: Entry[] = []
   /** How many credentials sent by `present` await a reply. `accepted` waits only for these, so it runs before any request completes. */
   #presentedCount = 0
+  /** The entries that `presentNames` has sent on the current connection. */
+  #sentNames: readonly Entry[] = []
   #accepted: (() => void) | null = null
 
   constructor(credentials: readonly AuthCredentials[]) {
@@ -31,12 +33,28 @@ export class CredentialList {
     return this.#entries
   }
 
-  /** Sends all credentials on a new connection. Calls `accepted` once the server has accepted all of them. */
+  /** The credentials that name the ensemble which the client expects. */
+  get ensembleNames(): readonly AuthCredentials[] {
+    return this.#entries.filter(isEnsembleName)
+  }
+
+  /** Sends the ensemble's names, if any, on a new connection. A server of another ensemble disconnects without a reply. */
+  presentNames(connection: Connection, accepted: () => void): void {
+    this.#sentNames = this.#entries.filter(isEnsembleName)
+    this.#present(connection, this.#sentNames, accepted)
+  }
+
+  /** Sends the other credentials, after the names were accepted. Calls `accepted` once the server has accepted all of them. */
   present(connection: Connection, accepted: () => void): void {
+    const others = this.#entries.filter((entry) => !this.#sentNames.includes(entry))
+    this.#present(connection, others, accepted)
+  }
+
+  #present(connection: Connection, entries: readonly Entry[], accepted: () => void): void {
     this.#unanswered = []
-    this.#presentedCount = this.#entries.length
+    this.#presentedCount = entries.length
     this.#accepted = accepted
-    for (const entry of this.#entries) this.#send(connection, entry)
+    for (const entry of entries) this.#send(connection, entry)
     this.#notifyIfAccepted()
   }
 
@@ -80,6 +98,10 @@ export class CredentialList {
       out.writeBuffer(entry.auth)
     })
   }
+}
+
+function isEnsembleName({ scheme }: Entry): boolean {
+  return scheme === 'ensemble'
 }
 
 function entryOf({ scheme, auth }: AuthCredentials): Entry {

@@ -24,6 +24,10 @@ export class HostList {
     this.#hosts = shuffled(hosts, random)
   }
 
+  get all(): readonly HostPort[] {
+    return this.#hosts
+  }
+
   get size(): number {
     return this.#hosts.length
   }

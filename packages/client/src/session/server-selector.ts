@@ -80,6 +80,8 @@ export class ServerSelector {
   #sessionTimeoutMs: number
   /** Whether a server has opened quickly in this search, but not answered in time. See `QUICK_ROUNDS`. */
   #needsLaterRound = false
+  /** How many of the next attempts begin without a pause. */
+  #hurriedCount = 0
   #pause: TimerHandle | null = null
   #probe: WritableServerProbe | null = null
 
@@ -98,6 +100,11 @@ export class ServerSelector {
     return this.#hosts.roundsFailed > 0
   }
 
+  /** The last known addresses of each entry of the server list. */
+  get addresses(): HostPort[][] {
+    return this.#hosts.all.map((server) => this.#dialer.addressesOf(server))
+  }
+
   /**
    * Whether to leave a working server and look for one outside `tried`. `waitedMs` is the time since the connection was lost. The search
    * stops at a third of the session timeout, which leaves time for a last round through hung servers before pending calls fail.
@@ -112,7 +119,7 @@ export class ServerSelector {
     this.#attempt()
   }
 
-  /** Tries another address of a server that did not answer. Returns false if there is none. */
+  /** Tries another address of a server that gave the client no session. Returns false if there is none. */
   tryNextAddress(failed: Connection): boolean {
     const attempt = this.#current
     const isTimedOut = attempt !== null && attempt.endMs - this.#nowMs < ATTEMPT_MS_MIN
@@ -121,7 +128,7 @@ export class ServerSelector {
       this.#oldestTo(attempt.socket.target)?.discard()
       this.#needsLaterRound ||= failed.isUnanswered && attempt.socket.handshakeMs < FIRST_ATTEMPT_MS
     }
-    if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
+    if (attempt === null || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
     this.#attempt()
     return true
@@ -130,8 +137,18 @@ export class ServerSelector {
   /** Tries the next server, after a pause that grows with the number of failures. */
   tryNext(wasEstablished: boolean): void {
     if (this.#deferred.some((attempt) => this.#canResume(attempt))) return this.tryNextAfter(0)
+    if (this.#hurriedCount > 0) {
+      this.#hurriedCount--
+      return this.tryNextAfter(0)
+    }
     const { runtime, sessionTimeoutMs } = this.#settings
     this.tryNextAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
+  }
+
+  /** Tries each of the other servers once without a pause. */
+  hurry(): void {
+    this.#hurriedCount = this.#hosts.size - 1
+    if (this.#owner.connection === null) this.tryNext(false)
   }
 
   /** Schedules the next connection attempt after `pauseMs`, and cancels any that was scheduled before. */
@@ -143,6 +160,7 @@ export class ServerSelector {
   /** Called when a server has granted a session. */
   onSessionGranted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
+    this.#hurriedCount = 0
     this.#needsLaterRound = false
     this.#sessionTimeoutMs = sessionTimeoutMs
     this.#service?.race.cancel()

@@ -1,8 +1,8 @@
 // A client's session: its state, its connections one after the other, and its end. `server-selector.ts` finds the servers.
 //
-//   attempt -> connection -> grant -> [SASL] -> auth, watches, waiting requests -> connected
+//   attempt -> connection -> grant -> [name, SASL] -> auth, watches, requests ---> connected
 //      ^                        |                                                     |
-//      |                        +-> refused: expired (final, or a new session)        |
+//      |                        +-> confirmed loss: expired (final, or a new session) |
 //      +---- pause, next server <------------- connection lost: suspended <-----------+
 //
 // Requests that were sent before a connection was lost fail with CONNECTION_LOSS, because their outcome is unknown, unless
@@ -17,14 +17,13 @@ import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import { addAuthQueuePlaceholder, closeSession } from '../operations/session-operations.ts'
-import type { AuthCredentials, OperationOptions } from '../options.ts'
+import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
-import type { TransportTarget } from '../transport/transport.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { ConnectErrorReporter } from './connect-errors.ts'
+import { ConnectErrorReporter, nameNotAcceptedError } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
@@ -42,10 +41,10 @@ import {
   WRITE_GUARD_OPTION,
 } from './request.ts'
 import { RequestRecovery } from './request-recovery.ts'
-import { RollbackDetector } from './rollback-probe.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from './server-selector.ts'
 import { SessionLiveness } from './session-liveness.ts'
+import { expiredError, SessionLossDetector, type SessionLossOwner } from './session-loss-detector.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'
@@ -56,12 +55,6 @@ import { WriteTracker } from './write-tracker.ts'
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
 
-/**
- * How long the client waits for a rollback probe before it tries the next server in parallel. A member that is partitioned from its leader
- * is also behind the client, but never answers the probe, and the session could expire meanwhile.
- */
-const PROBE_WAIT_MS = 250
-
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
 
@@ -71,7 +64,7 @@ const FINAL_CODES = { expired: 'SESSION_EXPIRED', 'auth-failed': 'AUTH_FAILED', 
 
 const NO_LIMITS: OperationOptions = {}
 
-export class Session implements ConnectionOwner, ServerSelectorOwner {
+export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLossOwner {
   readonly feed: StateEmitter
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
@@ -83,7 +76,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   readonly #logger: Logger
   readonly #selector: ServerSelector
   readonly #auth: CredentialList
-  readonly #rollback: RollbackDetector
+  readonly #lossDetector: SessionLossDetector
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
@@ -98,6 +91,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   #negotiatedTimeoutMs = 0
   /** The current connection or connection attempt. */
   #connection: Connection | null = null
+  /** How far the current connection's grant has got. Only an adopted one changes the session or extends a lease. */
+  #grantStage: 'none' | 'naming' | 'adopted' = 'none'
+  /** The confirmation that takes effect when the grant is adopted. */
+  #grantConfirmedMs = 0
   /** The current connection once it accepts requests, else null. */
   #ready: Connection | null = null
   /**
@@ -132,14 +129,17 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
     this.#selector = new ServerSelector(servers, this, settings)
     this.#auth = new CredentialList(settings.auth)
-    this.#rollback = new RollbackDetector(settings, this.#auth)
+    this.#lossDetector = new SessionLossDetector(this, settings, this.#auth, this.#selector)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
     this.#waiting = new UnsentRequestQueue(settings.maxPacketBytes)
     this.#connectErrors = new ConnectErrorReporter(settings.logger, settings.runtime.timers)
     this.#sessionId = settings.session?.id ?? 0n
     this.#password = settings.session?.password ?? EMPTY_SESSION_PASSWORD
     this.#isGlobal = settings.session !== null
-    this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => this.feed.emitSuspect(isSuspect))
+    this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => {
+      this.feed.emitSuspect(isSuspect)
+      if (isSuspect) this.#lossDetector.review()
+    })
     this.#context = {
       runtime: settings.runtime,
       requestBytesMax: settings.maxPacketBytes,
@@ -167,6 +167,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /** Returns a copy, so that the caller cannot modify the password. */
   get password(): Uint8Array {
     return Uint8Array.from(this.#password)
+  }
+
+  get resumable(): SessionCredentials | null {
+    return this.#isGlobal ? { id: this.#sessionId, password: this.#password } : null
   }
 
   get negotiatedTimeoutMs(): number {
@@ -325,11 +329,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       acceptsReadOnly: this.settings.readOnly,
     })
     this.#connection = connection
+    this.#grantStage = 'none'
+    this.#grantConfirmedMs = 0
     return connection
   }
 
-  onClosed(connection: Connection, error: Error): void {
+  onClosed(connection: Connection, cause: Error): void {
     if (this.#connection !== connection) return
+    const error = this.#grantStage === 'naming' ? nameNotAcceptedError(cause) : cause
     this.#connection = null
     const wasEstablished = this.#ready === connection
     const hadSucceeded = this.#hasSucceeded
@@ -357,48 +364,23 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     // A listener of the state may have closed the client.
     if (this.#isOver) this.#lost.abandon()
     if (this.#closing !== null) return this.#finish('closed', error)
-    // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
-    if (this.#selector.tryNextAddress(connection)) return
+    if (this.#grantStage !== 'adopted') {
+      this.#lossDetector.onAttemptFailed(connection)
+      // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
+      if (this.#selector.tryNextAddress(connection)) return
+    }
     const hasWaitedTooLong = !hadSucceeded && this.#hasWaitedTooLong()
-    if (hasWaitedTooLong) {
+    if (hasWaitedTooLong && !this.#lossDetector.isCheckingExpiry) {
       this.#lost.abandon()
       this.#waiting.abandon('CONNECTION_LOSS', error)
     }
-    const isListTried = hasWaitedTooLong || this.#selector.isListTried
-    if (isListTried && connection.wasTurnedAway && connection.target !== null && this.lastZxid > 0n) {
-      this.#probeForRollback(connection.target)
-    } else this.#selector.tryNext(wasEstablished)
+    this.#selector.tryNext(wasEstablished)
+    if (hasWaitedTooLong || this.#selector.isListTried) this.#lossDetector.onListTried()
   }
 
   #suspend(error: Error): void {
     this.#isReconnecting = false
     if (isConnectedState(this.#state)) this.#setState('suspended', error)
-  }
-
-  /**
-   * Servers refuse clients that have seen a newer zxid. If the whole ensemble is behind the client, the session is over: see
-   * `rollback-probe.ts`.
-   */
-  #probeForRollback(target: TransportTarget): void {
-    if (!this.#rollback.canProbe) return this.#selector.tryNext(false)
-    this.#selector.tryNextAfter(PROBE_WAIT_MS)
-    const seen = this.lastZxid
-    this.#rollback.probe({ target, seenZxid: seen, handshakeMs: this.#selector.handshakeMs }, (zxid) => {
-      const attempt = this.#connection
-      if (zxid === null || zxid >= seen) {
-        if (attempt === null) this.#selector.tryNext(false)
-        return
-      }
-      const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(seen)})`
-      const cause = expired(`${formatHost(target)}: the session is over: ${reason}; they were restored from a backup or deleted`)
-      this.#connection = null
-      attempt?.close(cause)
-      this.#context.lastZxid.reset()
-      this.#expire(cause)
-      if (this.#isOver) return
-      // All clients detect the rollback at once, just after the servers started. Jitter spreads out their new sessions.
-      this.#selector.tryNextAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
-    })
   }
 
   #hasWaitedTooLong(): boolean {
@@ -414,9 +396,17 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   // ---- handshake and authentication
 
   onGrant(connection: Connection, grant: HandshakeReply): void {
-    // Cancel the rollback probe, because its zxid may be older than this connection's replies and look like a rollback.
-    this.#rollback.stop()
     if (grant.timeoutMs <= 0) return this.#refused(connection)
+    this.#grantStage = 'naming'
+    this.#auth.presentNames(connection, () => this.#adopt(connection, grant))
+  }
+
+  #adopt(connection: Connection, grant: HandshakeReply): void {
+    const rollback = this.#lossDetector.rollbackShownBy(connection)
+    if (rollback !== null) return this.onRolledBack(rollback)
+    this.#lossDetector.reset()
+    this.#grantStage = 'adopted'
+    this.#liveness.confirm(this.#grantConfirmedMs)
     this.#sessionId = grant.sessionId
     this.#password = grant.password
     this.#negotiatedTimeoutMs = grant.timeoutMs
@@ -429,12 +419,17 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   }
 
   /**
-   * Handles a refused handshake. If the client asked to resume a session, that session has expired. If it asked for a new session
-   * and `renewSession` is set, it retries as after a lost connection.
+   * Handles a refused handshake. If the client asked to resume a session, that session may have expired. If it asked for a new
+   * session and `renewSession` is set, it retries as after a lost connection.
    */
   #refused(connection: Connection): void {
+    if (this.#isGlobal && !this.#lossDetector.confirmsExpiry(connection))
+      return connection.fail(
+        'the server does not know the session: it has expired, or the server belongs to another ensemble',
+        null,
+      )
     if (this.#isGlobal || !this.settings.renewSession) {
-      const cause = expired(`${formatHost(connection.server)}: the session has expired`)
+      const cause = expiredError(connection.server)
       this.#expire(cause)
       return connection.close(cause)
     }
@@ -500,7 +495,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   }
 
   onConfirmed(monotonicMs: number): void {
-    this.#liveness.confirm(monotonicMs)
+    if (this.#grantStage === 'adopted') this.#liveness.confirm(monotonicMs)
+    else this.#grantConfirmedMs = monotonicMs
   }
 
   onAuthReply(_connection: Connection, wireCode: number): void {
@@ -536,10 +532,25 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     if (!this.#isOver) this.#finish('auth-failed', cause)
   }
 
+  onExpired(cause: ZooKeeperError, pauseMs = 0): void {
+    const attempt = this.#connection
+    this.#connection = null
+    attempt?.close(cause)
+    this.#expire(cause)
+    if (!this.#isOver) this.#selector.tryNextAfter(pauseMs)
+  }
+
+  onRolledBack(cause: ZooKeeperError): void {
+    this.#context.lastZxid.reset()
+    // All clients detect the rollback at once, just after the servers started. Jitter spreads out their new sessions.
+    this.onExpired(cause, ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
+  }
+
   #expire(cause: ZooKeeperError): void {
     if (!this.settings.renewSession || this.#closing !== null) return this.#finish('expired', cause)
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
     this.#liveness.end()
+    this.#lossDetector.reset()
     this.#selector.startOver()
     this.#setState('expired', cause)
     this.#lost.abandon()
@@ -559,7 +570,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       this.#finalCause = cause
       this.#selector.stop()
       this.#connectErrors.end()
-      this.#rollback.stop()
+      this.#lossDetector.reset()
       this.#liveness.end()
       this.#setState(state, cause)
       this.#lost.abandon()
@@ -608,8 +619,4 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     callAndLogFailure(this.#logger, 'tracing failed', () => tracing?.start(traced))
     request.onSettled = (error) => callAndLogFailure(this.#logger, 'tracing failed', () => tracing?.end(traced, error))
   }
-}
-
-function expired(message: string): ZooKeeperError {
-  return new ZooKeeperError('SESSION_EXPIRED', message, { wireCode: -112 })
 }

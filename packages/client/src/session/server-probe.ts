@@ -1,7 +1,7 @@
-// Detects that the ensemble's data was rolled back: restored from a backup, or wiped.
+// Finds out why a server refuses the client. `session-loss-detector.ts` draws the conclusions.
 //
 // A server closes the connection of a client that has seen a newer zxid, so that the client tries another server. After a
-// rollback every server does so, and the client would search forever. So a client that has tried all servers opens a second
+// rollback (a restore or a wipe) every server does so, and the client would search forever. So the probe opens a second
 // session with zxid 0 and sends a sync. The sync updates a server that is merely lagging, so its reply carries the ensemble's
 // newest zxid.
 //
@@ -9,10 +9,9 @@
 // leader reports the first zxid of its epoch at once, but its followers reach the epoch only with a transaction. And a deposed leader
 // may still answer a sync. So the probe then commits an empty transaction, after which an idle follower also accepts the client.
 
-import { formatHost } from '../connect-string.ts'
 import { sync } from '../operations/read-operations.ts'
 import { closeSession, noOpWriteOperation } from '../operations/session-operations.ts'
-import type { AuthCredentials } from '../options.ts'
+import type { SessionCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { Connection, type ConnectionOwner, defaultXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
@@ -26,84 +25,53 @@ const BYTES_MAX = 1024 * 1024
 /** Timeout of the probe's connection and session. Normally the probe closes the session itself. */
 const TIMEOUT_MS = 4_000
 
-const PAUSE_MS_MIN = 1000
-
-/** A server's refusal of the client. */
-interface Refusal {
+interface ProbeRequest {
   readonly target: TransportTarget
   readonly seenZxid: bigint
   /** How long the TCP and TLS handshakes took. */
   readonly handshakeMs: number
+  /** Whether the probe logs in as its client does. It names the ensemble in any case. */
+  readonly logsIn: boolean
+  /** If set, the probe only asks whether the server has this session. */
+  readonly session: SessionCredentials | null
 }
 
-/** Runs the probes of one client, one at a time. */
-export class RollbackDetector {
-  readonly #settings: SessionSettings
-  readonly #auth: CredentialList
-  #probe: RollbackProbe | null = null
-  /** Whether probes authenticate. They do so only once a server has demanded it, because a login is one more step that can fail. */
-  #logsIn = false
-  /** The delay after a probe fails to authenticate, because each failure leaks a session. It doubles up to the session timeout. */
-  #pauseMs = 0
-  #nextProbeMs = Number.NEGATIVE_INFINITY
-
-  constructor(settings: SessionSettings, auth: CredentialList) {
-    this.#settings = settings
-    this.#auth = auth
-  }
-
-  get canProbe(): boolean {
-    return this.#probe === null && this.#settings.runtime.clock.monotonicMs() >= this.#nextProbeMs
-  }
-
-  /** Calls `done` with the ensemble's newest zxid, or with null if the server does not provide it. */
-  probe(refusal: Refusal, done: (zxid: bigint | null) => void): void {
-    const { logger, runtime, sessionTimeoutMs } = this.#settings
-    const credentials = this.#logsIn ? this.#auth.credentials : null
-    this.#probe = new RollbackProbe(this.#settings, credentials, refusal, (zxid, isLoginRequired, loginFailure) => {
-      this.#logsIn ||= isLoginRequired
-      this.#probe = null
-      if (loginFailure !== null) {
-        logger.error(
-          `${formatHost(refusal.target)} refuses the session, and the login to find out why failed; check the credentials: ${loginFailure.message}`,
-        )
-        this.#pauseMs = Math.min(2 * this.#pauseMs || PAUSE_MS_MIN, sessionTimeoutMs)
-        this.#nextProbeMs = runtime.clock.monotonicMs() + this.#pauseMs
-      }
-      done(zxid)
-    })
-  }
-
-  /** Cancels a running probe without calling back. */
-  stop(): void {
-    this.#probe?.stop()
-    this.#probe = null
-    this.#pauseMs = 0
-  }
+export interface ProbeResult {
+  /** Null if the server did not answer the handshake. */
+  readonly isGranted: boolean | null
+  readonly isNameRejected: boolean
+  /** The top byte of the probe's session id. Null unless the server has accepted the ensemble's name, if there is one. */
+  readonly serverId: number | null
+  /** The ensemble's newest zxid, or null if the server does not provide it. */
+  readonly zxid: bigint | null
+  readonly isLoginRequired: boolean
+  readonly loginFailure: Error | null
 }
 
-type Done = (zxid: bigint | null, isLoginRequired: boolean, loginFailure: Error | null) => void
+type Done = (result: ProbeResult) => void
 
-/** Asks one server for the ensemble's newest zxid. */
-class RollbackProbe implements ConnectionOwner {
+export class ServerProbe implements ConnectionOwner {
+  readonly #isResuming: boolean
   readonly #seenEpoch: bigint
   readonly #connection: Connection
   readonly #lastZxid = new LastZxid()
   readonly #auth: CredentialList
   readonly #login: SaslLogin | null
-  #stage: 'connecting' | 'logging in' | 'asking' | 'answered' = 'connecting'
+  #stage: 'connecting' | 'naming' | 'logging in' | 'asking' = 'connecting'
+  #isGranted: boolean | null = null
+  #serverId: number | null = null
+  #zxid: bigint | null = null
   #isLoginRequired = false
   #done: Done | null
 
-  /** With `credentials`, the probe logs in as its client does. */
-  constructor(settings: SessionSettings, credentials: readonly AuthCredentials[] | null, refusal: Refusal, done: Done) {
-    const { target, seenZxid, handshakeMs } = refusal
+  constructor(settings: SessionSettings, auth: CredentialList, request: ProbeRequest, done: Done) {
+    const { target, seenZxid, handshakeMs, logsIn, session } = request
     const { runtime, sasl } = settings
     this.#seenEpoch = seenZxid >> 32n
+    this.#isResuming = session !== null
     this.#done = done
-    this.#auth = new CredentialList(credentials ?? [])
-    this.#login =
-      credentials === null || sasl === null ? null : new SaslLogin(sasl, settings, (cause) => this.#connection.close(cause))
+    this.#auth = new CredentialList(logsIn ? auth.credentials : auth.ensembleNames)
+    this.#login = !logsIn || sasl === null ? null : new SaslLogin(sasl, settings, (cause) => this.#connection.close(cause))
     const context = {
       runtime,
       requestBytesMax: BYTES_MAX,
@@ -115,9 +83,9 @@ class RollbackProbe implements ConnectionOwner {
     const timeoutMs = this.#login === null ? TIMEOUT_MS : Math.max(settings.sessionTimeoutMs, TIMEOUT_MS)
     this.#connection = new Connection(context, this, target, {
       lastZxid: 0n,
-      timeoutMs,
-      sessionId: 0n,
-      password: EMPTY_SESSION_PASSWORD,
+      timeoutMs: session === null ? timeoutMs : settings.sessionTimeoutMs,
+      sessionId: session?.id ?? 0n,
+      password: session?.password ?? EMPTY_SESSION_PASSWORD,
       acceptsReadOnly: false,
     })
     this.#connection.limit(Math.max(timeoutMs, 3 * handshakeMs))
@@ -131,10 +99,19 @@ class RollbackProbe implements ConnectionOwner {
   }
 
   onGrant(connection: Connection, grant: HandshakeReply): void {
-    if (grant.timeoutMs <= 0) return connection.close(new Error('no session'))
-    this.#stage = 'logging in'
-    if (this.#login === null) this.#query(connection)
-    else this.#login.start(connection, grant.timeoutMs, () => this.#query(connection))
+    this.#isGranted = grant.timeoutMs > 0
+    if (!this.#isGranted || grant.isReadOnly || this.#isResuming) return connection.close(new Error('the probe has finished'))
+    this.#stage = 'naming'
+    this.#auth.presentNames(connection, () => {
+      this.#serverId = Number(grant.sessionId >> 56n)
+      this.#stage = 'logging in'
+      if (this.#login === null) this.#query(connection)
+      else this.#login.start(connection, grant.timeoutMs, () => this.#query(connection))
+    })
+  }
+
+  onAuthReply(connection: Connection, wireCode: number): void {
+    if (!this.#auth.onReply(wireCode)) connection.close(new Error('the server refused the credentials'))
   }
 
   #query(connection: Connection): void {
@@ -147,7 +124,7 @@ class RollbackProbe implements ConnectionOwner {
       if (connection.isOpen) connection.send(internalRequest(closeSession, undefined, ended, ended))
     }
     const onReply = (): void => {
-      this.#stage = 'answered'
+      this.#zxid = this.#lastZxid.value > 0n ? this.#lastZxid.value : null
       leave()
     }
     const commit = (): void => {
@@ -159,12 +136,17 @@ class RollbackProbe implements ConnectionOwner {
 
   onClosed(connection: Connection, error: Error): void {
     this.#login?.stop()
-    const { value } = this.#lastZxid
     const done = this.#done
     this.#done = null
     connection.abandonPending('CONNECTION_LOSS', error)
-    const zxid = this.#stage === 'answered' && value > 0n ? value : null
-    done?.(zxid, this.#isLoginRequired, this.#stage === 'logging in' ? error : null)
+    done?.({
+      isGranted: this.#isGranted,
+      isNameRejected: this.#stage === 'naming',
+      serverId: this.#serverId,
+      zxid: this.#zxid,
+      isLoginRequired: this.#isLoginRequired,
+      loginFailure: this.#stage === 'logging in' ? error : null,
+    })
   }
 
   onAuthRequired(): void {
@@ -174,7 +156,6 @@ class RollbackProbe implements ConnectionOwner {
   onEvent(): void {}
   onPing(): void {}
   onUnknownOperation(): void {}
-  onAuthReply(): void {}
   onWatchSet(): void {}
   onConfirmed(): void {}
 }
