@@ -2,7 +2,7 @@
 
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { expect, test, vi } from 'vitest'
-import { VirtualSocket } from '../src/world/virtual-network.ts'
+import { VirtualSocket } from '../src/world/virtual-socket.ts'
 import { create, type RawClient } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 

@@ -23,6 +23,7 @@ const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
   'pause',
   'hang',
   'stop',
+  'relocate',
   'reconfigure',
   'empty-disk',
   'copied-disk',
@@ -86,13 +87,13 @@ export class LivenessMonitor {
   }
 
   faultBegun(fault: Fault): void {
-    if ('client' in fault || 'holder' in fault) return
+    if ('client' in fault || 'holder' in fault || 'neighbour' in fault) return
     if (!VISIBLE_FAULTS.has(fault.kind)) this.hidden.add(fault)
     this.sinceMs = this.network.world.nowMs
   }
 
   faultEnded(fault: Fault): void {
-    if ('client' in fault || 'holder' in fault) return
+    if ('client' in fault || 'holder' in fault || 'neighbour' in fault) return
     this.hidden.delete(fault)
     this.aloneSinceMs.clear()
     this.sinceMs = this.network.world.nowMs
@@ -172,7 +173,7 @@ export class LivenessMonitor {
     )
       return false
     // A server remembers only the addresses that it has resolved since its start.
-    if (startedMs + RESOLVED_MS > this.network.namelessSinceMs) return false
+    if (startedMs + RESOLVED_MS > this.network.namelessSinceMs || this.network.isNameStale(machine.address)) return false
     return !machine.isHeldUp && !this.network.hasBlockedPort(machine.address)
   }
 

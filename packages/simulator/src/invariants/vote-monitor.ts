@@ -28,6 +28,11 @@ export function readVote(bytes: Uint8Array): SentVote | null {
   return { candidate, zxid, epoch }
 }
 
+/** The cluster ID that would survive a power failure; empty for none. */
+export function durableClusterIdIn(disk: MemoryDisk): string {
+  return latin1Text(disk.readDurable(HISTORY_ID_PATH))
+}
+
 export class VoteMonitor {
   private readonly history: ZabHistoryMonitor
   /** The servers that have run with a disk from another cluster. Their votes can still circulate after that disk is gone. */
@@ -57,7 +62,7 @@ export class VoteMonitor {
 
   /** Checks that the cluster ID never changes. Otherwise the serving members would treat the absent ones as part of another cluster. */
   committing(leader: string, voters: readonly string[], diskOf: (server: string) => MemoryDisk): void {
-    const idOf = (server: string): string => latin1Text(diskOf(server).readDurable(HISTORY_ID_PATH))
+    const idOf = (server: string): string => durableClusterIdIn(diskOf(server))
     const id = idOf(leader)
     if (this.historyId === '' && voters.every((voter) => idOf(voter) === id)) this.historyId = id
     if (this.historyId !== '' && id !== this.historyId)

@@ -33,6 +33,8 @@ export interface WriteAvailabilityReport {
 
 export interface WriteAvailabilityOracleDeps {
   readonly network: VirtualNetwork
+  /** What messages call the ensemble, if it is not the main one. */
+  readonly subject?: string
   readonly conditions: () => EnsembleConditions
   readonly onWritten: (write: AcknowledgedWrite) => void
   readonly recordEvent: (who: string, what: string) => void
@@ -105,7 +107,7 @@ export class WriteAvailabilityOracle {
     const verdict = serviceExpectationOf(this.deps.conditions())
     if (describe(verdict) !== describe(this.verdict)) {
       this.changedMs = nowMs
-      this.deps.recordEvent('service', describe(verdict))
+      this.deps.recordEvent(this.deps.subject ?? 'service', describe(verdict))
     }
     for (const each of [this.verdict, verdict])
       if (each.kind === 'refuse') for (const id of each.syncing) this.syncingUntilMs.set(id, nowMs)
@@ -119,7 +121,7 @@ export class WriteAvailabilityOracle {
     const outageMs = nowMs - Math.max(this.changedMs, writtenMs)
     this.longestOutageMs = Math.max(this.longestOutageMs, outageMs)
     if (outageMs <= this.limitMs) return
-    const problem = `the ensemble ${describe(verdict)}, but has acknowledged no write for ${Math.round(this.limitMs)} ms`
+    const problem = `the ${this.deps.subject ?? 'ensemble'} ${describe(verdict)}, but has acknowledged no write for ${Math.round(this.limitMs)} ms`
     world.fail(new Violation('clients are served', problem))
   }
 

@@ -16,7 +16,8 @@ export interface AvailabilityDeps {
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
   readonly scenario: Scenario
-  readonly promises: ClientGuarantees
+  /** Null for the neighbour, whose history no invariant follows. */
+  readonly promises: ClientGuarantees | null
   readonly recordEvent: (who: string, what: string) => void
 }
 
@@ -29,6 +30,7 @@ export class AvailabilityOracles {
   /** Null unless the oracles have checked the run up to `untilMs`. */
   report: AvailabilityReport | null = null
   private readonly deps: AvailabilityDeps
+  private sessions: SessionOracle | null = null
 
   constructor(deps: AvailabilityDeps) {
     const { network, ensemble, scenario, recordEvent } = deps
@@ -37,26 +39,37 @@ export class AvailabilityOracles {
     this.conditions = new FaultConditionTracker(network, ensemble.nodes, scenario)
     const onWritten = (write: AcknowledgedWrite): void => {
       this.conditions.written(write)
-      deps.promises.acknowledged.set(write.data, write.zxid)
-      deps.promises.mustLast(write)
+      deps.promises?.acknowledged.set(write.data, write.zxid)
+      deps.promises?.mustLast(write)
     }
-    this.service = new WriteAvailabilityOracle({ network, conditions: () => this.conditions.read(), onWritten, recordEvent })
-    const ids = ensemble.nodes.map(({ id }) => id)
-    this.holders = (scenario.holders ?? []).map((plan, index) => new SessionHolder(network, ids, index, plan))
+    this.service = new WriteAvailabilityOracle({
+      network,
+      conditions: () => this.conditions.read(),
+      onWritten,
+      recordEvent,
+      ...(ensemble.name !== 'main' && { subject: ensemble.name }),
+    })
+    this.holders = (scenario.holders ?? []).map((plan, index) => new SessionHolder(network, ensemble, index, plan))
   }
 
-  /** Runs the world until `untilMs`, with the oracles if the scenario has them. */
-  async run(): Promise<void> {
+  /** Starts the oracles, if the scenario has them. */
+  start(): void {
     const { network, ensemble, scenario } = this.deps
     const { world } = network
-    if (scenario.judgedMs === undefined) return void (await world.runUntil(this.untilMs))
+    if (scenario.judgedMs === undefined) return
     const { service, holders } = this
     const conditions = (): EnsembleConditions => this.conditions.read()
     const sessions = new SessionOracle({ network, connectString: ensemble.connectString, holders, service, conditions })
     const fromMs = scenario.traits.growsAtMs ?? scenario.settings?.initializesAtMs ?? 0
     world.after(fromMs, () => service.start())
     if (holders.length > 0) world.after(fromMs, () => sessions.start())
-    await world.runUntil(this.untilMs)
+    this.sessions = sessions
+  }
+
+  /** Call it at `untilMs`. */
+  stop(): void {
+    const { service, sessions } = this
+    if (sessions === null) return
     service.stop()
     this.report = { ...service.report, ...sessions.stop() }
   }

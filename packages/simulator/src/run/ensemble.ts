@@ -21,15 +21,29 @@ const QUICK_REAPER: readonly (readonly [string, string])[] = [
   ['znode.container.maxPerMinute', '1000'],
 ]
 
+/** The scenario's own ensemble, or the one beside it. */
+export type EnsembleName = 'main' | 'neighbour'
+
 export class Ensemble {
+  readonly name: EnsembleName
   readonly nodes: readonly ServerNode[]
   /** The ids of the servers that are at their memory limit. */
   readonly outOfMemory: Set<number> = new Set()
+  private readonly scenario: Scenario
   private readonly byName: ReadonlyMap<string, ServerNode>
 
-  constructor(world: World, network: VirtualNetwork, scenario: Scenario, loggerOf: (server: string) => Logger) {
+  constructor(
+    world: World,
+    network: VirtualNetwork,
+    scenario: Scenario,
+    loggerOf: (server: string) => Logger,
+    name: EnsembleName = 'main',
+  ) {
+    this.name = name
+    this.scenario = scenario
     const count = scenario.voterCount + scenario.observerCount
-    const properties = new Map([...serverProperties(scenario), ...rareProperties(scenario)])
+    const properties = new Map([...serverProperties(scenario, name), ...rareProperties(scenario)])
+    if (this.authName !== null) properties.set('ensembleAuthName', this.authName)
     const { closingServer, freeMemoryBytes, linkBytesPerMs, favouredServer } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
@@ -46,9 +60,11 @@ export class Ensemble {
       if (id === closingServer) own.set('keepConnections', 'false')
       const requestBytesMax = scenario.traits.requestBytesMax?.[index]
       if (requestBytesMax !== undefined) own.set('jute.maxbuffer', String(requestBytesMax))
-      const logger = loggerOf(`server ${id}`)
+      const machineName = `${name === 'main' ? 'server' : name} ${id}`
+      const logger = loggerOf(machineName)
       const node = new ServerNode(world, network, {
         id,
+        name: machineName,
         properties: own,
         systemProperties,
         hasConfigFile: scenario.isReconfigEnabled,
@@ -57,6 +73,7 @@ export class Ensemble {
         hasFanOut: scenario.traits.areEventsShared && scenario.traits.threadCount === 0,
         logger,
       })
+      if (scenario.neighbour !== undefined) network.pool.add(network, node.machine, this.hostOf(id))
       node.machine.clockRate = scenario.clockRates[index] ?? 1
       if (freeMemoryBytes !== undefined)
         node.runtimeExtras = simulatedMemoryMeter(() => (this.outOfMemory.has(id) ? 0 : freeMemoryBytes))
@@ -72,6 +89,15 @@ export class Ensemble {
     return this.nodes.map((node) => `${node.machine.address}:${CLIENT_PORT}`).join(',')
   }
 
+  /** The name with which clients ask for this ensemble; null if it has none. */
+  get authName(): string | null {
+    return this.scenario.neighbour?.areEnsemblesNamed === true ? this.name : null
+  }
+
+  hostOf(id: number): string {
+    return memberHost(this.scenario, this.name, id)
+  }
+
   node(id: number): ServerNode {
     return this.nodes[id - 1] as ServerNode
   }
@@ -81,7 +107,7 @@ export class Ensemble {
   }
 }
 
-function serverProperties(scenario: Scenario): Map<string, string> {
+function serverProperties(scenario: Scenario, name: EnsembleName): Map<string, string> {
   const { voterCount, observerCount, snapCount, isReconfigEnabled, traits } = scenario
   const properties = new Map([
     ['tickTime', String(traits.tickMs)],
@@ -106,7 +132,10 @@ function serverProperties(scenario: Scenario): Map<string, string> {
   for (const [index, weight] of (traits.hierarchy?.weights ?? []).entries()) properties.set(`weight.${index + 1}`, String(weight))
   const count = voterCount + observerCount
   for (let id = 1; count > 1 && id <= count; id++) {
-    properties.set(`server.${id}`, serverConfigLine(id, id > voterCount ? 'observer' : 'participant'))
+    properties.set(
+      `server.${id}`,
+      serverConfigLine(id, id > voterCount ? 'observer' : 'participant', memberHost(scenario, name, id)),
+    )
   }
   return properties
 }
@@ -134,7 +163,13 @@ export function simulatedMemoryMeter(freeBytes: () => number): Pick<Runtime, 'me
   return { memory: { read: () => ({ usedBytes: dataBytesMax - freeBytes(), limitBytes, limitedBy: 'memoryLimit' }) } }
 }
 
+/** The host in the member's line. Only members with a neighbour have names. */
+export function memberHost({ neighbour }: Scenario, ensemble: EnsembleName, id: number): string {
+  if (neighbour === undefined) return serverAddress(id)
+  return neighbour.hasSameNames ? `zk${id}` : `zk${id}.${ensemble}`
+}
+
 /** The server's line in the configuration, without its key. */
-export function serverConfigLine(id: number, role: 'participant' | 'observer'): string {
-  return `${serverAddress(id)}:${QUORUM_PORT}:${ELECTION_PORT}:${role};${CLIENT_PORT}`
+export function serverConfigLine(id: number, role: 'participant' | 'observer', host: string = serverAddress(id)): string {
+  return `${host}:${QUORUM_PORT}:${ELECTION_PORT}:${role};${CLIENT_PORT}`
 }

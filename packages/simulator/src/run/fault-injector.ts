@@ -13,12 +13,14 @@ import type { AvailabilityOracles } from './availability-oracles.ts'
 import type { BackupOperator } from './backup-operator.ts'
 import type { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, type Ensemble, QUORUM_PORT } from './ensemble.ts'
+import { type Neighbour, relocate } from './neighbour.ts'
 import { startWithoutLogDirectory, startWithStaleLogs } from './wrong-log-directory.ts'
 
 export interface FaultInjectorDeps {
   readonly world: World
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
+  readonly neighbour: Neighbour | null
   readonly clients: readonly Machine[]
   /** Null if the members of this run cannot change. */
   readonly administrator: ReconfigClient | null
@@ -217,7 +219,9 @@ export class FaultInjector {
   private apply(fault: Fault): (() => void) | null {
     const { ensemble, network, clients, availability } = this.deps
     if ('holder' in fault) return availability.holders[fault.holder]?.begin(fault, fault.durationMs) ?? null
+    if ('neighbour' in fault) return this.deps.neighbour?.begin(fault) ?? null
     switch (fault.kind) {
+      case 'relocate':
       case 'crash':
       case 'power-off':
       case 'kill':
@@ -334,6 +338,8 @@ export class FaultInjector {
       case 'kill':
         node.killProcess()
         return start
+      case 'relocate':
+        return relocate(this.deps.network, node, fault, start)
       case 'stop':
         node.stop()
         return start

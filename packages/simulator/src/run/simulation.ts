@@ -32,6 +32,7 @@ import { ELECTION_PORT, Ensemble } from './ensemble.ts'
 import { FaultInjector } from './fault-injector.ts'
 import { type ForeignClusterDisks, getForeignClusterDisks } from './foreign-cluster-disks.ts'
 import { checkRepairedQuorumServes } from './liveness.ts'
+import { Neighbour } from './neighbour.ts'
 import { writeRestrictedRootSnapshot } from './restricted-root-snapshot.ts'
 import {
   inflateWriteBudgetCost,
@@ -142,6 +143,7 @@ class Simulation {
   readonly world: World
   private readonly transcript: Transcript
   private readonly ensemble: Ensemble
+  private readonly neighbour: Neighbour | null
   private readonly clients: readonly WorkloadClient[]
   private readonly administrator: ReconfigClient | null
   private readonly backups: BackupOperator
@@ -245,10 +247,15 @@ class Simulation {
     this.service = service
     service.start()
     new CliDiagnosisChecker(network, ensemble.nodes, history, scenario.traits.tickMs).start()
+    this.neighbour =
+      scenario.neighbour === undefined
+        ? null
+        : new Neighbour({ network, ensemble, scenario, loggerOf: logger, recordEvent }, scenario.neighbour)
     this.faults = new FaultInjector({
       world,
       network,
       ensemble,
+      neighbour: this.neighbour,
       clients: machines,
       administrator,
       disks: this.disks,
@@ -420,7 +427,11 @@ class Simulation {
     faults.schedule(scenario.faults)
     this.disks.watch()
     if (scenario.settings?.restartMs !== undefined) faults.supervise(scenario.settings.restartMs)
-    await this.availability.run()
+    this.availability.start()
+    this.neighbour?.start()
+    await world.runUntil(this.availability.untilMs)
+    this.availability.stop()
+    this.neighbour?.availability.stop()
     this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
     if (faults.hasActiveFaults) await checkRepairedQuorumServes({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
@@ -488,6 +499,7 @@ class Simulation {
     await this.proveService(untilMs)
     await this.idle()
     await this.awaitMembers(untilMs)
+    await this.neighbour?.recover(untilMs)
     await this.reap(untilMs)
     await this.settle(untilMs)
     this.checkNothingLost()

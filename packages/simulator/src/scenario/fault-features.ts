@@ -179,7 +179,7 @@ export const CLIENT_FAULTS: ScenarioFeatures = {
 
 /** The kinds of faults that can stay in effect indefinitely. */
 const LASTING =
-  /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|(full|hung)-disk)$/
+  /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|relocate.*|slow-.*|.*-port|(full|hung)-disk)$/
 
 export const LASTING_FAULT_FEATURES: ScenarioFeatures = {
   lasting: [
@@ -238,7 +238,7 @@ function reconfigurations(d: ScenarioDraft): void {
 
 /** Servers cannot write their configuration files at their first start, or around a step of a reconfiguration. Some restart soon after. */
 function failingConfig(d: ScenarioDraft): void {
-  if (!d.scenario.isReconfigEnabled) reconfigurations(d)
+  if (!d.faults.some(({ kind }) => kind === 'reconfigure')) reconfigurations(d)
   const steps = d.faults.filter(({ kind }) => kind === 'reconfigure').flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
   for (const server of d.servers) {
     d.some(0, 2, () => {

@@ -9,9 +9,9 @@ import { WORKLOAD_FEATURES } from './workload-features.ts'
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
 
 const DISKS = Object.keys(DISK_TAMPERING_FAULTS)
-const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting']
+const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting', 'neighbour']
 const STRICT = ['smooth-changes', 'stalls']
-const PAIRS = Object.keys(OUTAGE_FEATURES)
+const PAIRS = [...Object.keys(OUTAGE_FEATURES), 'reused-address']
 const LOCKS = ['locks', 'leases', 'elections', 'queue']
 const READ_ONLY = ['read-only', 'read-only-reads', 'stranded']
 const RECONFIGURING = ['reconfigure', 'failing-config']
@@ -120,6 +120,7 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
       ...READ_ONLY,
       ...DISKS,
       'lasting',
+      'neighbour',
     ],
     'these need an ensemble',
   ],
@@ -130,6 +131,9 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
 
   // Documented limits of the guarantees.
   [['restore'], ['sessions'], 'a restore ends the sessions whose nodes the backup lacks'],
+  [['hierarchy'], ['neighbour'], 'with weights, the address of one voter can be a quorum'],
+  [['growth', 'acls'], ['neighbour'], 'a run with a neighbour may enable reconfiguration, which these exclude'],
+  [['neighbour'], [...DISKS, 'forgotten-logs', 'outdated-logs'], 'a server that has lost its data cannot know its ensemble'],
   [['oracle'], DISKS, 'a server that has been alone has the only copy of its writes'],
   [
     ['initialize'],

@@ -4,6 +4,7 @@
 import { SeededRandom } from '@tskeeper/core'
 import { CLIENT_FAULTS, DISK_TAMPERING_FAULTS, LASTING_FAULT_FEATURES, MILD_FAULTS, SERVER_FAULTS } from './fault-features.ts'
 import { FEATURE_EXCLUSIONS } from './feature-exclusions.ts'
+import { NEIGHBOUR_FEATURES } from './neighbour-features.ts'
 import { ORACLE_FEATURES, OUTAGE_FEATURES } from './outage-features.ts'
 import type { Scenario } from './scenario.ts'
 import { ScenarioDraft, type ScenarioFeatures } from './scenario-draft.ts'
@@ -16,7 +17,7 @@ import { WORKLOAD_FEATURES } from './workload-features.ts'
  */
 const GROUPS: readonly ScenarioFeatures[] = [
   SETTING_FEATURES,
-  { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...SERVER_FAULTS, ...DISK_TAMPERING_FAULTS },
+  { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...NEIGHBOUR_FEATURES, ...SERVER_FAULTS, ...DISK_TAMPERING_FAULTS },
   { ...LASTING_FAULT_FEATURES, ...ORACLE_FEATURES },
   WORKLOAD_FEATURES,
   CLIENT_FAULTS,

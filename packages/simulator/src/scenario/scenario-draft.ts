@@ -31,6 +31,8 @@ export class ScenarioDraft {
   readonly traits: Mutable<BaseSettings> = { ...DEFAULT_BASE_SETTINGS }
   readonly settings: Mutable<OptionalScenarioSettings> = { hasSmallLimits: false, isTreeWatched: false }
   readonly faults: Fault[] = []
+  /** Faults that only set the scene. No other fault or operation is timed near them. */
+  readonly preparations: Fault[] = []
   /** Until `finish`, the `waitMs` of each operation counts from the start of the run. */
   readonly clients: Operation[][] = []
   /** The random stream of the feature that is being added. */
@@ -157,7 +159,7 @@ export class ScenarioDraft {
   }
 
   finish(): Scenario {
-    const faults = this.faults.toSorted((a, b) => a.atMs - b.atMs)
+    const faults = [...this.preparations, ...this.faults].sort((a, b) => a.atMs - b.atMs)
     const clockRates = this.servers.map((id) => this.scenario.clockRates[id - 1] ?? 0.995 - 0.002 * id)
     return { ...this.scenario, clockRates, faults, clients: this.clients.map(planOf), calmMs: this.endMs }
   }

@@ -1,6 +1,7 @@
 // The complete plan of a run, made from its seed: the servers, the faults and the clients' operations. A plan stays valid if
 // items are removed from it, which the shrinker relies on.
 
+import type { Relocation } from '../world/address-pool.ts'
 import type { PortBlockMode } from '../world/virtual-network.ts'
 import type { BaseSettings } from './base-settings.ts'
 
@@ -88,11 +89,35 @@ export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'pause-holder' | 'kill-holder' }
 )
 
+/** A second ensemble with the same ids and ports. */
+export interface NeighbourPlan {
+  /** Both ensembles list the same short host names, as in two namespaces. */
+  readonly hasSameNames: boolean
+  readonly isReconfigEnabled: boolean
+  /** See `AddressPool`. */
+  readonly areFreeAddressesSilent: boolean
+  /** Each ensemble has an `ensembleAuthName`, and the clients that use host names send it. */
+  readonly areEnsemblesNamed: boolean
+}
+
+/** A member is killed and loses its address. It restarts after `downMs`, or else at the end. Its name is wrong until the end. */
+export type RelocationFault = Relocation & { readonly downMs?: number }
+
+/** An event in the second ensemble. `neighbour` is the id of its member. */
+export type NeighbourFault = { readonly neighbour: number } & (
+  | ({ readonly kind: 'relocate-neighbour' } & RelocationFault)
+  /** The member is down, or gets the leadership, or is listed again, which gives the list a new version. */
+  | { readonly kind: 'kill-neighbour' | 'elect-neighbour' | 'reconfigure-neighbour' }
+  | { readonly kind: 'load-neighbour'; readonly writeCount: number }
+)
+
 /** A fault that starts at `atMs` and lasts for `durationMs`. */
 export type Fault = Timing &
   (
     | { readonly kind: 'crash' | 'kill' | 'pause' | 'hang' | 'stop'; readonly server: number }
     | SessionHolderFault
+    | NeighbourFault
+    | ({ readonly kind: 'relocate'; readonly server: number } & RelocationFault)
     /** Like `crash`, but the machine resets no connection and refuses none until it is back. */
     | { readonly kind: 'power-off'; readonly server: number }
     /** As under a CPU limit, the process runs for `runMs` and then stands still for `stallMs`, again and again. */
@@ -392,6 +417,7 @@ export interface Scenario {
   readonly settings?: OptionalScenarioSettings
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
+  readonly neighbour?: NeighbourPlan
   readonly burst?: WriteBurstPlan
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */
   readonly mustKeepConnections?: boolean

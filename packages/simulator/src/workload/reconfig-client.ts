@@ -1,7 +1,7 @@
 // Changes the members of the ensemble through a client of its own, and makes sure that all members are back at the end.
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
-import { serverConfigLine } from '../run/ensemble.ts'
+import { memberHost, serverConfigLine } from '../run/ensemble.ts'
 import { SESSION_TIMEOUT_MS } from '../scenario/base-settings.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
@@ -28,8 +28,8 @@ export interface ReconfigClientDeps {
 
 type Change = { readonly joining: string[] } | { readonly leaving: number[] } | { readonly members: string[] }
 
-export function memberLine(id: number, role: 'participant' | 'observer'): string {
-  return `server.${id}=${serverConfigLine(id, role)}`
+export function memberLine(id: number, role: 'participant' | 'observer', host?: string): string {
+  return `server.${id}=${serverConfigLine(id, role, host)}`
 }
 
 export class ReconfigClient {
@@ -83,14 +83,17 @@ export class ReconfigClient {
 
   /** Returns a reconfig request, incremental or with the full member list, that gives the servers `role`. A null role removes them. */
   private changeTo(servers: readonly number[], role: 'participant' | 'observer' | null): Change {
-    const { voterCount, observerCount, traits } = this.deps.scenario
+    const { scenario } = this.deps
+    const { voterCount, observerCount, traits } = scenario
     if (!traits.areMembersListed)
-      return role === null ? { leaving: [...servers] } : { joining: servers.map((id) => memberLine(id, role)) }
+      return role === null
+        ? { leaving: [...servers] }
+        : { joining: servers.map((id) => memberLine(id, role, memberHost(scenario, 'main', id))) }
     const members: string[] = []
     for (let id = 1; id <= voterCount + observerCount; id++) {
       const usual = id > voterCount ? 'observer' : 'participant'
       const own = servers.includes(id) ? role : usual
-      if (own !== null) members.push(memberLine(id, own))
+      if (own !== null) members.push(memberLine(id, own, memberHost(scenario, 'main', id)))
     }
     return { members }
   }

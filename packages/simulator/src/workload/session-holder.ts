@@ -8,6 +8,7 @@ import {
   type TransportTarget,
   ZooKeeper,
 } from '@tskeeper/client'
+import type { Ensemble } from '../run/ensemble.ts'
 import type { SessionHolderFault, SessionHolderPlan } from '../scenario/scenario.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime, VirtualTransport } from '../world/machine-client-runtime.ts'
@@ -28,19 +29,21 @@ export class SessionHolder {
   killedMs: number | null = null
   private readonly delays = { lookupMs: 0, handshakeMs: 0 }
   private readonly network: VirtualNetwork
-  private readonly servers: readonly number[]
+  private readonly ensemble: Ensemble
   private readonly plan: SessionHolderPlan
 
-  constructor(network: VirtualNetwork, servers: readonly number[], index: number, plan: SessionHolderPlan) {
+  constructor(network: VirtualNetwork, ensemble: Ensemble, index: number, plan: SessionHolderPlan) {
     this.network = network
-    this.servers = servers
+    this.ensemble = ensemble
     this.plan = plan
     this.path = `/holder-${index}`
-    this.machine = new Machine(network.world, `holder ${index}`, `10.0.5.${index + 1}`)
+    const name = `${ensemble.name === 'main' ? '' : "neighbour's "}holder ${index}`
+    this.machine = new Machine(network.world, name, `10.0.5.${index + 1}`)
     network.addMachine(this.machine)
     this.machine.boot()
-    const hosts = servers.map((id) => `zk${id}:${CLIENT_PORT}`).join()
-    this.zk = new ZooKeeper(hosts, { runtime: this.runtime(), sessionTimeoutMs: plan.timeoutMs })
+    const hosts = ensemble.nodes.map(({ id }) => `zk${id}:${CLIENT_PORT}`).join()
+    const auth = ensemble.authName === null ? [] : [{ scheme: 'ensemble', auth: ensemble.authName }]
+    this.zk = new ZooKeeper(hosts, { runtime: this.runtime(), sessionTimeoutMs: plan.timeoutMs, auth })
   }
 
   /** The id of the member that the client is connected to. */
@@ -66,7 +69,7 @@ export class SessionHolder {
       }
       case 'narrow-downlink': {
         const narrow = (bytesPerMs: number): void => {
-          for (const id of this.servers) network.narrow(serverAddress(id), machine.address, bytesPerMs)
+          for (const { id } of this.ensemble.nodes) network.narrow(serverAddress(id), machine.address, bytesPerMs)
         }
         narrow(fault.bytesPerMs)
         return () => narrow(network.weather.bytesPerMs)
@@ -112,11 +115,13 @@ export class SessionHolder {
   private runtime(): ClientRuntime {
     const { machine, delays } = this
     const runtime = machineClientRuntime(machine, this.network)
-    const addressOf = (host: string): string => serverAddress(Number(host.slice('zk'.length)))
+    const nameOf = (host: string): string => this.ensemble.hostOf(Number(host.slice('zk'.length)))
     return {
       ...runtime,
       transport: { connect: (target, handler) => this.connect(target, handler) },
-      resolver: { resolve: (host, done) => void machine.after(delays.lookupMs, () => done(null, [addressOf(host)])) },
+      resolver: {
+        resolve: (host, done) => void machine.after(delays.lookupMs, () => runtime.resolver.resolve(nameOf(host), done)),
+      },
     }
   }
 

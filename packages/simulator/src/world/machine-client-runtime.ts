@@ -1,10 +1,11 @@
-// The runtime of a client's process on a machine. Host names are addresses here.
+// The runtime of a client's process on a machine.
 
 import type { ClientRuntime, Transport, TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
 import type { NetworkConnection } from '@tskeeper/server'
 import type { Machine } from './machine.ts'
 import { machineClock, machineRandom, machineTimers } from './machine-runtime.ts'
 import type { VirtualNetwork } from './virtual-network.ts'
+import { systemError } from './virtual-socket.ts'
 
 /** The client has its own, shorter connect timeout. This one only cleans up attempts that the client has abandoned. */
 const CONNECT_TIMEOUT_MS = 60_000
@@ -15,7 +16,13 @@ export function machineClientRuntime(machine: Machine, network: VirtualNetwork):
     timers: machineTimers(machine),
     random: machineRandom(machine),
     transport: new VirtualTransport(machine, network),
-    resolver: { resolve: (host, done) => done(null, [host]) },
+    resolver: {
+      resolve: (host, done) => {
+        const address = network.addressOf(machine, host)
+        if (address === null) done(systemError('ENOTFOUND'), [])
+        else done(null, [address])
+      },
+    },
   }
 }
 

@@ -12,7 +12,7 @@ export interface VirtualTimerHandle {
 
 export class Machine {
   readonly world: World
-  /** The name of the machine in messages, and its address on the network. */
+  /** The name of the machine in messages, and its permanent address. It may also lease one from the `AddressPool`. */
   readonly name: string
   readonly address: string
   readonly random: SeededRandom

@@ -29,6 +29,8 @@ export const CLIENT_PORT = 2181
 
 export interface ServerNodeOptions {
   readonly id: number
+  /** The machine's name; by default `server` and the id. */
+  readonly name?: string
   /** The properties of zoo.cfg, except the data directory, the client port and the id. */
   readonly properties: ReadonlyMap<string, string>
   /** System properties, by their full names. */
@@ -76,7 +78,7 @@ export class ServerNode {
     this.id = options.id
     this.network = network
     this.options = options
-    this.machine = new Machine(world, `server ${options.id}`, serverAddress(options.id))
+    this.machine = new Machine(world, options.name ?? `server ${options.id}`, serverAddress(options.id))
     this.disk = new MachineDisk(this.machine)
     network.addMachine(this.machine)
     this.putDataDirectory()
@@ -186,6 +188,7 @@ export class ServerNode {
   start(): void {
     const { machine, options } = this
     this.network.plugIn(machine.address)
+    this.network.pool.acquire(machine)
     const incarnation = machine.boot()
     const runtime = machineRuntime(machine, this.network, this.disk.forServer(), options.hasFanOut === true)
     this.exitError = null

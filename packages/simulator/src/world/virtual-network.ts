@@ -1,7 +1,7 @@
 // The network between machines. Connections deliver bytes in order, but may delay them, split them or stall. As with TCP, a cut
 // link holds data back until it is repaired or the connection times out. After a crash, a machine resets its old connections.
 
-import type { SeededRandom } from '@tskeeper/core'
+import { SeededRandom } from '@tskeeper/core'
 import type {
   ConnectionAttempt,
   ConnectionHandler,
@@ -11,21 +11,10 @@ import type {
   Network,
   NetworkConnection,
 } from '@tskeeper/server'
-import type { Machine, ProcessIncarnation } from './machine.ts'
+import { AddressPool } from './address-pool.ts'
+import type { Machine } from './machine.ts'
+import { type NetworkProfile, type SocketOwner, systemError, VirtualSocket } from './virtual-socket.ts'
 import type { World } from './world.ts'
-
-/** The behaviour of the network without faults. */
-export interface NetworkProfile {
-  /** The shortest and longest delay of a message, in milliseconds. */
-  latencyMinMs: number
-  latencyMaxMs: number
-  /** The speed from which a write's transmission delay is computed. Writes queue behind each other only on links limited by `narrow`. */
-  bytesPerMs: number
-  /** The probability that a write arrives in several chunks. */
-  splitRate: number
-  /** A writer must wait when more bytes than this are in flight. */
-  sendBufferBytes: number
-}
 
 /** Observes the bytes of one connection. The client is the end that connected. */
 export interface ConnectionTap {
@@ -53,26 +42,19 @@ export const NO_OP_TAP: ConnectionTap = {
 /** How a blocked port treats a new connection: it refuses it, drops its packets, or accepts it and stays silent. */
 export type PortBlockMode = 'refused' | 'dropped' | 'mute'
 
-interface Binding {
-  readonly machine: Machine
-  readonly incarnation: ProcessIncarnation
+interface Binding extends SocketOwner {
+  readonly network: VirtualNetwork
   readonly accept: (connection: NetworkConnection) => void
   /** Other threads of the process listen on the same port. */
   readonly isShared: boolean
 }
 
-/** The time after which the system gives up a connection without progress, in milliseconds. */
-const RETRANSMISSION_LIMIT_MS = 60_000
 /** The first SYN retransmission timeout, which doubles with each retry. */
 const FIRST_RETRANSMISSION_MS = 1000
 /** The time after which a connection whose handshake is held back breaks. */
 const HELD_HANDSHAKE_MS = 15
 /** Connections stalled by `holdBack` deliver their bytes within this time of each other: about one round trip to the leader. */
 const RELEASE_SPREAD_MS = 3
-/** How long the server's end of a connection stalled by `holdBack` stays open after its last bytes. */
-const LINGER_MS = 50
-/** A bandwidth-limited link delivers a long write in segments, each of which takes this long. */
-const SEGMENT_MS = 20
 
 export class VirtualNetwork {
   readonly world: World
@@ -84,7 +66,8 @@ export class VirtualNetwork {
     sendBufferBytes: 64 * 1024,
   }
   readonly random: SeededRandom
-  /** Called for each new connection; null leaves it unobserved. */
+  readonly pool: AddressPool<VirtualNetwork>
+  /** Called for each new connection within this network; null leaves it unobserved. */
   tap: (server: Machine, serverPort: number, clientPort: number, client: Machine) => ConnectionTap | null = () => null
   /** The start of the name server's outage; infinite while it works. */
   namelessSinceMs: number = Number.POSITIVE_INFINITY
@@ -114,7 +97,8 @@ export class VirtualNetwork {
   private readonly streams = new Set<VirtualSocket>()
   private nextPort = 40_000
 
-  constructor(world: World) {
+  constructor(world: World, pool: AddressPool<VirtualNetwork> = new AddressPool(new SeededRandom(world.seed).fork('addresses'))) {
+    this.pool = pool
     this.world = world
     this.random = world.forkRandom()
   }
@@ -150,7 +134,10 @@ export class VirtualNetwork {
   }
 
   plugIn(address: string): void {
-    if (this.unplugged.delete(address)) for (const stream of this.streams) stream.pump()
+    if (!this.unplugged.delete(address)) return
+    for (const stream of this.streams) stream.pump()
+    // The other end may be in another network.
+    for (const stream of this.streams) stream.peer?.pump()
   }
 
   mendAll(): void {
@@ -198,13 +185,21 @@ export class VirtualNetwork {
   /** Whether the machine is plugged in, its name is known, and none of its ports is blocked or taken. */
   isAddressable(address: string): boolean {
     const isTaken = [...this.takenPorts].some((key) => key.startsWith(`${address}:`))
-    return !isTaken && !this.hasBlockedPort(address) && !this.unknownNames.has(address) && !this.unplugged.has(address)
+    const isNamed = !this.unknownNames.has(address) && !this.isNameStale(address)
+    return !isTaken && !this.hasBlockedPort(address) && isNamed && !this.unplugged.has(address)
+  }
+
+  /** Whether the machine has moved, and DNS does not give its new address. */
+  isNameStale(address: string): boolean {
+    const host = this.pool.hostAt(this, address)
+    if (host === undefined || host.relocation === null) return false
+    return host.lease === null || host.record !== host.lease || this.isNameServerDown
   }
 
   /** Silently drops all traffic of the existing connections to this port, at one address or at all. */
   forgetConnections(port: number, address?: string): void {
     for (const stream of this.streams) {
-      if (stream.remotePort !== port || (address !== undefined && stream.remoteAddress !== address)) continue
+      if (stream.remotePort !== port || (address !== undefined && stream.remoteMachine !== address)) continue
       stream.isForgotten = true
       if (stream.peer !== null) stream.peer.isForgotten = true
     }
@@ -280,21 +275,38 @@ export class VirtualNetwork {
 
   // --- listening and connecting ----------------------------------------------------------------
 
-  /** Simulates a DNS lookup. A machine's name is the same as its address. */
+  /** Simulates a DNS lookup. The name of a machine outside the pool is its address. */
   lookUp(machine: Machine, name: string, done: (error: Error | null, addresses: readonly string[]) => void): void {
     const { incarnation } = machine
-    if (this.isResolved(name)) done(null, [name])
-    else if (this.hungLookups !== null) this.hungLookups.push(() => machine.deliver(incarnation, () => done(null, [name])))
-    else machine.after(0, () => done(systemError('ENOTFOUND'), []))
+    const fail = (code: string): void => void machine.after(0, () => done(systemError(code), []))
+    const answer = (): void => {
+      const address = this.addressOf(machine, name)
+      if (address === null) fail('ENOTFOUND')
+      else done(null, [address])
+    }
+    if (!this.isNameServerDown && !this.isUnknown(name)) answer()
+    else if (this.hungLookups !== null) this.hungLookups.push(() => machine.deliver(incarnation, answer))
+    else fail(this.isNameServerDown ? 'EAI_AGAIN' : 'ENOTFOUND')
+  }
+
+  /** The answer of a working name server to `machine`; null if the name is gone. As in a pod, a machine's own name is never stale. */
+  addressOf(machine: Machine, name: string): string | null {
+    const host = this.pool.named(this, name)
+    if (host === undefined) return name
+    return host.machine === machine ? host.lease : host.record
   }
 
   /** Whether the host can be addressed: either the caller has already resolved it, or its name is known. */
   private hasAddress({ host, addresses = [] }: ConnectOptions | ListenOptions): boolean {
-    return addresses.length > 0 || !this.unknownNames.has(host)
+    return addresses.length > 0 || !this.isUnknown(host)
   }
 
-  private isResolved(name: string): boolean {
-    return this.world.nowMs < this.namelessSinceMs && !this.unknownNames.has(name)
+  private isUnknown(name: string): boolean {
+    return this.unknownNames.has(this.pool.named(this, name)?.machine.address ?? name)
+  }
+
+  private get isNameServerDown(): boolean {
+    return this.world.nowMs >= this.namelessSinceMs
   }
 
   private listen(
@@ -316,7 +328,7 @@ export class VirtualNetwork {
       this.world.after(0, () => machine.deliver(incarnation, () => ready(error, port)))
       return { port, close: (done) => this.world.after(0, () => machine.deliver(incarnation, done)) }
     }
-    const binding: Binding = { machine, incarnation, accept, isShared }
+    const binding: Binding = { network: this, machine, incarnation, accept, isShared }
     this.bindings.set(key, [...others, binding])
     this.world.after(0, () => machine.deliver(incarnation, () => ready(null, port)))
     return {
@@ -347,32 +359,29 @@ export class VirtualNetwork {
       })
     }
     const timeout = this.world.after(options.timeoutMs, () => settle(systemError('ETIMEDOUT'), null))
+    const address = options.addresses?.[0] ?? this.addressOf(machine, options.host) ?? ''
     const arrive = (repeatMs: number): void => {
       if (isOver || !incarnation.isAlive) return
-      const target = this.machines.get(options.host)
-      if (target === undefined || !this.hasAddress(options)) return settle(systemError('ENOTFOUND'), null)
-      const block = this.blocks.get(`${target.address}:${options.port}`)
-      if (block === 'dropped' || this.isCut(machine.address, target.address) || this.isCut(target.address, machine.address)) {
-        this.world.after(repeatMs, () => arrive(2 * repeatMs))
-        return
-      }
-      const bindings = this.bindings.get(`${target.address}:${options.port}`) ?? []
-      const binding = bindings[bindings.length > 1 ? this.random.below(bindings.length) : 0]
-      if (binding === undefined || block === 'refused') return settle(systemError('ECONNREFUSED'), null)
-      const [near, far] = this.join(machine, incarnation, binding, options.port)
+      const binding = this.hasAddress(options) ? this.route(machine, address, options.port) : systemError('ENOTFOUND')
+      if (binding === 'dropped') return void this.world.after(repeatMs, () => arrive(2 * repeatMs))
+      if (binding instanceof Error) return settle(binding, null)
+      const block = binding.network.blocks.get(`${binding.machine.address}:${options.port}`)
+      const [near, far] = this.join({ network: this, machine, incarnation }, binding, address, options.port)
       near.handler = handler
       binding.machine.deliver(binding.incarnation, () => {
         if (block === 'mute') return
         binding.accept(far)
         far.open()
       })
-      this.world.after(this.latencyMs(options.host, machine.address), () => {
+      this.world.after(this.latencyMs(near.remoteMachine, machine.address), () => {
         if (isOver) return near.destroy()
         settle(null, near)
         machine.deliver(incarnation, () => near.open())
       })
     }
-    this.world.after(this.latencyMs(machine.address, options.host), () => arrive(FIRST_RETRANSMISSION_MS))
+    const holder = this.pool.holderOf(address)
+    const target = holder === undefined ? address : this.permanentAddressOf(holder)
+    this.world.after(this.latencyMs(machine.address, target), () => arrive(FIRST_RETRANSMISSION_MS))
     return {
       cancel: () => {
         isOver = true
@@ -381,16 +390,39 @@ export class VirtualNetwork {
     }
   }
 
-  private join(
-    machine: Machine,
-    incarnation: ProcessIncarnation,
-    binding: Binding,
-    port: number,
-  ): readonly [VirtualSocket, VirtualSocket] {
-    const nearPort = this.nextPort++
-    const near = new VirtualSocket(this, machine, incarnation, binding.machine.address, port)
-    const far = new VirtualSocket(this, binding.machine, binding.incarnation, machine.address, nearPort)
-    const tap = this.tap(binding.machine, port, nearPort, machine)
+  /** The address by which this network's faults know the machine. They know no machine of another network. */
+  permanentAddressOf({ network, machine }: Pick<SocketOwner, 'network' | 'machine'>): string {
+    return network === this ? machine.address : 'elsewhere'
+  }
+
+  /** What a SYN from `machine` meets. */
+  private route(machine: Machine, address: string, port: number): Binding | Error | 'dropped' {
+    const { pool } = this
+    const { network, machine: target } = pool.holderOf(address) ?? { network: this, machine: this.machines.get(address) }
+    if (target === undefined) {
+      if (!pool.has(address)) return systemError('ENOTFOUND')
+      return pool.areFreeAddressesSilent ? 'dropped' : systemError('EHOSTUNREACH')
+    }
+    const block = network.blocks.get(`${target.address}:${port}`)
+    const isCut =
+      network === this
+        ? this.isCut(machine.address, target.address) || this.isCut(target.address, machine.address)
+        : this.unplugged.has(machine.address) || network.unplugged.has(target.address)
+    if (block === 'dropped' || isCut) return 'dropped'
+    const bindings = network.bindings.get(`${target.address}:${port}`) ?? []
+    const binding = bindings[bindings.length > 1 ? this.random.below(bindings.length) : 0]
+    return binding === undefined || block === 'refused' ? systemError('ECONNREFUSED') : binding
+  }
+
+  private join(client: SocketOwner, server: Binding, address: string, port: number): readonly [VirtualSocket, VirtualSocket] {
+    const { machine } = client
+    // The checks tell a server's connections apart by this port.
+    const nearPort = server.network.nextPort++
+    const [from, to] = [this.pool.hostAt(this, machine.address), this.pool.holderOf(address)]
+    if (from !== undefined && to !== undefined) this.pool.onConnection(from, to, port)
+    const near = new VirtualSocket(client, server, address, port)
+    const far = new VirtualSocket(server, client, from?.lease ?? machine.address, nearPort)
+    const tap = server.network === this ? this.tap(server.machine, port, nearPort, machine) : null
     if (tap !== null) {
       near.tap = { sent: tap.clientSent, received: tap.clientReceived, closed: tap.clientClosed }
       far.tap = { sent: tap.serverSent, received: tap.serverReceived, closes: tap.serverCloses, closed: tap.serverClosed }
@@ -401,7 +433,7 @@ export class VirtualNetwork {
     near.peer = far
     far.peer = near
     this.streams.add(near)
-    this.streams.add(far)
+    server.network.streams.add(far)
     return [near, far]
   }
 
@@ -418,284 +450,4 @@ export class VirtualNetwork {
   extraMs(from: string, to: string): number {
     return this.delays.size > 0 ? (this.delays.get(`${from}>${to}`) ?? 0) : 0
   }
-}
-
-/** A chunk of bytes in flight, or the end of the stream. */
-type StreamSegment = { readonly bytes: Uint8Array } | 'end'
-
-const NO_HANDLER: ConnectionHandler = { onData() {}, onDrain() {}, onEnd() {}, onClose() {} }
-
-/** One end of a connection. */
-export class VirtualSocket implements NetworkConnection {
-  handler: ConnectionHandler = NO_HANDLER
-  readonly remoteAddress: string
-  readonly remotePort: number
-  readonly machine: Machine
-  peer: VirtualSocket | null = null
-  isForgotten = false
-  bytesToBreak: number = Number.POSITIVE_INFINITY
-  tap: { sent?(bytes: Uint8Array): void; received?: ((length: number) => void) | undefined; closes?(): void; closed?(): void } =
-    {}
-  private readonly network: VirtualNetwork
-  private readonly incarnation: ProcessIncarnation
-  /** Sent data that has not arrived yet. */
-  private readonly outbox: StreamSegment[] = []
-  private bytesUnderWay = 0
-  /** The number of segments at the start of the outbox that are in flight. */
-  private movingCount = 0
-  /** Incremented on each retransmission, which invalidates the segments in flight. */
-  private journey = 0
-  /** The arrival time of the last segment; the next one cannot overtake it. */
-  private arrivesMs = 0
-  /** The time until which a bandwidth-limited link is busy with the segments in flight. */
-  private busyUntilMs = 0
-  private stuckSinceMs = -1
-  /** Received data that the process has not read, because it has paused the connection or not accepted it yet. */
-  private readonly inbox: StreamSegment[] = []
-  private isOpen = false
-  private isReading = true
-  private owesDrain = false
-  private hasEnded = false
-  private hasPeerEnded = false
-  private isClosed = false
-  private closeError: Error | null = null
-
-  constructor(
-    network: VirtualNetwork,
-    machine: Machine,
-    incarnation: ProcessIncarnation,
-    remoteAddress: string,
-    remotePort: number,
-  ) {
-    this.network = network
-    this.machine = machine
-    this.incarnation = incarnation
-    this.remoteAddress = remoteAddress
-    this.remotePort = remotePort
-  }
-
-  connects(one: string, other: string): boolean {
-    const ends = [this.machine.address, this.remoteAddress]
-    return ends.includes(one) && ends.includes(other)
-  }
-
-  /** Hands the connection to the process and delivers the data received so far. */
-  open(): void {
-    this.isOpen = true
-    if (this.isClosed) this.notifyClosed()
-    else this.deliverInbox()
-  }
-
-  write(bytes: Uint8Array, length: number): boolean {
-    if (this.isClosed || this.hasEnded || !this.incarnation.isAlive) return true
-    this.tap.sent?.(bytes.subarray(0, length))
-    this.outbox.push(...this.parcels(bytes.slice(0, length)))
-    this.bytesUnderWay += length
-    this.pump()
-    this.owesDrain = this.bytesUnderWay > this.network.weather.sendBufferBytes
-    return !this.owesDrain
-  }
-
-  private parcels(bytes: Uint8Array): StreamSegment[] {
-    const { random, weather } = this.network
-    const size = SEGMENT_MS * (this.bytesPerMs() ?? Number.POSITIVE_INFINITY)
-    if (bytes.length > size)
-      return Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => ({
-        bytes: bytes.subarray(at * size, (at + 1) * size),
-      }))
-    if (bytes.length < 2 || random.next() >= weather.splitRate) return [{ bytes }]
-    const at = 1 + random.below(bytes.length - 1)
-    return [{ bytes: bytes.subarray(0, at) }, { bytes: bytes.subarray(at) }]
-  }
-
-  pause(): void {
-    this.isReading = false
-  }
-
-  resume(): void {
-    if (this.isReading) return
-    this.isReading = true
-    this.network.world.after(0, () => this.deliver(() => this.deliverInbox()))
-  }
-
-  end(): void {
-    if (this.isClosed || this.hasEnded) return
-    if (!this.hasPeerEnded) this.tap.closes?.()
-    this.hasEnded = true
-    this.outbox.push('end')
-    this.pump()
-  }
-
-  destroy(): void {
-    if (this.isClosed) return
-    if (!this.hasEnded && !this.hasPeerEnded) this.tap.closes?.()
-    const { peer } = this
-    this.close(null)
-    if (peer !== null) this.network.world.after(this.latencyMs(), () => peer.peerIsGone())
-  }
-
-  /** Both ends learn that the connection has broken. */
-  reset(error: Error): void {
-    const { peer } = this
-    this.close(error)
-    peer?.close(error)
-  }
-
-  /** Holds back all bytes that have not arrived yet, and closes this end after `delayMs` without telling the peer. */
-  strand(delayMs: number): void {
-    this.isForgotten = true
-    this.network.world.after(delayMs, () => this.close(systemError('ECONNRESET')))
-  }
-
-  /** Gives the peer the bytes that `strand` has held back, and then closes it. */
-  deliverLate(): void {
-    const { peer } = this
-    this.close(systemError('ECONNRESET'))
-    for (const parcel of this.outbox.splice(0)) peer?.receive(parcel)
-    this.network.world.after(LINGER_MS, () => peer?.close(systemError('ECONNRESET')))
-  }
-
-  /** The process at this end has died. */
-  vanish(): void {
-    const { peer } = this
-    this.isClosed = true
-    if (this.tap.closes !== undefined) this.tap.closed?.()
-    this.network.forget(this)
-    if (peer !== null) this.network.world.after(this.latencyMs(), () => peer.peerIsGone())
-  }
-
-  /** Handles the peer's close. If a network partition blocks the TCP reset, this end notices only later. */
-  private peerIsGone(): void {
-    if (this.isClosed || this.isForgotten) return
-    if (this.network.isCut(this.remoteAddress, this.machine.address)) {
-      this.network.world.after(1000, () => this.peerIsGone())
-      return
-    }
-    this.close(systemError('ECONNRESET'))
-  }
-
-  /** Transmits the unsent segments of the outbox in order, or waits if the link is down. */
-  pump(): void {
-    if (this.isClosed || this.movingCount === this.outbox.length) return
-    if (this.isForgotten || this.network.isCut(this.machine.address, this.remoteAddress)) {
-      this.wait()
-      return
-    }
-    this.stuckSinceMs = -1
-    for (; this.movingCount < this.outbox.length; this.movingCount++)
-      this.dispatch(this.outbox[this.movingCount] as StreamSegment)
-  }
-
-  private dispatch(parcel: StreamSegment): void {
-    const { world } = this.network
-    const { journey } = this
-    const size = parcel === 'end' ? 1 : parcel.bytes.length
-    const bytesPerMs = this.bytesPerMs()
-    if (bytesPerMs !== null) this.busyUntilMs = Math.max(this.busyUntilMs, world.nowMs) + size / bytesPerMs
-    const due =
-      Math.max(this.busyUntilMs, this.machine.blockedUntilMs, world.nowMs) +
-      this.latencyMs() +
-      size / this.network.weather.bytesPerMs
-    this.arrivesMs = Math.max(due, this.arrivesMs)
-    world.after(this.arrivesMs - world.nowMs, () => {
-      if (journey === this.journey) this.arrived()
-    })
-  }
-
-  private wait(): void {
-    const { world } = this.network
-    if (this.stuckSinceMs >= 0) return
-    this.stuckSinceMs = world.nowMs
-    const since = world.nowMs
-    world.after(RETRANSMISSION_LIMIT_MS, () => {
-      if (this.stuckSinceMs === since) this.close(systemError('ETIMEDOUT'))
-    })
-  }
-
-  /** Delivers the oldest segment, whichever timer fired, because rounding can swap two timers that are due at the same time. */
-  private arrived(): void {
-    const { world } = this.network
-    if (this.isClosed) return
-    // A network partition has dropped this segment, so it and all later segments must be retransmitted.
-    if (this.isForgotten || this.network.isCut(this.machine.address, this.remoteAddress)) {
-      this.journey++
-      this.busyUntilMs = 0
-      this.movingCount = 0
-      this.wait()
-      return
-    }
-    const parcel = this.outbox.shift() as StreamSegment
-    this.movingCount--
-    if (parcel !== 'end') this.bytesUnderWay -= parcel.bytes.length
-    this.peer?.receive(parcel)
-    if (this.owesDrain && this.bytesUnderWay === 0) {
-      this.owesDrain = false
-      world.after(0, () => this.deliver(() => this.drained()))
-    }
-    this.closeIfBothEnded()
-    this.pump()
-  }
-
-  private drained(): void {
-    if (!this.isClosed) this.handler.onDrain()
-  }
-
-  private bytesPerMs(): number | null {
-    return this.network.bytesPerMs(this.machine.address, this.remoteAddress)
-  }
-
-  private latencyMs(): number {
-    return this.network.latencyMs(this.machine.address, this.remoteAddress)
-  }
-
-  private receive(parcel: StreamSegment): void {
-    if (this.isClosed) return
-    this.inbox.push(parcel)
-    this.deliver(() => this.deliverInbox())
-  }
-
-  private deliverInbox(): void {
-    while (this.isOpen && this.isReading && !this.isClosed) {
-      const parcel = this.inbox.shift()
-      if (parcel === undefined) return
-      if (parcel === 'end') {
-        this.hasPeerEnded = true
-        this.handler.onEnd()
-        this.closeIfBothEnded()
-        return
-      }
-      const bytes = parcel.bytes.subarray(0, this.bytesToBreak)
-      this.bytesToBreak -= bytes.length
-      this.tap.received?.(bytes.length)
-      this.handler.onData(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), bytes.length)
-      if (this.bytesToBreak === 0) this.reset(systemError('ECONNRESET'))
-    }
-  }
-
-  private closeIfBothEnded(): void {
-    if (this.hasEnded && this.hasPeerEnded && this.outbox.length === 0) this.close(null)
-  }
-
-  private close(error: Error | null): void {
-    if (this.isClosed) return
-    this.isClosed = true
-    this.closeError = error
-    this.tap.closed?.()
-    this.network.forget(this)
-    // A process that has not accepted the connection yet is told in `open`.
-    if (this.isOpen) this.notifyClosed()
-  }
-
-  /** Reports the close in a separate event, never in the middle of other work. */
-  private notifyClosed(): void {
-    this.network.world.after(0, () => this.deliver(() => this.handler.onClose(this.closeError)))
-  }
-
-  private deliver(action: () => void): void {
-    this.machine.deliver(this.incarnation, action)
-  }
-}
-
-function systemError(code: string): Error {
-  return Object.assign(new Error(`${code} (simulated)`), { code })
 }
