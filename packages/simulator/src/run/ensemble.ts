@@ -12,6 +12,7 @@ import { RECENT_CHANGES_PAGE_KIB } from './small-limits.ts'
 export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
 const ORACLE_PATH = '/oracle'
+const ENSEMBLE_AUTH_PROVIDER = 'org.apache.zookeeper.server.auth.EnsembleAuthenticationProvider'
 const OBSERVER_MASTER_PORT = 2191
 /** A memory limit so small that the in-memory window holds only about ten committed transactions. */
 const MEMORY_LIMIT_BYTES = 128 * 1024
@@ -43,7 +44,7 @@ export class Ensemble {
     this.scenario = scenario
     const count = scenario.voterCount + scenario.observerCount
     const properties = new Map([...serverProperties(scenario, name), ...rareProperties(scenario)])
-    if (this.authName !== null) properties.set('ensembleAuthName', this.authName)
+    if (this.authName !== null) properties.set('ensembleAuthName', this.authName).set('authProvider.1', ENSEMBLE_AUTH_PROVIDER)
     const { closingServer, freeMemoryBytes, linkBytesPerMs, favouredServer } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
