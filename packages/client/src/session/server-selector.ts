@@ -57,6 +57,12 @@ function restOf({ server, addressCount }: Attempt, addresses: TransportTarget[])
   return { ...attemptAt(server), addresses, addressCount }
 }
 
+/** An IPv4 and an IPv6 address of one name probably lead to the same server. */
+function areDifferentServers(a: TransportTarget, b: TransportTarget): boolean {
+  if (a.port !== b.port) return true
+  return a.address !== b.address && (a.host !== b.host || a.address.includes(':') === b.address.includes(':'))
+}
+
 export class ServerSelector {
   /** How long the TCP and TLS handshakes of the newest connection took. */
   handshakeMs = 0
@@ -78,8 +84,10 @@ export class ServerSelector {
   #deadlineMs: number | null = null
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
-  /** Whether a server has opened quickly in this search, but not answered in time. See `QUICK_ROUNDS`. */
-  #needsLaterRound = false
+  /** The first server in this search that accepted a connection, but did not answer in time. */
+  #firstSilent: TransportTarget | null = null
+  /** Whether a second server has done so. One silent server is probably paused, but two suggest that all are slow. */
+  #areServersSlow = false
   /** How many of the next attempts begin without a pause. */
   #hurriedCount = 0
   #pause: TimerHandle | null = null
@@ -126,7 +134,10 @@ export class ServerSelector {
     if (isTimedOut && attempt.socket?.wasUsed) {
       // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
       this.#oldestTo(attempt.socket.target)?.discard()
-      this.#needsLaterRound ||= failed.isUnanswered && attempt.socket.handshakeMs < FIRST_ATTEMPT_MS
+      if (failed.isUnanswered) {
+        this.#firstSilent ??= attempt.socket.target
+        this.#areServersSlow ||= areDifferentServers(this.#firstSilent, attempt.socket.target)
+      }
     }
     if (attempt === null || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
@@ -161,7 +172,8 @@ export class ServerSelector {
   onSessionGranted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#hurriedCount = 0
-    this.#needsLaterRound = false
+    this.#firstSilent = null
+    this.#areServersSlow = false
     this.#sessionTimeoutMs = sessionTimeoutMs
     this.#service?.race.cancel()
     this.#keepDials([])
@@ -353,9 +365,11 @@ export class ServerSelector {
         // After a slow TLS handshake, allow more time for the connect response. A slow TCP handshake only shows that SYNs were lost.
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
         // It doubles with each round, because repeating a wait that was too short would use up the session.
-        const allowedMs = 2 * durationMs * 2 ** this.#hosts.roundsBefore
-        const isHurried = this.#needsLaterRound && this.#hosts.roundsBefore < QUICK_ROUNDS
-        const predictedMs = isSlow && !isHurried ? Math.min(allowedMs, this.#shareMs / attempt.addressCount) : 0
+        const allowedMs = isSlow ? 2 * durationMs * 2 ** this.#hosts.roundsBefore : 0
+        // The first round stays quick, because an untried server may answer at once.
+        const getsFullShare = this.#areServersSlow && this.#hosts.roundsBefore > 0
+        const shareMs = this.#shareMs / attempt.addressCount
+        const predictedMs = getsFullShare ? shareMs : Math.min(allowedMs, shareMs)
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)
@@ -424,11 +438,6 @@ function attemptPauseMs(roundsFailed: number, wasEstablished: boolean, sessionTi
 /** The timeout of an attempt in the first round, if there are several servers. */
 const FIRST_ATTEMPT_MS = 1_000
 const ATTEMPT_MS_MIN = 50
-/**
- * A server that opens quickly but answers slowly needs the longer attempts of a later round. Once there is one, slow TLS handshakes earn
- * no longer wait in this many rounds. Afterwards they do, because that server may never answer.
- */
-const QUICK_ROUNDS = 2
 
 /** The inputs of an attempt's timeout. */
 interface AttemptConditions {

@@ -375,3 +375,31 @@ test('a silent server with a quick TLS handshake does not use up the session whi
 test.each([{ answerMs: 0 }, { answerMs: 1_500 }])('the last connection does not shorten the waits of a search: %o', (before) => {
   expect(reconnectMs(1, alike(3, { handshakeMs: 4_500, answerMs: 4_500 }), before)).toBeLessThan(9_100)
 })
+
+test('if all servers answer slowly, the first attempt of the second round connects', () => {
+  const connectStrings = fc.constantFrom('all', undefined)
+  fc.assert(
+    fc.property(seeds, between(2, 5), between(1, 98), connectStrings, (seed, count, percent, connectString) => {
+      const answerMs = (percent * TIMEOUT_MS) / 100 / count
+      const scene = new Scene(seed, alike(count, { answerMs }), connectString)
+      expect(scene.untilConnected()).toBeLessThanOrEqual(count * 1_000 + 200 + answerMs)
+      expect(scene.sockets.length).toBeLessThanOrEqual(count + 1)
+    }),
+    RUNS,
+  )
+})
+
+test('one silent server gets no longer attempts, even after a search in which all were slow', () => {
+  fc.assert(
+    fc.property(seeds, (seed) => {
+      const members = alike(3, { answerMs: 4_500 })
+      const scene = new Scene(seed, members)
+      scene.untilConnected()
+      Object.assign(members, [...alike(1, { kind: 'paused' }), ...alike(2, { kind: 'not serving' })])
+      scene.disconnect()
+      scene.untilConnected(2_000)
+      members.fill(QUICK, 1)
+      expect(scene.untilConnected()).toBeLessThan(2_500)
+    }),
+  )
+})
