@@ -38,10 +38,17 @@ describe('the report of an outage', () => {
   it('has the median pauses and the worst losses', () => {
     const endless = Number.POSITIVE_INFINITY
     const runs: Outage[] = [
-      { ensemblePauseMs: 100, clientPauseMs: 100, lostLocks: [], lostSessions: [], members: '' },
-      { ensemblePauseMs: endless, clientPauseMs: endless, lostLocks: [6000, 15_000], lostSessions: null, members: '' },
-      { ensemblePauseMs: 900, clientPauseMs: endless, lostLocks: [], lostSessions: [], members: '' },
+      { ensemblePauseMs: 100, clientPauseMs: 100, retryingClientPauseMs: 100, lostLocks: [], lostSessions: [], members: '' },
+      {
+        ensemblePauseMs: endless,
+        clientPauseMs: endless,
+        retryingClientPauseMs: endless,
+        lostLocks: [6000, 15_000],
+        lostSessions: null,
+        members: '',
+      },
+      { ensemblePauseMs: 900, clientPauseMs: endless, retryingClientPauseMs: 3200, lostLocks: [], lostSessions: [], members: '' },
     ]
-    expect(Object.values(COLUMNS).map((textOf) => textOf(runs))).toEqual(['0.9 s', 'no end', '2 (6, 15 s)', 'unknown'])
+    expect(Object.values(COLUMNS).map((textOf) => textOf(runs))).toEqual(['0.9 s', '3.2 s', 'no end', '2 (6, 15 s)', 'unknown'])
   })
 })

@@ -9,12 +9,13 @@ import { writeFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { certifiedHostOf, writeMemberStores } from '../../support/member-certificates.ts'
-import { ProcessEnsemble } from '../../support/process-ensemble.ts'
-import type { ServerConfig, ServerTarget } from '../../support/server-process.ts'
+import { type EnsembleOptions, ProcessEnsemble } from '../../support/process-ensemble.ts'
+import type { ServerTarget } from '../../support/server-process.ts'
 import { MemoryMount } from '../temporary-mount.ts'
 import { compileLibrary, DEFAULT_TIMES, JAVA_HEAP, writeDiskTimes } from './conditions.ts'
 
 const MOUNT_MIB = 2048
+const NEIGHBOUR_HOST = 4
 const TABLE = 'ip failures'
 
 /** Runs this program again in new namespaces, and calls `work` there. So no firewall rule or mount affects the machine. */
@@ -42,36 +43,53 @@ export interface FailingEnsembleOptions {
 export class FailingEnsemble implements AsyncDisposable {
   readonly members: ProcessEnsemble
   private readonly disks: readonly MemoryMount[]
+  private readonly target: ServerTarget
+  private readonly options: FailingEnsembleOptions
+  private readonly library: string
+  private readonly neighbours: ProcessEnsemble[] = []
 
-  private constructor(members: ProcessEnsemble) {
+  private constructor(members: ProcessEnsemble, target: ServerTarget, options: FailingEnsembleOptions) {
     this.members = members
+    this.target = target
+    this.options = options
+    this.library = compileLibrary(members.directory, ['timed-sync.c', 'member-host.c'])
     this.disks = members.ids.map(() => new MemoryMount(MOUNT_MIB))
     // A packet that is dropped on output would give its sender an error.
     nft(`add table ${TABLE}; add chain ${TABLE} input { type filter hook input priority 0; }`)
   }
 
-  static async start(target: ServerTarget, { checkout, syncMs, hasTls }: FailingEnsembleOptions): Promise<FailingEnsemble> {
-    const members = await ProcessEnsemble.plan([{ target }, { target }, { target }], {
-      config: { ...DEFAULT_TIMES, preAllocSize: null },
-      memberConfig: (id) => ({ ...ensemble.memberList(), ...(hasTls && ensemble.tlsSettings(id)) }),
-      // member-host.c knows only IPv4.
-      javaFlags: [...JAVA_HEAP, '-Djava.net.preferIPv4Stack=true'],
-      checkout: () => checkout,
+  static async start(target: ServerTarget, options: FailingEnsembleOptions): Promise<FailingEnsemble> {
+    const members = await planMembers(target, options, (id) => id, {
       dataDirectory: (id) => ensemble.dataDirectory(id),
-      environment: (id) => ({
-        LD_PRELOAD: library,
-        OWN_ADDRESS: addressOf(id),
-        SYNC_MS_FILE: ensemble.controlFile('sync-ms', id),
-        DNS_DOWN_FILE: ensemble.controlFile('dns-down', id),
-      }),
+      environment: (id) => ensemble.environmentOf(id),
     })
-    const ensemble: FailingEnsemble = new FailingEnsemble(members)
-    const library: string = compileLibrary(members.directory, ['timed-sync.c', 'member-host.c'])
+    const ensemble: FailingEnsemble = new FailingEnsemble(members, target, options)
     for (const id of members.ids) {
-      ensemble.delayDisk(id, syncMs)
+      ensemble.delayDisk(id, options.syncMs)
       await members.launch(id)
     }
     return ensemble
+  }
+
+  /**
+   * Starts two of another ensemble's three members. One has the id, address, ports and certificate of the stopped member `id`, like a pod
+   * of the same name in another namespace. It has the higher id, and so leads, unless `id` is 1.
+   */
+  async startNeighbour(id: number): Promise<void> {
+    const partner = id === 1 ? 2 : 1
+    const hostOf = (member: number): number => (member === id ? id : NEIGHBOUR_HOST)
+    const environment = (member: number) => this.environmentOf(hostOf(member))
+    const neighbour = await planMembers(this.target, this.options, hostOf, { environment })
+    this.neighbours.push(neighbour)
+    neighbour.ports.set(id, this.members.portsOf(id))
+    this.delayDisk(NEIGHBOUR_HOST, this.options.syncMs)
+    await neighbour.launch(id)
+    await neighbour.launch(partner)
+    await neighbour.whenServing()
+    // A second election puts its epoch and zxid ahead. Otherwise members and clients would reject it as outdated.
+    for (const member of [id, partner]) await neighbour.kill(member)
+    for (const member of [id, partner]) await neighbour.launch(member)
+    await neighbour.whenServing()
   }
 
   /** Drops the packets in one direction. */
@@ -112,14 +130,13 @@ export class FailingEnsemble implements AsyncDisposable {
     return join(this.disk(id).path, 'data')
   }
 
-  private memberList(): ServerConfig {
-    const lineOf = (id: number): string => this.members.memberText(id).replace(/^[^:]+/, certifiedHostOf(id))
-    return Object.fromEntries(this.members.ids.map((id) => [`server.${id}`, lineOf(id)]))
-  }
-
-  private tlsSettings(id: number): ServerConfig {
-    // Otherwise Apache's 3.9 does not verify host names.
-    return { ...writeMemberStores(this.members.directory, id), 'fips-mode': 'false' }
+  private environmentOf(host: number): Record<string, string> {
+    return {
+      LD_PRELOAD: this.library,
+      OWN_ADDRESS: addressOf(host),
+      SYNC_MS_FILE: this.controlFile('sync-ms', host),
+      DNS_DOWN_FILE: this.controlFile('dns-down', host),
+    }
   }
 
   private controlFile(name: 'sync-ms' | 'dns-down', id: number): string {
@@ -127,10 +144,37 @@ export class FailingEnsemble implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.members[Symbol.asyncDispose]()
+    for (const each of [...this.neighbours, this.members]) await each[Symbol.asyncDispose]()
     nft(`delete table ${TABLE}`)
     for (const disk of this.disks) disk.remove()
   }
+}
+
+/** `hostOf` returns the number in a member's host name and address. */
+async function planMembers(
+  target: ServerTarget,
+  { checkout, hasTls }: FailingEnsembleOptions,
+  hostOf: (id: number) => number,
+  more: EnsembleOptions,
+): Promise<ProcessEnsemble> {
+  const lineOf = (id: number): string => members.memberText(id).replace(/^[^:]+/, certifiedHostOf(hostOf(id)))
+  const members: ProcessEnsemble = await ProcessEnsemble.plan([{ target }, { target }, { target }], {
+    config: { ...DEFAULT_TIMES, preAllocSize: null },
+    memberConfig: (id) => ({
+      ...Object.fromEntries(members.ids.map((each) => [`server.${each}`, lineOf(each)])),
+      // In FIPS mode, Apache's 3.9 does not verify host names. Without reverse lookups, 3.10 refuses these certificates.
+      ...(hasTls && {
+        ...writeMemberStores(members.directory, hostOf(id)),
+        'fips-mode': 'false',
+        'ssl.quorum.allowReverseDnsLookup': 'true',
+      }),
+    }),
+    // member-host.c knows only IPv4.
+    javaFlags: [...JAVA_HEAP, '-Djava.net.preferIPv4Stack=true'],
+    checkout: () => checkout,
+    ...more,
+  })
+  return members
 }
 
 function addressOf(id: number): string {

@@ -42,6 +42,8 @@ export interface Scenario {
 }
 
 const PAUSE_MS = 5000
+/** After a second without a quorum, a member considers a leader that no other member follows. */
+const NO_QUORUM_MS = 2000
 const SLOW_SYNC_MS = 1000
 const HUNG_SYNC_MS = 86_400_000
 
@@ -125,6 +127,20 @@ export const FAILURES: readonly Failure[] = [
     meaning: "its lookups of members' names fail after 10 s",
     inject: (ensemble, { id }) => ensemble.stopDns(id),
   },
+  {
+    name: 'neighbour',
+    meaning: `SIGKILL; another ensemble's server takes its address and ports; then a follower stops for ${NO_QUORUM_MS} ms`,
+    async inject(ensemble, { id, peers }) {
+      const { members } = ensemble
+      await members.kill(id)
+      await ensemble.startNeighbour(id)
+      for (const peer of peers.slice(-1)) {
+        await members.stop(peer)
+        await delay(NO_QUORUM_MS)
+        await members.launch(peer)
+      }
+    },
+  },
 ]
 
 /** The rows of docs/operating/what-happens-if.md. */
@@ -146,6 +162,7 @@ export const DOCUMENTED_SCENARIOS: readonly string[] = [
   'cannot-receive:leader',
   'blocked-quorum-port:leader',
   'dns-down:all',
+  'neighbour:other',
 ]
 
 function restartAfter(end: Failure['inject']): Failure['inject'] {

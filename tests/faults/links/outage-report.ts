@@ -5,8 +5,10 @@ import { median } from './loads.ts'
 export interface Outage {
   /** The longest time in which no client's write was acknowledged; Infinity if it had not ended. */
   readonly ensemblePauseMs: number
-  /** The same for the client that waited longest. */
+  /** The same for the client without `retryWrites` that waited longest. */
   readonly clientPauseMs: number
+  /** The same among the clients with `retryWrites`. */
+  readonly retryingClientPauseMs: number
   /** The session timeouts of the clients whose lease was aborted. */
   readonly lostLocks: readonly number[]
   /** The timeouts of the expired sessions; null if no server could be asked. */
@@ -32,7 +34,8 @@ export function longestPauseMs(acknowledgedMs: readonly number[], startMs: numbe
 /** The columns of the table: the pauses are medians, and the losses are those of the worst run. */
 export const COLUMNS: Readonly<Record<string, (runs: readonly Outage[]) => string>> = {
   'pause of all writes': (runs) => pauseText(runs.map((run) => run.ensemblePauseMs)),
-  'pause of the slowest client': (runs) => pauseText(runs.map((run) => run.clientPauseMs)),
+  'slowest client with retryWrites': (runs) => pauseText(runs.map((run) => run.retryingClientPauseMs)),
+  'slowest client without': (runs) => pauseText(runs.map((run) => run.clientPauseMs)),
   'locks lost': (runs) => lossText(runs.map((run) => run.lostLocks)),
   'sessions lost': (runs) => lossText(runs.map((run) => run.lostSessions)),
 }

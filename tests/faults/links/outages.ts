@@ -48,9 +48,9 @@ class Client {
     this.lease = lease
   }
 
-  static async open(members: ProcessEnsemble, id: number, timeoutMs: number): Promise<Client> {
+  static async open(members: ProcessEnsemble, id: number, timeoutMs: number, retryWrites = false): Promise<Client> {
     const addressOf = (member: number): string => `127.0.0.1:${members.portsOf(member).client}`
-    const options = { sessionTimeoutMs: timeoutMs, renewSession: true, logger: silentLogger }
+    const options = { sessionTimeoutMs: timeoutMs, renewSession: true, retryWrites, logger: silentLogger }
     // The library chooses its first server at random.
     const zk = await members.eventually(`a client connects to server ${id}`, async () => {
       const candidate = await connect(members.ids.map(addressOf).join(), options)
@@ -58,7 +58,7 @@ class Client {
       await candidate.close()
       return null
     })
-    const lockPath = `/lock-${id}-${timeoutMs}`
+    const lockPath = `/lock-${id}-${timeoutMs}${retryWrites ? '-retrying' : ''}`
     await zk.create(lockPath, null)
     return new Client(zk, timeoutMs, lockPath, await new Lock(zk, lockPath).acquire())
   }
@@ -137,9 +137,12 @@ async function stateOf(members: ProcessEnsemble, id: number): Promise<string> {
 async function measure(ensemble: FailingEnsemble, steps: readonly Step[]): Promise<Outage> {
   const { members } = ensemble
   await members.whenServing(members.ids)
-  const clients = await Promise.all(
+  const plain = await Promise.all(
     [...IDLE_TIMEOUTS_MS, WRITER_TIMEOUT_MS].flatMap((timeoutMs) => members.ids.map((id) => Client.open(members, id, timeoutMs))),
   )
+  // Both kinds share a run, because each client has its own session and node, and moves on its own.
+  const retrying = await Promise.all(members.ids.map((id) => Client.open(members, id, WRITER_TIMEOUT_MS, true)))
+  const clients = [...plain, ...retrying]
   try {
     const writers = clients.filter((client) => client.isWriter)
     for (const writer of writers) void writer.writeUntilClosed()
@@ -151,11 +154,12 @@ async function measure(ensemble: FailingEnsemble, steps: readonly Step[]): Promi
     const startMs = performance.now()
     await inject(ensemble, roles, steps)
     await awaitRecovery(clients)
-    const histories = writers.map((writer) => writer.acknowledgedMs)
+    const histories = plain.filter((client) => client.isWriter).map((writer) => writer.acknowledgedMs)
     const pauseOf = (history: readonly number[]): number => longestPauseMs(history, startMs, performance.now())
     return {
       ensemblePauseMs: pauseOf(histories.flat()),
       clientPauseMs: Math.max(...histories.map(pauseOf)),
+      retryingClientPauseMs: Math.max(...retrying.map((writer) => pauseOf(writer.acknowledgedMs))),
       lostLocks: clients.filter(({ lease }) => lease.signal.aborted).map(({ timeoutMs }) => timeoutMs),
       lostSessions: await expiredSessions(clients),
       members: (await Promise.all(roles.map((id) => stateOf(members, id)))).join(', '),
