@@ -1,7 +1,9 @@
 // Tests clients with TLS: our own client, with certificates.
 
 import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { connect as connectTcp } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import {
@@ -177,6 +179,20 @@ test('a client without a valid certificate is refused, and the log says why', as
   await using server = await ServerFixture.start(SECURE)
   await expectRefusal(server, anonymous, 'No TLS with /127.0.0.1: the client shows no certificate')
   expect(await ask(server.port, 'mntr')).toMatch(/zk_unsuccessful_handshake\t[1-9]/)
+})
+
+test.each([
+  ['plain', 'port', {}],
+  ['TLS', 'securePort', {}],
+  ['unified', 'port', { 'client.portUnification': true }],
+] as const)('probes of the %s port are neither logged nor rejected, even at the limit of connections', async (_, port, more) => {
+  await using server = await ServerFixture.start({ ...SECURE, ...ADMIN, ...more, maxClientCnxns: 1 })
+  await using zk = await connect(`${HOST}:${server.securePort}`, over(alice))
+  const warnings = server.logger.text('warn')
+  await Promise.all(Array.from({ length: 20 }, () => once(connectTcp(server[port], HOST).end().resume(), 'close')))
+  await zk.sync('/')
+  expect(await askAdmin(server, 'monitor')).toMatchObject({ connection_rejected: 0, unsuccessful_handshake: 0 })
+  expect(server.logger.text('warn')).toBe(warnings)
 })
 
 test('the limit of connections from one address holds before the handshake', async () => {

@@ -7,7 +7,7 @@
 // session's transactions after that zxid. Other servers answer without a body, and so does a tskeeper server that cannot know. Otherwise
 // the body of the reply is:
 //
-//   boolean isComplete | long zxid with which to ask for the rest, or -1 | outcomes, oldest first, to the end of the frame
+//   boolean isComplete | long zxid with which to ask for the rest, or negative | outcomes, oldest first, to the end of the frame
 //   outcome: int xid | int error code | buffer body of the lost reply, or null if the server does not have it or may not show it
 //
 // `isComplete` is false if the server no longer has some results from before the first outcome.
@@ -18,6 +18,12 @@ export const KEPT_XID_MAX = 0x3fffffff
 
 /** No reply with outcomes is longer than this. */
 export const OUTCOMES_BYTES_MAX: number = 256 * 1024
+
+/**
+ * Replaces the zxid for the rest in the last reply. It announces that the client may probe this server with connections that send nothing.
+ * Releases before 0.9.0 send -1, and their clients accept any negative number.
+ */
+export const OUTCOMES_END_ALLOWING_PROBES: number = -2
 
 /** Whether servers keep the result of the write with this xid. */
 export function isKeptXid(xid: number): boolean {

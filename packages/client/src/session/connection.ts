@@ -24,6 +24,7 @@ import type { LastZxid } from './last-zxid.ts'
 import { OutputBuffer } from './output-buffer.ts'
 import { ReplyEventSequencer } from './reply-event-sequencer.ts'
 import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
+import { canProbeThrough, type ServerList, SilentServerProbe } from './silent-server-probe.ts'
 
 /** The events that a connection reports to its session. */
 export interface ConnectionOwner {
@@ -54,6 +55,8 @@ export interface ConnectionContext {
   readonly replyBytesMax: number
   readonly lastZxid: LastZxid
   readonly xids: Xids
+  /** Absent for a connection that never moves. */
+  readonly servers?: ServerList
 }
 
 /** The last xid used, and the range of xids. Numbering continues across connections. */
@@ -125,6 +128,9 @@ export class Connection implements TransportHandler {
   #heartbeatAtMs = 0
   #lastSentMs = 0
   #lastHeardMs = 0
+  #isReadOnly = false
+  /** Null unless the client may leave this server before the read timeout. */
+  #probe: SilentServerProbe | null = null
   /** The send times of the unanswered pings, oldest first. All pings have one xid, so only their order identifies them. */
   readonly #pingsSentMs: number[] = []
   /** The server's zxid in the last reply to a ping. */
@@ -161,6 +167,26 @@ export class Connection implements TransportHandler {
     return this.#sentEnd
   }
 
+  get isAwaitingReply(): boolean {
+    return this.#pending.size + this.#pingsSentMs.length > 0
+  }
+
+  /** False while a write is in flight whose outcome no server keeps: a reconfig or a closeSession. */
+  get canMove(): boolean {
+    for (let index = 0; index < this.#pending.size; index++) {
+      const { operation, isRepeatable } = this.#pending.at(index)
+      if (operation.isWrite && !isRepeatable) return false
+    }
+    return true
+  }
+
+  /** Call when the server has confirmed that the session and its write outcomes survive a move, and that it tolerates probes. */
+  allowProbes(): void {
+    const { runtime, servers } = this.#context
+    if (servers !== undefined && this.target !== null && !this.#isReadOnly && canProbeThrough(runtime.transport))
+      this.#probe ??= new SilentServerProbe(runtime, servers, this, this.target)
+  }
+
   /** Sets the timeout for DNS lookup, connect and handshake to `limitMs` from now. */
   limit(limitMs: number): void {
     this.#timer?.cancel()
@@ -182,6 +208,7 @@ export class Connection implements TransportHandler {
     this.#phase = 'closed'
     this.#timer?.cancel()
     this.#timer = null
+    this.#probe?.stop()
     this.#transport?.destroy()
     this.#owner.onClosed(this, error)
   }
@@ -305,6 +332,7 @@ export class Connection implements TransportHandler {
     if (this.#phase === 'closed' || this.#transport === null || !this.#output.flush(this.#transport)) return
     if (this.#writtenCount > this.#sentEnd && this.#pending.size > 0) this.#pending.at(this.#pending.size - 1).sentMs = nowMs
     this.#sentEnd = this.#writtenCount
+    this.#probe?.sent(nowMs)
     this.#lastSentMs = nowMs
   }
 
@@ -332,6 +360,7 @@ export class Connection implements TransportHandler {
   onData(bytes: Uint8Array, view: DataView, length: number): void {
     if (this.#phase === 'closed') return
     this.#lastHeardMs = this.#context.runtime.clock.monotonicMs()
+    this.#probe?.heard(this.#lastHeardMs)
     this.#order.beginChunk()
     try {
       this.#splitter.push(bytes, view, length)
@@ -378,6 +407,7 @@ export class Connection implements TransportHandler {
     this.#timer?.cancel()
     this.#timer = null
     this.#timeoutMs = grant.timeoutMs
+    this.#isReadOnly = grant.isReadOnly
     if (grant.timeoutMs > 0) {
       this.#extendsSession = !grant.isReadOnly || grant.sessionId !== this.#sessionRequest.sessionId
       this.#confirm(this.#lastSentMs, ErrorCode.OK)

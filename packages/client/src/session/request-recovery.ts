@@ -49,6 +49,8 @@ export class RequestRecovery {
   #canFenceCurrent = false
   /** Whether the lost connection's server supported outcome queries. If not, its writes may still be applied after a fence. */
   #canFenceLost = false
+  /** Whether the last server that answered a query allows probes: see `silent-server-probe.ts`. */
+  #wereProbesAllowed = false
 
   /**
    * `mayFindOther` says whether another server is listed, and there is still time to reach it. `onRecovered` is called when calls can be
@@ -108,7 +110,8 @@ export class RequestRecovery {
     this.#canFenceCurrent = false
     if (this.#doubts.size > 0)
       this.#send(connection, noOpWriteOperation, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
-    else if (this.#lost.length > 0) this.#probe(connection, null)
+    // Even an idle client asks then, or it would not notice early that its new server has failed, too.
+    else if (this.#lost.length > 0 || this.#wereProbesAllowed) this.#probe(connection, null)
   }
 
   /** Rejects all requests as a client without `retryWrites` does. */
@@ -122,7 +125,7 @@ export class RequestRecovery {
   #probe(connection: Connection, first: AnyRequest | null): void {
     this.#isQueryDue = false
     const onReply = (outcomes: WriteOutcomesReply | null): void => {
-      this.#canFenceCurrent = outcomes !== null
+      this.#recordSupport(connection, outcomes)
       this.#finish(true)
     }
     this.#send(connection, queryWriteOutcomes, this.#lastZxid.value, onReply, first)
@@ -132,7 +135,7 @@ export class RequestRecovery {
   #queryOutcomes(connection: Connection, since: bigint, hadGap: boolean): void {
     this.#send(connection, queryWriteOutcomes, since, (outcomes) => {
       this.#isQueryDue = false
-      this.#canFenceCurrent = outcomes !== null
+      this.#recordSupport(connection, outcomes)
       if (outcomes === null) return this.#finish(false)
       if (this.#isFirstDoubtInGap(outcomes) && this.#shouldLeave(connection.server))
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
@@ -140,6 +143,12 @@ export class RequestRecovery {
       if (outcomes.restAfter === null) this.#finish(!hasGap && (this.#canFenceLost || this.#doubts.size === 0))
       else this.#queryOutcomes(connection, outcomes.restAfter, hasGap)
     })
+  }
+
+  #recordSupport(connection: Connection, outcomes: WriteOutcomesReply | null): void {
+    this.#canFenceCurrent = outcomes !== null
+    this.#wereProbesAllowed = outcomes?.allowsProbes === true
+    if (this.#wereProbesAllowed) connection.allowProbes()
   }
 
   #isFirstDoubtInGap({ isComplete, list }: WriteOutcomesReply): boolean {

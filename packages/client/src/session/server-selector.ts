@@ -18,6 +18,7 @@ import type { Connection } from './connection.ts'
 import { HostList, isSameServer } from './host-list.ts'
 import { DnsLookupRace, type LookupCallback, ReattachableSocket } from './pending-connects.ts'
 import type { SessionSettings } from './session-settings.ts'
+import type { ServerList } from './silent-server-probe.ts'
 import { WritableServerProbe } from './writable-server-probe.ts'
 
 /** The servers of a connect string. */
@@ -101,6 +102,10 @@ export class ServerSelector {
     this.#dialer = new AddressResolver(runtime, settings.tls)
     if (service !== null) this.#service = new ServiceLookup(service, runtime)
     this.#hosts = new HostList(service === null ? hosts : [placeholderOf(service)], runtime.random)
+  }
+
+  get servers(): ServerList {
+    return this.#hosts
   }
 
   /** Whether every server has been tried without success since the last connection. */

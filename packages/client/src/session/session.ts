@@ -145,6 +145,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       requestBytesMax: settings.maxPacketBytes,
       replyBytesMax: settings.maxReplyBytes,
       lastZxid: new LastZxid(),
+      servers: this.#selector.servers,
       xids: settings.retryWrites ? retryWritesXidRange(settings.runtime) : defaultXidRange(),
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>

@@ -1,6 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import { asError, inspected, messageOf } from '../callback-errors.ts'
+import { DIRECT_CONNECT } from '../session/silent-server-probe.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transport, TransportConnection, TransportHandler, TransportTarget } from './transport.ts'
 
@@ -22,6 +23,8 @@ export const nodeTransport: Transport = {
     return connection
   },
 }
+
+Object.defineProperty(nodeTransport, DIRECT_CONNECT, { value: nodeTransport.connect })
 
 class NodeConnection implements TransportConnection {
   readonly #handler: TransportHandler

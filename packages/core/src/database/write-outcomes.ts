@@ -4,7 +4,7 @@
 //    0 int length of the record    4 int record type    8 double zxid    16 long session id    24 int xid    28 int error code
 //   32 int count | ids of the ACLs that protect the created paths | buffer body of the reply
 
-import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protocol/server'
+import { ByteWriter, ErrorCode, isKeptXid, Op, OUTCOMES_END_ALLOWING_PROBES, txnCxid } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import type { DatabaseState } from './database-state.ts'
@@ -95,7 +95,7 @@ export class WriteOutcomes {
     const retainedAfter = Math.max(recent.outcomesAfter, database.exactAfter)
     out.writeBoolean(since >= retainedAfter)
     const restAt = out.position
-    out.writeNumber(-1)
+    out.writeNumber(OUTCOMES_END_ALLOWING_PROBES)
     const after = Math.max(since, retainedAfter)
     const pages = recent.pages.filter((page) => page.lastOutcomeZxid > after)
     for (const [index, page] of pages.entries()) {

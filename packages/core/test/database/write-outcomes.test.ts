@@ -164,7 +164,7 @@ test('one answer searches at most 16 pages', () => {
   }
   const xid = run(bench.create('/mine'))
   const first = ask(0)
-  expect([first?.xids, ask(first?.rest ?? 0)]).toMatchObject([[], { xids: [xid], rest: -1 }])
+  expect([first?.xids, ask(first?.rest ?? 0)]).toMatchObject([[], { xids: [xid], rest: -2 }])
 })
 
 test.each(['were replayed over a fuzzy snapshot', 'precede a restore'])('writes that %s have no outcomes', (why) => {

@@ -86,6 +86,12 @@ export interface DescriptorCeiling {
   readonly refused: Int32Array
 }
 
+/**
+ * Clients probe a silent server with connections that close without a byte. So a new connection counts against the limits only from its first
+ * byte, or after `ms`. At most `countMax` connections are exempt at a time.
+ */
+export const PROBE_GRACE = { ms: 1000, countMax: 256 } as const
+
 export interface Listener {
   readonly port: number
   /** Stops accepting. Existing connections stay open. */

@@ -15,7 +15,7 @@ export function machineClientRuntime(machine: Machine, network: VirtualNetwork):
     clock: machineClock(machine),
     timers: machineTimers(machine),
     random: machineRandom(machine),
-    transport: new VirtualTransport(machine, network),
+    transport: asDirectTransport(new VirtualTransport(machine, network)),
     resolver: {
       resolve: (host, done) => {
         const address = network.addressOf(machine, host)
@@ -24,6 +24,11 @@ export function machineClientRuntime(machine: Machine, network: VirtualNetwork):
       },
     },
   }
+}
+
+/** Lets the client probe silent servers through this transport, as it does through Node's. */
+export function asDirectTransport(transport: Transport): Transport {
+  return Object.assign(transport, { [Symbol.for('tskeeper.directConnect')]: transport.connect })
 }
 
 export class VirtualTransport implements Transport {

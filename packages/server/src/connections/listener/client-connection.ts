@@ -82,6 +82,10 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   lastResumptionZxid = 0
   /** The client has sent closeSession. */
   isCloseRequested = false
+  /** See `WaitingConnection`. */
+  canRecoverWrites = false
+  /** Set until the connection counts against the limits. Returns false if it exceeds them, and is closed. */
+  admit: ((connection: ClientConnection) => boolean) | null = null
   /** Whether the connect request had the optional read-only byte. The response must then have it too. */
   hasReadOnlyByte = false
   /** Whether the server has announced Keeper's extensions to this client; null unless the client has asked for them. */
@@ -183,6 +187,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   // --- input -----------------------------------------------------------------------------------
 
   onData(bytes: Uint8Array, view: DataView, length: number): void {
+    if (this.admit !== null && !this.admit(this)) return
     this.service.received(this, bytes, view, length)
     this.checkMemory()
   }

@@ -2,7 +2,13 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import type { DescriptorCeiling, Listener, Network, NetworkConnection } from '../../runtime/network.ts'
+import {
+  type DescriptorCeiling,
+  type Listener,
+  type Network,
+  type NetworkConnection,
+  PROBE_GRACE,
+} from '../../runtime/network.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
 import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
@@ -52,6 +58,9 @@ export class ClientListener {
   /** The open connections whose clients have closed their side, oldest first. */
   private readonly left: Set<ClientConnection> = new Set()
   private readonly onLeft = (connection: ClientConnection): void => void this.left.add(connection)
+  /** The members of `connections` that do not count against the limits yet, oldest first: see `PROBE_GRACE`. */
+  private readonly uncounted: Set<ClientConnection> = new Set()
+  private graceTimer: TimerHandle | null = null
   private readonly deps: ClientListenerDeps
   private readonly countByAddress: Map<string, number> = new Map()
   private listener: Listener | null = null
@@ -147,7 +156,7 @@ export class ClientListener {
       warnings.warn('maxClientCnxns', address, message)
       return false
     }
-    if (connectionsMax > 0 && this.connections.size >= connectionsMax && !this.closeAbandoned(null)) {
+    if (connectionsMax > 0 && this.connections.size - this.uncounted.size >= connectionsMax && !this.closeAbandoned(null)) {
       metrics.connections.rejected++
       warnings.warn('maxCnxns', address, `Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
       return false
@@ -199,7 +208,8 @@ export class ClientListener {
   take(socket: NetworkConnection, identities: readonly Identity[] | null): void {
     const { runtime, authentication, memory, descriptors, surplusService } = this.deps
     const address = socket.remoteAddress
-    if (!this.admits(address, 0)) {
+    const mayBeProbe = identities === null && socket.encryption === undefined && this.connections.size < descriptors.clientsMax
+    if (!mayBeProbe && !this.admits(address, 0)) {
       socket.destroy()
       return
     }
@@ -209,9 +219,53 @@ export class ClientListener {
       this.keepBriefly(new ClientConnection(surplusService, socket, known, runtime.clock, memory))
       return
     }
-    this.countByAddress.set(address, (this.countByAddress.get(address) ?? 0) + 1)
+    const connection = new ClientConnection(this.service, socket, known, runtime.clock, memory, this.onLeft)
     this.countOpen(socket, 1)
-    this.connections.add(new ClientConnection(this.service, socket, known, runtime.clock, memory, this.onLeft))
+    this.connections.add(connection)
+    if (mayBeProbe) this.deferAdmission(connection)
+    else this.count(address)
+  }
+
+  private count(address: string): void {
+    this.countByAddress.set(address, (this.countByAddress.get(address) ?? 0) + 1)
+  }
+
+  private deferAdmission(connection: ClientConnection): void {
+    connection.admit = this.admitDeferred
+    this.uncounted.add(connection)
+    for (const oldest of this.uncounted) {
+      if (this.uncounted.size <= this.deps.descriptors.probesMax) break
+      this.admitDeferred(oldest)
+    }
+    if (this.graceTimer === null) this.scheduleGraceEnd()
+  }
+
+  private readonly admitDeferred = (connection: ClientConnection): boolean => {
+    const address = connection.socket.remoteAddress
+    connection.admit = null
+    if (this.admits(address, 0)) {
+      this.uncounted.delete(connection)
+      this.count(address)
+      return true
+    }
+    this.release(connection)
+    // It counts as rejected, so not as dropped, too.
+    connection.isClosedByClient = true
+    connection.destroy()
+    return false
+  }
+
+  private scheduleGraceEnd(): void {
+    const { runtime, afterReports } = this.deps
+    this.graceTimer = runtime.timers.after(PROBE_GRACE.ms / 4, () => {
+      const dueMs = runtime.clock.monotonicMs() - PROBE_GRACE.ms
+      this.graceTimer = null
+      if (this.uncounted.size === 0) return
+      this.scheduleGraceEnd()
+      afterReports(() => {
+        for (const connection of this.uncounted) if (connection.lastHeardMs <= dueMs) this.admitDeferred(connection)
+      })
+    })
   }
 
   /** Logs whether native handles are in use. They are undocumented, so the server uses them only on tested versions of Node. */
@@ -255,6 +309,8 @@ export class ClientListener {
     this.left.delete(connection)
     const address = connection.socket.remoteAddress
     this.countOpen(connection.socket, -1)
+    connection.admit = null
+    if (this.uncounted.delete(connection)) return true
     const count = (this.countByAddress.get(address) ?? 1) - 1
     if (count > 0) this.countByAddress.set(address, count)
     else this.countByAddress.delete(address)
@@ -309,6 +365,7 @@ export class ClientListener {
   stopAccepting(): void {
     this.attempts.clear()
     this.sweepTimer?.cancel()
+    this.graceTimer?.cancel()
     this.listener?.close(() => {})
     this.secureListener?.close(() => {})
   }

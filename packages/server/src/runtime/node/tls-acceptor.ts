@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
-import { type MemberHosts, peerAddress } from '../network.ts'
+import { type MemberHosts, PROBE_GRACE, peerAddress } from '../network.ts'
 import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultCaCertificates } from './default-ca-certificates.ts'
@@ -42,6 +42,8 @@ export class TlsAcceptor {
   /** Each port has its own queue, so that ensemble members do not wait behind clients. */
   private readonly queue = new TlsHandshakeQueue()
   private isClosed = false
+  /** The number of sockets that have yet to send a byte or to close. */
+  private silentCount = 0
 
   /** Throws if the options are invalid. */
   constructor(deps: TlsAcceptorDeps) {
@@ -84,30 +86,39 @@ export class TlsAcceptor {
     this.queue.accepted()
     // A half-close during the handshake counts as a disconnect. Half-open connections are allowed again after the handshake.
     socket.allowHalfOpen = false
-    if (this.deps.acceptPlain === null) void this.encrypt(socket)
-    else this.detect(socket, this.deps.acceptPlain)
+    const { acceptPlain, options } = this.deps
+    if (acceptPlain !== null) this.detect(socket, options.detectionTimeoutMs)
+    else if (this.silentCount < PROBE_GRACE.countMax) this.detect(socket, Math.min(PROBE_GRACE.ms, options.handshakeTimeoutMs))
+    else void this.encrypt(socket)
   }
 
-  /** Detects TLS by the first byte. A client that sends nothing in time is treated as unencrypted. */
-  private detect(socket: Socket, acceptPlain: (socket: Socket) => void): void {
+  /**
+   * Waits for the first byte, which shows TLS. A client that closes without one is a probe, and no failed handshake. A client that sends
+   * nothing in time is treated as unencrypted, if the port allows that.
+   */
+  private detect(socket: Socket, timeoutMs: number): void {
+    const { acceptPlain } = this.deps
+    this.silentCount++
     const ignore = (): void => {}
-    const decide = (): void => {
-      clearTimeout(timer)
-      socket.off('readable', decide)
-      socket.off('close', forget)
+    const decide = (isTimedOut = false): void => {
+      forget()
       if (socket.destroyed) return
       const first = socket.read() as Buffer | null
       if (first !== null) socket.unshift(first)
-      if (this.isClosed) socket.destroy()
-      else if (first?.[0] === HANDSHAKE_RECORD) void this.encrypt(socket)
+      if (this.isClosed || (first === null && !isTimedOut)) socket.destroy()
+      else if (acceptPlain === null || first?.[0] === HANDSHAKE_RECORD) void this.encrypt(socket)
       else {
         socket.allowHalfOpen = true
         acceptPlain(socket)
       }
       socket.off('error', ignore)
     }
-    const forget = (): void => clearTimeout(timer)
-    const timer = setTimeout(decide, this.deps.options.detectionTimeoutMs)
+    const forget = (): void => {
+      this.silentCount--
+      clearTimeout(timer)
+      socket.off('readable', decide).off('close', forget)
+    }
+    const timer = setTimeout(() => decide(true), timeoutMs)
     socket.on('error', ignore)
     socket.on('close', forget)
     socket.on('readable', decide)
@@ -124,7 +135,8 @@ export class TlsAcceptor {
     // End any earlier handshake with this key. Sockets that were reset before they were accepted have no address, so they share a key.
     this.conclude(endpoint, new Error('the client has disconnected'))
     this.handshakes.set(endpoint, { address, socket })
-    const gone = (): void => this.conclude(endpoint, socket.errored ?? new Error('the client has disconnected'))
+    const gone = (): void =>
+      this.conclude(endpoint, socket.errored ?? (socket.bytesRead === 0 ? null : new Error('the client has disconnected')))
     socket.once('close', gone)
     if (socket.destroyed) gone()
     else this.queue.add(socket, this.deps.options.handshakeTimeoutMs, (input) => this.begin(socket, input))

@@ -298,6 +298,10 @@ test('a client that the gate refuses gets no handshake, and plain input counts a
   expect(await gate.next()).not.toBeNull()
   const silent = connectPlain(server.port, LOOPBACK, () => silent.end())
   open.push(silent)
+  // A client that leaves without a byte is a probe, but one that leaves later has failed.
+  await new Promise((resolve) => silent.once('close', resolve))
+  expect(gate.outcomes).toEqual([])
+  open.push(connectPlain(server.port, LOOPBACK).end(Uint8Array.of(0x16)))
   expect(await gate.next()).not.toBeNull()
   expect(gate.outcomes).toEqual([])
 })

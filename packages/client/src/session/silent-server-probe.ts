@@ -1,0 +1,179 @@
+// Tells an unreachable server from a slow one, long before the read timeout. The kernel of a paused or busy server still accepts TCP
+// connections, and a dead host does not. A probe is such a connection, without TLS, that closes as soon as it opens.
+//
+//   0 s      a reply is owed, and no byte arrives
+//   0.5 s    probe the server
+//   0.75 s   probe two other servers; when one opens, the client's own link works, so probe the server once more
+//   2 s      leave
+//
+// Any byte from the server, and any answer of its kernel, ends the check.
+
+import { formatHost, type HostPort } from '../connect-string.ts'
+import { afterDeadline } from '../runtime/deadline.ts'
+import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
+import type { Transport, TransportTarget } from '../transport/transport.ts'
+import { AddressResolver } from './address-resolver.ts'
+import type { HostList } from './host-list.ts'
+import { shuffled } from './shuffled.ts'
+
+const SILENCE_MS = 500
+/** The shortest time between two checks. Each takes a place in a paused server's accept queue. */
+const CHECK_INTERVAL_MS = 3_000
+const WITNESS_DELAY_MS = 250
+const WITNESS_COUNT = 2
+/** If another server needs longer to open, the client's link is too slow or lossy for a verdict. */
+const WITNESS_OPEN_MS_MAX = 500
+/** Long enough for TCP to repeat a lost SYN, which it does after a second. */
+const VERDICT_MS = 1_250
+
+/**
+ * A transport that opens real TCP connections repeats its `connect` under this key, so that a copy with another `connect` does not count.
+ * A custom transport may tunnel, or demand TLS. The symbol is global for the simulator's transport.
+ */
+export const DIRECT_CONNECT: symbol = Symbol.for('tskeeper.directConnect')
+
+export function canProbeThrough(transport: Transport): boolean {
+  return Reflect.get(transport, DIRECT_CONNECT) === transport.connect
+}
+
+export type ServerList = Pick<HostList, 'others' | 'prefer'>
+
+export interface ProbedConnection {
+  readonly server: HostPort
+  readonly isAwaitingReply: boolean
+  /** Whether all requests in flight could continue on another server. */
+  readonly canMove: boolean
+  fail(reason: string, cause: unknown): void
+}
+
+/** The timers and sockets of one check. */
+type Check = (TimerHandle | null)[]
+
+export class SilentServerProbe {
+  readonly #runtime: ClientRuntime
+  readonly #servers: ServerList
+  readonly #connection: ProbedConnection
+  readonly #target: TransportTarget
+  /** When the last byte arrived, or the wait for a reply began if that was later. */
+  #silentSinceMs = 0
+  #isWaiting = false
+  #timer: TimerHandle | null = null
+  #check: Check | null = null
+
+  constructor(runtime: ClientRuntime, servers: ServerList, connection: ProbedConnection, target: TransportTarget) {
+    this.#runtime = runtime
+    this.#servers = servers
+    this.#connection = connection
+    this.#target = { ...target, tls: null }
+  }
+
+  sent(nowMs: number): void {
+    if (!this.#isWaiting) this.#silentSinceMs = nowMs
+    this.#isWaiting = true
+    if (this.#timer === null) this.#watch(SILENCE_MS)
+  }
+
+  heard(nowMs: number): void {
+    this.#silentSinceMs = nowMs
+    this.#isWaiting = false
+    this.#endCheck()
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#endCheck()
+  }
+
+  #watch(delayMs: number): void {
+    this.#timer?.cancel()
+    this.#timer = afterDeadline(this.#runtime, delayMs, () => {
+      this.#timer = null
+      this.#endCheck()
+      if (!this.#connection.isAwaitingReply) return
+      const leftMs = this.#silentSinceMs + SILENCE_MS - this.#runtime.clock.monotonicMs()
+      if (leftMs > 1) return this.#watch(leftMs)
+      this.#watch(CHECK_INTERVAL_MS)
+      if (this.#connection.canMove) this.#beginCheck()
+    })
+  }
+
+  #beginCheck(): void {
+    const { server } = this.#connection
+    const check: Check = []
+    this.#check = check
+    const others = shuffled(this.#servers.others(server), this.#runtime.random).slice(0, WITNESS_COUNT)
+    const begin = (witnesses: readonly HostPort[]): void => {
+      this.#probeServer(check)
+      check.push(afterDeadline(this.#runtime, WITNESS_DELAY_MS, () => this.#probeWitnesses(check, witnesses)))
+    }
+    if (others.length > 0) begin(others)
+    // A single name may stand for several servers.
+    else this.#findOtherAddresses(check, server, () => begin([server]))
+  }
+
+  #probeWitnesses(check: Check, witnesses: readonly HostPort[]): void {
+    const { clock } = this.#runtime
+    let isLinkUp = false
+    for (const witness of witnesses)
+      this.#findOtherAddresses(check, witness, (targets) => {
+        const dialledMs = clock.monotonicMs()
+        const onAnswer = (isOpen: boolean): void => {
+          if (!isOpen || isLinkUp || clock.monotonicMs() - dialledMs > WITNESS_OPEN_MS_MAX) return
+          isLinkUp = true
+          this.#awaitVerdict(check, witness)
+        }
+        for (const target of targets.slice(0, WITNESS_COUNT)) this.#probe(check, target, onAnswer)
+      })
+  }
+
+  #awaitVerdict(check: Check, witness: HostPort): void {
+    // The client's link may have returned only after the first probe.
+    this.#probeServer(check)
+    this.#watch(CHECK_INTERVAL_MS)
+    const leave = (): void => {
+      if (!this.#connection.canMove) return
+      this.#servers.prefer(witness)
+      this.#connection.fail(`the server is unreachable, but ${formatHost(witness)} accepts connections`, null)
+    }
+    check.push(afterDeadline(this.#runtime, VERDICT_MS, leave))
+  }
+
+  /** Calls `found` only if the check is still running, and `server` has an address other than the silent one. */
+  #findOtherAddresses(check: Check, server: HostPort, found: (targets: TransportTarget[]) => void): void {
+    new AddressResolver(this.#runtime, null).resolve(server, (targets) => {
+      const others = targets.filter(({ address, port }) => address !== this.#target.address || port !== this.#target.port)
+      if (this.#check === check && others.length > 0) found(others)
+    })
+  }
+
+  #probeServer(check: Check): void {
+    this.#probe(check, this.#target, () => this.#endCheck())
+  }
+
+  /** Calls `onAnswer` unless the host is unreachable. A refusal comes from a live host, and a local error says nothing against it. */
+  #probe(check: Check, target: TransportTarget, onAnswer: (isOpen: boolean) => void): void {
+    const socket = this.#runtime.transport.connect(target, {
+      onOpen: () => {
+        socket.destroy()
+        if (this.#check === check) onAnswer(true)
+      },
+      onData: () => undefined,
+      onDrain: () => undefined,
+      onClose: (error) => {
+        if (this.#check === check && error !== null && !isUnreachable(error)) onAnswer(false)
+      },
+    })
+    check.push({ cancel: () => socket.destroy() })
+  }
+
+  #endCheck(): void {
+    const check = this.#check
+    if (check === null) return
+    this.#check = null
+    for (const step of check) step?.cancel()
+  }
+}
+
+function isUnreachable(error: Error): boolean {
+  return 'code' in error && ['EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH'].includes(String(error.code))
+}

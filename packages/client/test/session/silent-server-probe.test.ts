@@ -1,0 +1,93 @@
+import { Op, OUTCOMES_END_ALLOWING_PROBES } from '@tskeeper/protocol'
+import { expect, test } from 'vitest'
+import { canProbeThrough, DIRECT_CONNECT } from '../../src/session/silent-server-probe.ts'
+import { nodeTransport } from '../../src/transport/node-transport.ts'
+import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
+
+/** A client whose write is in flight when its server's host goes silent. */
+async function stage({ hosts = 'a:1,b:1', end = OUTCOMES_END_ALLOWING_PROBES, isDirect = true, retryWrites = true } = {}) {
+  const world = new VirtualWorld()
+  const { transport } = world.runtime
+  if (isDirect) Reflect.set(transport, DIRECT_CONNECT, transport.connect)
+  world.addresses.set('both', ['a', 'b'])
+  const [own, other] = [world.server('a:1'), world.server('b:1')]
+  own.answersSetWatches = false
+  own.grant.timeoutMs = 30_000
+  other.mode = 'refuse'
+  const zk = world.client(hosts, { retryWrites })
+  outcomeOf(zk.set('/a', 'x'))
+  await world.run(10)
+  const connection = own.last
+  for (const query of connection.requests(Op.setWatches))
+    connection.reply(query, 1n, (out) => {
+      out.writeBoolean(true)
+      out.writeLong(BigInt(end))
+    })
+  await world.settle()
+  own.mode = 'silent'
+  other.mode = 'accept'
+  const probes = () => own.attempts.slice(1)
+  return { world, zk, own, other, connection, probes }
+}
+
+test.each(['a:1,b:1', 'both:1'])('a client of %s leaves an unreachable server after 2 s', async (hosts) => {
+  const { world, other, connection, probes } = await stage({ hosts })
+  await world.run(1900)
+  expect(connection.isClosed).toBe(false)
+  await world.run(1300)
+  expect(other.last.handshake?.sessionId).toBe(0x1234n)
+  expect(probes().every(({ isClosed }) => isClosed)).toBe(true)
+})
+
+test.each([{ hosts: 'a:1' }, { end: -1 }, { isDirect: false }, { retryWrites: false }])(
+  'a client never probes with %j',
+  async (options) => {
+    const { world, connection, probes } = await stage(options)
+    await world.run(9000)
+    expect([connection.isClosed, probes()]).toEqual([false, []])
+  },
+)
+
+test("a wrapper of Node's transport counts as a custom one", () => {
+  const wrapper = Object.assign(Object.create(nodeTransport), { connect: nodeTransport.connect.bind(nodeTransport) })
+  expect([nodeTransport, wrapper].map(canProbeThrough)).toEqual([true, false])
+})
+
+test.each(['stall', 'refuse'] as const)(
+  'a host that answers (%s) keeps its client, and gets an empty probe every 3 s',
+  async (mode) => {
+    const { world, own, connection, probes } = await stage()
+    own.mode = mode
+    await world.run(9000)
+    expect(connection.isClosed).toBe(false)
+    expect(probes()).toMatchObject(Array(3).fill({ isClosed: true, writeCount: 0 }))
+  },
+)
+
+test.each([600, 5000])('a client stays if its own link returns after %i ms', async (outageMs) => {
+  const { world, own, other, connection } = await stage()
+  other.mode = 'silent'
+  await world.run(outageMs)
+  own.mode = 'accept'
+  other.mode = 'accept'
+  await world.run(4000)
+  expect(connection.isClosed).toBe(false)
+})
+
+test('a router that reports the host as unreachable does not keep the client', async () => {
+  const { world, own, connection } = await stage()
+  await world.run(600)
+  own.last.breakOff(Object.assign(new Error('no route'), { code: 'EHOSTUNREACH' }))
+  await world.run(1500)
+  expect(connection.isClosed).toBe(true)
+})
+
+test.each(['reply', 'reconfig', 'close'])('a %s during the check prevents the move', async (event) => {
+  const { world, zk, connection } = await stage()
+  connection.answersClose = false
+  await world.run(1900)
+  if (event === 'reply') connection.refuse(connection.request(Op.setData), -101)
+  else outcomeOf<unknown>(event === 'close' ? zk.close({ deadlineMs: 9000 }) : zk.reconfig({ leaving: [3] }))
+  await world.run(6000)
+  expect(connection.isClosed).toBe(false)
+})
