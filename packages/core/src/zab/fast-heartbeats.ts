@@ -12,6 +12,7 @@
 import { serverNames } from '../membership/server-names.ts'
 import type { Leader } from './leader.ts'
 import { FAST_HEARTBEAT_INTERVAL_MS } from './leader-liveness.ts'
+import { partitionLimitMs } from './partition-detector.ts'
 
 /**
  * If a voter has been silent for this many intervals, its fast heartbeats carry the "unheard" flag, which asks it to answer. If the
@@ -53,9 +54,15 @@ export interface FastHeartbeatEffects<Link> {
   cancelTimer(): void
   sendFastHeartbeat(link: Link, isFailoverAllowed: boolean, isUnheard: boolean): void
   resign(reason: string): void
+  /** Tells the leader's own `PartitionDetector` what the heartbeats tell those of its learners. */
+  signed?(isFailoverAllowed: boolean): void
+  /** A learner has reached this leader, which does not serve yet. */
+  contacted?(): void
 }
 
 export class FastHeartbeats<Link extends object> {
+  /** Whether the voters that have been silent for `partitionLimitMs` are a quorum. Each heartbeat carries this flag. */
+  isPartitioned = false
   private readonly settings: FastHeartbeatSettings
   private readonly leader: Leader<Link>
   private readonly effects: FastHeartbeatEffects<Link>
@@ -122,6 +129,7 @@ export class FastHeartbeats<Link extends object> {
    * then wait for `syncLimit`, instead of abandoning it and excluding it from the election.
    */
   forbidFailover(): void {
+    this.effects.signed?.(false)
     for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendFastHeartbeat(link, false, false)
   }
 
@@ -134,6 +142,7 @@ export class FastHeartbeats<Link extends object> {
   }
 
   heard(link: Link): void {
+    if (this.stage === 'listening') this.effects.contacted?.()
     const sid = this.leader.sidOf(link)
     if (sid !== null)
       this.heardIn.set(sid, this.effects.capabilitiesOf(link).isAnnounced ? this.interval : Number.POSITIVE_INFINITY)
@@ -167,6 +176,9 @@ export class FastHeartbeats<Link extends object> {
     )
     const silent = this.silentVoters(NO_QUORUM_MS)
     const hasQuorum = leader.committed.containsQuorum(new Set([...leader.committed.voters].filter((sid) => !silent.has(sid))))
+    const limitMs = Math.max(partitionLimitMs(this.settings.leaderSilenceLimitMs), NO_QUORUM_MS)
+    this.isPartitioned = !hasQuorum && leader.committed.containsQuorum(this.silentVoters(limitMs))
+    effects.signed?.(isFailoverAllowed)
     for (const link of links) {
       if (!leader.isInBroadcast(link) || !this.maySendHeartbeat(link)) continue
       this.signedLinks.add(link)

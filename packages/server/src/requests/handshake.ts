@@ -48,6 +48,8 @@ export interface SessionHandshakeHandlerDeps extends SessionServiceDeps {
   readonly idsInUse: SessionIdsInUse
   /** While true, no client is admitted: it would conclude that its nodes were deleted, or that its session had expired. */
   readonly awaitsRestore: () => boolean
+  /** See `PartitionDetector`. */
+  readonly isPartitioned?: (() => boolean) | undefined
   /** The last applied zxid. */
   readonly lastZxid: () => number
   /** Whether a client that has seen `zxid` may rely on changes that a restore has undone. See `isZxidLostByRestore`. */
@@ -89,11 +91,7 @@ export class SessionHandshakeHandler {
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
     const { deps } = this
-    if (this.sessions.isLeaderless || deps.awaitsRestore()) {
-      deps.metrics.connections.closedWhileNotServing++
-      connection.destroy()
-      return
-    }
+    if (this.sessions.isLeaderless || deps.awaitsRestore()) return this.turnAway(connection)
     const extension = keeperExtensionIn(request)
     if (extension !== null) {
       this.refuseExtension(connection, extension)
@@ -106,6 +104,8 @@ export class SessionHandshakeHandler {
     const password = request.readBuffer()
     connection.hasReadOnlyByte = request.remaining() > 0
     const isReadOnlyWelcome = connection.hasReadOnlyByte && request.readBoolean()
+    // A local session exists nowhere else, so its client may return.
+    if (deps.isPartitioned?.() === true && deps.local?.tracker.get(sessionId) == null) return this.turnAway(connection)
     deps.metrics.connections.connectRequests++
     if (deps.throttle !== null && !this.isAdmitted(connection, deps.throttle, sessionId === 0n)) return
     if (lastZxidSeen > deps.lastZxid()) {
@@ -128,6 +128,11 @@ export class SessionHandshakeHandler {
     if (sessionId !== 0n && deps.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
     if (sessionId === 0n) this.begin(connection, timeoutMs)
     else this.resume(connection, sessionId, password, timeoutMs)
+  }
+
+  private turnAway(connection: ClientConnection): void {
+    this.deps.metrics.connections.closedWhileNotServing++
+    connection.destroy()
   }
 
   private refuseExtension(connection: ClientConnection, extension: string): void {

@@ -42,12 +42,15 @@ export class WatchResumption {
   }
 
   /** Writes the outcomes of the session's unanswered writes, if the valid setWatches record at `input` asks for them. */
-  writeOutcomes({ session, identities }: ClientConnection, input: ByteReader, out: ByteWriter): void {
+  writeOutcomes(connection: ClientConnection, input: ByteReader, out: ByteWriter): void {
+    const { session, identities } = connection
     const since = decodeResumePoint(input.readLong())
     if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
       isAllowedByAcl(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
+    const start = out.position
     this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
+    connection.canRecoverWrites = out.position > start
   }
 
   /** Writes the missed events for the valid setWatches2 record at `input`. Its watches were just set, so no event is lost. */

@@ -89,6 +89,8 @@ export interface ServingStackDeps<Writes extends WritePath> {
    * Apache master, nothing stops the old writes of a session that moves between them.
    */
   readonly isBehindObserverMaster?: () => boolean
+  /** See `PartitionDetector`. */
+  readonly isPartitioned?: () => boolean
   /** For a member of an ensemble: whether its leader has Keeper's extensions. */
   readonly hasKeeperLeader?: () => boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
@@ -187,6 +189,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       local: deps.local,
       isReadOnly: deps.isReadOnly,
       lastZxid: () => database.lastZxid,
+      isPartitioned: deps.isPartitioned,
       awaitsRestore: () => config.awaitsRestore === true && isNeverUsedTree(database),
       isFromLostRange: (zxid) => isZxidLostByRestore(database, zxid),
     }

@@ -220,6 +220,7 @@ class Connection {
     this.isKeeper ||= op === Op.getData && new ByteReader(body).readString() === KEEPER_FLAGS_PATH
     // Skip the checks for a read-only server, because its clients accept stale data.
     if (this.isReadOnly) return
+    if (op === Op.setWatches && reply.remaining() > 0) this.info.hasOutcomes = true
     if (!TREE_INDEPENDENT_ERRORS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
     if (code === ErrorCode.OK) this.succeeded(op, zxid, askedMs)
     const name = op === Op.ping ? 'ping' : READ_OP_NAMES.get(op)

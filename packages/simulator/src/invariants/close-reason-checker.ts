@@ -5,6 +5,7 @@ import type { Database } from '@tskeeper/core'
 import { LEADERLESS_TIMEOUT_MS } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { databaseOf } from '../probe/state-observer.ts'
+import { SYNC_LIMIT } from '../scenario/base-settings.ts'
 import { faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
@@ -17,6 +18,10 @@ const REQUEST_BYTES_MAX = 0xfffff
 /** The minimum time that a server looks for a leader before it enters read-only mode. */
 const READ_ONLY_AFTER_MS = 2000
 const UNSYNCED_MS = 1000
+/** The silence after which a member counts as partitioned, less the heartbeat intervals that may precede the fault. */
+const PARTITION_MS = 1700
+/** The least time for which a partitioned member looks for a leader. */
+const SEARCH_MS = 800
 /** The close reasons that a member's settings cause. They are allowed even in a scenario that must keep connections open. */
 const CONFIGURED: readonly string[] = ['off', 'unlogged', 'notServing']
 
@@ -35,6 +40,8 @@ export class ObservedConnection {
   sentMs = 0
   closedMs: number = Number.POSITIVE_INFINITY
   hasReason = false
+  /** Whether the server has answered a query for write outcomes. */
+  hasOutcomes = false
 
   constructor(node: ServerNode, openedMs: number) {
     this.node = node
@@ -118,6 +125,7 @@ export class CloseReasonChecker {
     if (this.scenario.memoryLimits !== undefined && ['backlog', 'replaced'].includes(reason))
       return hasLostLeader && !member.isServing
     if (mustKeepConnections === true && (!CONFIGURED.includes(reason) || this.scenario.settings === undefined)) return false
+    if (reason === 'partitioned') return connection.hasOutcomes && this.mayBePartitioned(member)
     if (reason === 'silent') return this.isSilent(connection)
     if (reason === 'refused') return this.isTooLong(connection) || this.hasLostLease(connection)
     return hasLostLeader && this.isTrueAfterLoss(connection, member, reason)
@@ -161,6 +169,18 @@ export class CloseReasonChecker {
     return (this.world.nowMs - sinceMs) * CLOCK_RATE_MAX >= durationMs
   }
 
+  private mayBePartitioned({ isServing, losses }: ObservedMemberState): boolean {
+    const isLeaderless = !isServing && this.hasPassed(PARTITION_MS, losses.at(-1)?.atMs ?? this.world.nowMs)
+    return this.scenario.settings?.isFailoverSlow !== true && (isLeaderless || this.mayHaveSilentLeader(PARTITION_MS))
+  }
+
+  /** Whether a role can outlast the limit for silence, and a fault began at least `durationMs` ago. `ClientMoveOracle` is more exact. */
+  private mayHaveSilentLeader(durationMs: number): boolean {
+    const { faults, traits, settings = {} } = this.scenario
+    if (settings.isFailoverSlow === true || ((settings.syncLimit ?? SYNC_LIMIT) + 1) * traits.tickMs < PARTITION_MS) return false
+    return faults.some(({ atMs }) => this.hasPassed(durationMs, atMs))
+  }
+
   private isSilent({ timeoutMs, heardMs }: ObservedConnection): boolean {
     return this.hasPassed(timeoutMs, heardMs)
   }
@@ -197,9 +217,9 @@ export class CloseReasonChecker {
 
   /** Whether the leaderless timeout has passed since any leader loss in this epoch. A rejoining member serves only after a sync. */
   private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: ObservedMemberState): boolean {
-    return losses.some(
-      ({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_TIMEOUT_MS, atMs),
-    )
+    // After a partition, the timeout counts from the leader's last byte.
+    const limitMs = this.mayHaveSilentLeader(LEADERLESS_TIMEOUT_MS - 300) ? SEARCH_MS : LEADERLESS_TIMEOUT_MS
+    return losses.some(({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(limitMs, atMs))
   }
 
   private mayLackResumptions({ servedEpoch, adoptedEpoch }: ObservedMemberState): boolean {

@@ -1,14 +1,16 @@
 // The client side of an ensemble member: its connections with their sessions, watches and unanswered requests. It outlives the member's
 // roles, which supply only a `LeaderRoute`. Without one, writes and syncs wait, and reads go on while their session's lease lasts.
-// `RetainedConnections` decides which connections stay.
+// `RetainedConnections` decides which connections stay, and `PartitionDetector` which clients leave early.
 
 import {
   FAILOVER_CLOSE_REASONS,
   type FailoverCloseReason,
   type LeaderTerm,
+  PartitionDetector,
   type RetainedConnectionEffects,
   RetainedConnections,
 } from '@tskeeper/core'
+import { Op } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../../connections/listener/client-output.ts'
 import { answerPingsEarly } from '../../requests/out-of-order-pings.ts'
@@ -37,10 +39,13 @@ export interface LeaderRoute {
   readonly authority: LeaderSessionApi | null
   /** See `ServingStackDeps`. */
   readonly receivedZxid?: () => number
+  /** Absent if this server leads. See `PartitionEffects`. */
+  readonly link?: { isListening(): boolean; leave(reason: string): void }
 }
 
 export class ClientFrontend {
   readonly retained: RetainedConnections
+  readonly partition: PartitionDetector
   private readonly deps: MemberDeps
   /** Null until a role needs it, and after the database was replaced. */
   private current: ServingStack<ForwardedRequests> | null = null
@@ -68,6 +73,7 @@ export class ClientFrontend {
       },
     }
     this.retained = new RetainedConnections(effects, deps.config.quorum.keepsConnections)
+    this.partition = this.makePartitionDetector()
     deps.replica.onReplacing = () => this.discard()
   }
 
@@ -97,6 +103,7 @@ export class ClientFrontend {
       hasKeeperLeader: () => this.retained.servedTerm?.hasKeeper === true,
       local: areLocalSessionsEnabled ? createLocalSessions(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
+      isPartitioned: () => this.partition.isPartitioned,
       outstandingLimit: () => outstandingLimitOf(deps),
       syncPathOf: (writes) => writes,
       makeWritePath: (commits) => new ForwardedRequests(commits, deps.runtime.clock, deps.metrics.slowRequests),
@@ -138,6 +145,46 @@ export class ClientFrontend {
     runtime.timers.soon(() => membership.whenStored(release))
   }
 
+  // --- partitions ------------------------------------------------------------------------------
+
+  private makePartitionDetector(): PartitionDetector {
+    const { config, runtime } = this.deps
+    const settings = {
+      leaderSilenceLimitMs: config.quorum.leaderSilenceLimitMs,
+      syncLimitMs: config.syncLimit * config.tickTimeMs,
+    }
+    let timer: TimerHandle | null = null
+    return new PartitionDetector(settings, {
+      startTimer: (delayMs) => {
+        timer = runtime.timers.after(delayMs, () => this.partition.intervalPassed())
+      },
+      cancelTimer: () => timer?.cancel(),
+      isListening: () => this.leader?.link?.isListening() ?? true,
+      releaseClients: () => this.releaseClients(),
+      leaveLeader: (reason) => this.leader?.link?.leave(reason),
+      closeAll: () => this.closeAll('leaderless'),
+    })
+  }
+
+  fastHeartbeat(isFailoverAllowed: boolean, isLeaderPartitioned: boolean): void {
+    if (this.leader !== null) this.partition.heartbeat(isFailoverAllowed, isLeaderPartitioned)
+  }
+
+  private releaseClients(): void {
+    const { endpoints, metrics } = this.deps
+    const { writes } = this.stack.writes.unanswered
+    const reconfiguring = new Set(this.reconfigs.values())
+    for (let i = 0; i < writes.size; i++) if (writes.at(i).op === Op.reconfig) reconfiguring.add(writes.at(i).connection)
+    for (const connection of endpoints.listener.connections) {
+      const isReconfiguring = (): boolean => reconfiguring.has(connection) || connection.input.countFrames(Op.reconfig) > 0
+      if (!this.partition.shouldRelease(connection, isReconfiguring)) continue
+      const message = `Closing ${connection.name}: this server is partitioned from the quorum, and the client can continue elsewhere`
+      endpoints.warnings.closed('info', connection, message)
+      metrics.stateObserver?.closing(connection.socket.remotePort, 'partitioned')
+      connection.destroy()
+    }
+  }
+
   // --- losing a leader -------------------------------------------------------------------------
 
   /** Call at the end of each role, after its last transaction is applied. */
@@ -149,6 +196,7 @@ export class ClientFrontend {
       current.writes.detach()
       current.leases.detach()
     }
+    this.partition.roleEnded()
     this.retained.detach(this.isStopping)
     // Flush the pending replies, because the role may have ended in the middle of a batch of commits.
     current?.commits.sendReplies()
@@ -164,6 +212,7 @@ export class ClientFrontend {
 
   /** Closes all connections of a member without a leader. */
   closeAll(reason: FailoverCloseReason): void {
+    this.partition.stop()
     if (reason === 'unlogged' || reason === 'off') this.current?.silent.forgetAll()
     this.closeEach(() => reason)
     this.report(0)
@@ -218,6 +267,7 @@ export class ClientFrontend {
     this.current = null
     this.leader = null
     this.retained.detach(true)
+    this.partition.stop()
     this.leaderlessTimer?.cancel()
     current?.service.stop()
     current?.sessions.stop()
@@ -255,6 +305,7 @@ export class ClientFrontend {
         "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper 0.4.0 or later with keeper.extensions=true on all members",
       )
     this.leaderlessTimer?.cancel()
+    this.partition.stop()
     this.leader = leader
     stack.commits.changing(() => {
       this.postponedChange?.()

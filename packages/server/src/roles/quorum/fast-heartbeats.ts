@@ -19,17 +19,19 @@ export function makeFastHeartbeats(
     tickTimeMs,
   }
   let timer: TimerHandle | null = null
-  const heartbeats = new FastHeartbeats(settings, leader, {
+  const heartbeats: FastHeartbeats<QuorumLink> = new FastHeartbeats(settings, leader, {
     capabilitiesOf: (link) => deps.limits.of(link),
     startTimer: (delayMs) => {
       timer = deps.runtime.timers.after(delayMs, () => heartbeats.intervalPassed())
     },
     cancelTimer: () => timer?.cancel(),
     sendFastHeartbeat: (link, isFailoverAllowed, reportsLearnerSilent) => {
-      writeFastHeartbeat(link.out, leader.round, isFailoverAllowed, reportsLearnerSilent)
+      writeFastHeartbeat(link.out, leader.round, isFailoverAllowed, reportsLearnerSilent, heartbeats.isPartitioned)
       link.flush()
     },
     resign,
+    signed: (isFailoverAllowed) => deps.clients.fastHeartbeat(isFailoverAllowed, heartbeats.isPartitioned),
+    contacted: () => deps.clients.partition.heard(),
   })
   return heartbeats
 }

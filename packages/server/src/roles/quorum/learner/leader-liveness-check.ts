@@ -34,6 +34,10 @@ export class LeaderLivenessCheck {
     if (this.deps.limitMs > 0) this.start(limitMs)
   }
 
+  get isListening(): boolean {
+    return this.deps.isListening()
+  }
+
   heard(): void {
     this.liveness.heard()
   }

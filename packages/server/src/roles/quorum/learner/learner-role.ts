@@ -12,7 +12,7 @@ import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { SyncedLearners } from '../../../telemetry/server-view.ts'
 import { HeartbeatTimer } from '../heartbeat-timer.ts'
 import { LeaderTransferPacketType, packetDataReader } from '../link/leader-transfer-packets.ts'
-import { isFastHeartbeat, reportsLearnerSilent } from '../link/learner-master-packets.ts'
+import { isFastHeartbeat, reportsLearnerSilent, reportsPartition } from '../link/learner-master-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueueMetrics } from '../link/link-metrics.ts'
 import { QuorumLink, type QuorumLinkHandler } from '../link/quorum-link.ts'
@@ -189,6 +189,8 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
 
   start(): void {
     this.liveness.awaitLeader(this.deps.joinLimitMs)
+    // An observer has just heard from the leader in the election, but may wait `observer.reconnectDelayMs` before it connects.
+    if (this.deps.isObserver) this.deps.clients.partition.heard()
     this.search.start()
   }
 
@@ -242,6 +244,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     if (isFastHeartbeat(packet)) {
       this.learner.progressed()
       this.liveness.signed(bytes[dataStart] !== 0, reportsLearnerSilent(packet, bytes))
+      this.deps.clients.fastHeartbeat(bytes[dataStart] !== 0, reportsPartition(packet, bytes))
       if (!this.hasJoined) this.liveness.heard()
       if (reportsLearnerSilent(packet, bytes)) this.sendPingReply(zxid)
       return
@@ -288,6 +291,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   linkChunkDone(): void {
+    this.deps.clients.partition.heard()
     // While awaiting UPTODATE, only fast heartbeats and commits show that the leader is working, because a leader that receives nothing
     // from this server still sends pings and proposals.
     if (this.learner.stage !== 'adopted') this.liveness.heard()
@@ -602,6 +606,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
       grantor: upstream,
       authority: upstream,
       receivedZxid: () => learner.lastReceivedZxid,
+      link: { isListening: () => this.liveness.isListening, leave: (reason) => this.end(reason) },
     })
     const port = this.deps.config.quorum.observerMasterPort
     if (port !== null && !this.deps.isObserver)

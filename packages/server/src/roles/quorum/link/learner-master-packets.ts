@@ -61,10 +61,17 @@ export function writePing(out: ByteWriter, zxid: number): void {
  * before `syncLimit` expires; leaders without leases always send false. A second byte is present only if the leader has not heard from
  * the learner lately, and asks for an answer. Earlier releases ignore that byte, and the first release answers every heartbeat.
  */
-export function writeFastHeartbeat(out: ByteWriter, round: number, isFailoverAllowed: boolean, isLearnerUnheard: boolean): void {
+export function writeFastHeartbeat(
+  out: ByteWriter,
+  round: number,
+  isFailoverAllowed: boolean,
+  isLearnerUnheard: boolean,
+  isPartitioned = false,
+): void {
   const start = beginDataPacket(out, QuorumPacketType.ping, round)
   out.writeBoolean(isFailoverAllowed)
-  if (isLearnerUnheard) out.writeBoolean(true)
+  if (isLearnerUnheard || isPartitioned) out.writeBoolean(isLearnerUnheard)
+  if (isPartitioned) out.writeBoolean(true)
   endDataPacket(out, start)
 }
 
@@ -76,6 +83,11 @@ export function isFastHeartbeat({ type, dataLength }: QuorumPacketSpan): boolean
 /** True if a fast heartbeat says that the leader has not heard from this learner lately. */
 export function reportsLearnerSilent({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): boolean {
   return dataLength > 1 && bytes[dataStart + 1] !== 0
+}
+
+/** True if a fast heartbeat says that the leader is partitioned from a quorum. */
+export function reportsPartition({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): boolean {
+  return dataLength > 2 && bytes[dataStart + 2] !== 0
 }
 
 /** Writes the answer to the learner's oldest sync. */

@@ -1,0 +1,126 @@
+// What the clients of a partitioned or dead member see, with default timeouts. The feature `silent-server` checks the same at random.
+
+import { ZooKeeper } from '@tskeeper/client'
+import { expect, test } from 'vitest'
+import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
+import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
+
+const OBSERVER = 4
+
+async function stage() {
+  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000' }, 1)
+  const { network, machine, world, nodes, leaderId, followerIds } = ensemble
+  await ensemble.pass(2000)
+  const timeOf = async (call: () => Promise<unknown>): Promise<number> => {
+    const startMs = world.nowMs
+    let isDone = false
+    machine.after(
+      0,
+      () =>
+        void call().then(
+          () => (isDone = true),
+          (error) => world.fail(error),
+        ),
+    )
+    await ensemble.until(() => isDone)
+    return world.nowMs - startMs
+  }
+  const clientAt = async (id: number): Promise<ZooKeeper> => {
+    const hosts = nodes.map(({ id }) => `${serverAddress(id)}:${CLIENT_PORT}`).join()
+    const zk = new ZooKeeper(hosts, { runtime: machineClientRuntime(machine, network), retryWrites: true })
+    await timeOf(() => zk.set('/', 'x'))
+    return zk.server === `${serverAddress(id)}:${CLIENT_PORT}` ? zk : clientAt(id)
+  }
+  const partition = (...ids: number[]): void => {
+    for (const id of ids)
+      for (const other of nodes.filter((node) => !ids.includes(node.id))) {
+        network.cut(serverAddress(id), serverAddress(other.id))
+        network.cut(serverAddress(other.id), serverAddress(id))
+      }
+  }
+  return {
+    ensemble,
+    network,
+    timeOf,
+    clientAt,
+    partition,
+    ids: { leader: leaderId, follower: followerIds[0], observer: OBSERVER },
+  }
+}
+
+test.each(['leader', 'follower', 'observer'] as const)(
+  'a partitioned %s releases only its waiting writer, and refuses newcomers until it is repaired',
+  async (role) => {
+    const { ensemble, network, timeOf, clientAt, partition, ids } = await stage()
+    const id = ids[role]
+    const [writer, idle, operator] = [await clientAt(id), await clientAt(id), await clientAt(id)]
+    const { server } = idle
+    partition(id)
+    operator.reconfig({ leaving: [OBSERVER] }).catch(() => {})
+    expect(await timeOf(() => writer.set('/', 'y'))).toBeLessThan(2500)
+    const newcomer = ensemble.connect(id, 0n)
+    await ensemble.pass(100)
+    expect([newcomer.isClosed, idle.server, operator.server]).toEqual([true, server, server])
+    network.mendAll()
+    await ensemble.pass(2000)
+    expect((await ensemble.openSession(id)).sessionId).not.toBe(0n)
+    expect(idle.server).toBe(server)
+  },
+)
+
+test('a learner that is partitioned with its leader releases its writers, too', async () => {
+  const { timeOf, clientAt, partition, ids } = await stage()
+  const zk = await clientAt(OBSERVER)
+  partition(ids.leader, OBSERVER)
+  expect(await timeOf(() => zk.set('/', 'y'))).toBeLessThan(2500)
+})
+
+test('a partition that resets the link to the leader releases writers as soon', async () => {
+  const { network, timeOf, clientAt, partition, ids } = await stage()
+  const zk = await clientAt(ids.follower)
+  network.reset(serverAddress(ids.follower), serverAddress(ids.leader))
+  partition(ids.follower)
+  expect(await timeOf(() => zk.set('/', 'y'))).toBeLessThan(2500)
+})
+
+test('an observer keeps its connections when the leader loses power', async () => {
+  const { ensemble, network, ids } = await stage()
+  const { old } = await ensemble.openSession(OBSERVER, 30_000)
+  network.unplug(serverAddress(ids.leader))
+  await ensemble.pass(17_000)
+  expect(old.isClosed).toBe(false)
+})
+
+test('a failover on slow disks moves no writer', async () => {
+  const { ensemble, network, timeOf, clientAt, ids } = await stage()
+  const clients = [await clientAt(ids.follower), await clientAt(ensemble.followerIds[1])]
+  const states: string[] = []
+  for (const zk of clients) zk.on('state', ({ state }) => states.push(state))
+  ensemble.slowDown(800)
+  network.unplug(serverAddress(ids.leader))
+  expect(await timeOf(() => Promise.all(clients.map((zk) => zk.set('/', 'y'))))).toBeGreaterThan(4000)
+  expect(states).toEqual([])
+})
+
+test('a client that was idle since it reconnected leaves a dead server as soon', async () => {
+  const { ensemble, network, timeOf, clientAt, ids } = await stage()
+  const zk = await clientAt(ids.follower)
+  network.reset(ensemble.machine.address, serverAddress(ids.follower))
+  await ensemble.pass(1000)
+  network.unplug(zk.server?.split(':')[0] ?? expect.unreachable())
+  expect(await timeOf(() => zk.set('/', 'y'))).toBeLessThan(4000)
+})
+
+test('open probes leave the places of maxClientCnxns to clients, but only for a second', async () => {
+  const ensemble = await ThreeVoterEnsemble.start({ maxClientCnxns: '1' })
+  const { transport } = machineClientRuntime(ensemble.machine, ensemble.network)
+  const target = { address: serverAddress(1), host: '', port: CLIENT_PORT, tls: null }
+  let closedCount = 0
+  for (let i = 0; i < 5; i++) transport.connect(target, { onOpen() {}, onData() {}, onDrain() {}, onClose: () => closedCount++ })
+  await ensemble.pass(500)
+  const { old } = await ensemble.openSession(1)
+  expect(closedCount).toBe(0)
+  await ensemble.pass(1000)
+  expect([closedCount, old.isClosed]).toEqual([5, false])
+})
