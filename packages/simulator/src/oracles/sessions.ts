@@ -1,5 +1,5 @@
 // The test oracle for sessions. Programs hold ephemeral nodes, and a witness client lists them. A node must stay unless injected delays and
-// the write outage explain its loss. A killed program's node must be deleted.
+// the write outage explain its loss. A killed program's node must be deleted. `client-moves.ts` checks the programs that write.
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { Violation } from '../invariants/violation.ts'
@@ -7,6 +7,7 @@ import type { SessionHolder } from '../workload/session-holder.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
+import { ClientMoveOracle } from './client-moves.ts'
 import type { EnsembleConditions } from './service-expectation.ts'
 import type { WriteAvailabilityOracle } from './write-availability.ts'
 
@@ -52,6 +53,7 @@ export interface SessionOracleDeps {
 export class SessionOracle {
   private readonly deps: SessionOracleDeps
   private readonly witness: Machine
+  private readonly moves: readonly ClientMoveOracle[]
   private readonly timeouts = new Map<SessionHolder, number>()
   private readonly withSilentServer = new Set<SessionHolder>()
   private readonly lost = new Set<SessionHolder>()
@@ -60,6 +62,9 @@ export class SessionOracle {
 
   constructor(deps: SessionOracleDeps) {
     this.deps = deps
+    this.moves = deps.holders
+      .filter(({ plan }) => plan.writer !== undefined)
+      .map((holder) => new ClientMoveOracle(deps.network, holder))
     this.witness = new Machine(deps.network.world, 'witness', '10.0.2.3')
     deps.network.addMachine(this.witness)
   }
@@ -83,7 +88,9 @@ export class SessionOracle {
   }
 
   private poll(): void {
-    const { members, roundTripMs, tickMs } = this.deps.conditions()
+    const conditions = this.deps.conditions()
+    const { members, roundTripMs, tickMs } = conditions
+    for (const moves of this.moves) moves.poll(conditions)
     for (const holder of this.deps.holders) {
       if (holder.heldSinceMs === null) continue
       if (!this.timeouts.has(holder)) this.timeouts.set(holder, holder.zk.negotiatedTimeoutMs)

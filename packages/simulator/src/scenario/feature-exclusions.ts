@@ -101,6 +101,11 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
       'a run of two failures with default timeouts has no third',
     ],
   ),
+  [
+    ['silent-server'],
+    [...READ_ONLY, 'local-sessions', 'masters', 'closing', 'forced-snapshots', 'window', 'few-outcomes', 'narrow', 'initialize'],
+    'the bounds for moves need members that serve in time, and keep their connections and write outcomes',
+  ],
 
   // Combinations that are impossible.
   [

@@ -26,6 +26,7 @@ export const OUTAGE_FEATURES: ScenarioFeatures = {
   shrink: [0.015, shrink],
   'slow-readers': [0.005, slowReaders],
   'slow-reconnects': [0.015, slowReconnects],
+  'silent-server': [0.015, silentServer],
 }
 
 /** Sets default timeouts and automatic restarts, and runs the availability and session oracles for a minute. */
@@ -113,4 +114,30 @@ function slowReconnects(d: ScenarioDraft): void {
         : { ...near, kind: d.pick(['pause-holder', 'kill-holder']) },
     )
   }
+}
+
+/** Each member has a writer with `retryWrites` and one without. One fault silences a server, or only looks like that to a client. */
+function silentServer(d: ScenarioDraft): void {
+  enableOutageOracles(d)
+  const holders = d.servers.flatMap((server) =>
+    [true, false].map((retries) => ({ timeoutMs: 30_000, isBusy: false, writer: { server, retries } })),
+  )
+  Object.assign(d.scenario, { holders, judgedMs: 25_000 })
+  const server = d.server()
+  const brief = { atMs: 2 * CLIENT_WARM_UP_MS + d.below(2000), durationMs: 500 + d.below(4000) }
+  const lasting = { ...brief, ...LASTING_FAULT_TIMING }
+  const when = d.pick([brief, lasting, lasting])
+  const minority = d.servers.length > 3 ? [d.server(d.servers.length), d.servers.length] : [server]
+  d.add(
+    ...d.pick<Fault[]>([
+      [{ ...lasting, kind: 'power-off', server }],
+      [{ ...when, kind: 'unplug', server }],
+      [{ ...when, kind: 'partition', servers: minority, isOneWay: false }],
+      [{ ...when, kind: 'isolate', roles: [d.pick(['leader', 'follower'])], way: 'both' }],
+      [{ ...when, kind: 'cut', from: server, to: d.server(server), isOneWay: false }],
+      [{ ...brief, kind: d.pick(['pause', 'hang']), server }],
+      d.servers.map((id) => ({ ...brief, kind: 'hung-disk', server: id, calls: 'syncs' })),
+      holders.map((_, holder) => ({ ...brief, durationMs: 500 + d.below(d.pick([1000, 5000])), kind: 'unplug-holder', holder })),
+    ]),
+  )
 }

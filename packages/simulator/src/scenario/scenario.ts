@@ -78,6 +78,8 @@ export interface FileCorruption {
 export interface SessionHolderPlan {
   readonly timeoutMs: number
   readonly isBusy: boolean
+  /** The program begins at this server and writes all the time, with or without `retryWrites`. Its waits and moves are checked. */
+  readonly writer?: { readonly server: number; readonly retries: boolean }
 }
 
 /** A fault that affects one of the scenario's session holders. */
@@ -86,7 +88,7 @@ export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
   /** The session holder sends `count` concurrent reads of its 1 kB node. */
   | { readonly kind: 'read-burst'; readonly count: number }
-  | { readonly kind: 'pause-holder' | 'kill-holder' }
+  | { readonly kind: 'pause-holder' | 'kill-holder' | 'unplug-holder' }
 )
 
 /** A second ensemble with the same ids and ports. */

@@ -11,12 +11,13 @@ import {
 import type { Ensemble } from '../run/ensemble.ts'
 import type { SessionHolderFault, SessionHolderPlan } from '../scenario/scenario.ts'
 import { Machine } from '../world/machine.ts'
-import { machineClientRuntime, VirtualTransport } from '../world/machine-client-runtime.ts'
+import { asDirectTransport, machineClientRuntime, VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 const NODE_BYTES = 1000
 const READ_INTERVAL_MS = 250
+const WRITE_INTERVAL_MS = 500
 
 export class SessionHolder {
   readonly machine: Machine
@@ -27,10 +28,13 @@ export class SessionHolder {
   /** When the creation of the ephemeral node was acknowledged; null before that. */
   heldSinceMs: number | null = null
   killedMs: number | null = null
+  /** When the first write after the last successful one was called; null before that. */
+  writingSinceMs: number | null = null
+  failedWriteCount = 0
   private readonly delays = { lookupMs: 0, handshakeMs: 0 }
   private readonly network: VirtualNetwork
   private readonly ensemble: Ensemble
-  private readonly plan: SessionHolderPlan
+  readonly plan: SessionHolderPlan
 
   constructor(network: VirtualNetwork, ensemble: Ensemble, index: number, plan: SessionHolderPlan) {
     this.network = network
@@ -43,7 +47,12 @@ export class SessionHolder {
     this.machine.boot()
     const hosts = ensemble.nodes.map(({ id }) => `zk${id}:${CLIENT_PORT}`).join()
     const auth = ensemble.authName === null ? [] : [{ scheme: 'ensemble', auth: ensemble.authName }]
-    this.zk = new ZooKeeper(hosts, { runtime: this.runtime(), sessionTimeoutMs: plan.timeoutMs, auth })
+    this.zk = new ZooKeeper(hosts, {
+      runtime: this.runtime(),
+      sessionTimeoutMs: plan.timeoutMs,
+      auth,
+      retryWrites: plan.writer?.retries ?? false,
+    })
   }
 
   /** The id of the member that the client is connected to. */
@@ -83,6 +92,9 @@ export class SessionHolder {
         this.injected.pauseMs += durationMs
         machine.pause()
         return () => machine.resume()
+      case 'unplug-holder':
+        network.unplug(machine.address)
+        return () => network.plugIn(machine.address)
       case 'kill-holder':
         this.kill()
         return null
@@ -102,6 +114,20 @@ export class SessionHolder {
     this.heldSinceMs = machine.world.nowMs
     const work = (): void => void this.read().then(() => machine.after(READ_INTERVAL_MS, work))
     if (this.plan.isBusy) work()
+    if (this.plan.writer !== undefined) void this.write(1)
+  }
+
+  private async write(count: number): Promise<void> {
+    const { machine, path } = this
+    this.writingSinceMs ??= machine.world.nowMs
+    try {
+      await this.zk.set(path, `#${path}.${count}`)
+      this.writingSinceMs = null
+    } catch (error) {
+      this.failedWriteCount++
+      this.failed(error)
+    }
+    machine.after(WRITE_INTERVAL_MS, () => void this.write(count + 1))
   }
 
   private read(): Promise<unknown> {
@@ -115,12 +141,17 @@ export class SessionHolder {
   private runtime(): ClientRuntime {
     const { machine, delays } = this
     const runtime = machineClientRuntime(machine, this.network)
+    const first = this.plan.writer?.server
+    const isHidden = (host: string): boolean => first !== undefined && this.heldSinceMs === null && host !== `zk${first}`
     const nameOf = (host: string): string => this.ensemble.hostOf(Number(host.slice('zk'.length)))
     return {
       ...runtime,
-      transport: { connect: (target, handler) => this.connect(target, handler) },
+      transport: asDirectTransport({ connect: (target, handler) => this.connect(target, handler) }),
       resolver: {
-        resolve: (host, done) => void machine.after(delays.lookupMs, () => runtime.resolver.resolve(nameOf(host), done)),
+        resolve: (host, done) =>
+          void machine.after(delays.lookupMs, () =>
+            isHidden(host) ? done(null, []) : runtime.resolver.resolve(nameOf(host), done),
+          ),
       },
     }
   }
