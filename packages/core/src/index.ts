@@ -76,6 +76,7 @@ export type { ElectionEffects, ElectionParticipation } from './election/election
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { ExcludedCandidates } from './election/excluded-candidates.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
+export { type ClusterRelation, NeighbourGuard, type NotificationOrigin } from './election/neighbour-guard.ts'
 export type { DecidedVote } from './election/vote.ts'
 export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy, writeSlice } from './lib/byte-area.ts'
 export { nearestExistingPath } from './lib/nearest-path.ts'
@@ -165,7 +166,9 @@ export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.t
 export { EpochAckDiskTracker } from './zab/epoch-ack-disk-tracker.ts'
 export { FastHeartbeats } from './zab/fast-heartbeats.ts'
 export {
+  compareHistories,
   type FingerprintLookupResult,
+  type HistoryRelation,
   hasRefusedTruncation,
   type LeaderJoinAttempt,
   type LearnerHistory,

@@ -3,7 +3,8 @@
 import { addressText } from './basics/address.ts'
 import { epochOf } from './basics/zxid.ts'
 import { type ByteReader, DecodeError } from './byte-reader.ts'
-import type { ByteWriter } from './byte-writer.ts'
+import { ByteWriter } from './byte-writer.ts'
+import { type ClusterIdentity, readClusterIdentity, writeClusterIdentity } from './cluster-identity.ts'
 import { utf8Length, utf8Read, utf8Write } from './utf8.ts'
 
 /** A server's state, as reported in its votes. */
@@ -16,6 +17,9 @@ export const PeerState = {
 
 /** A valid peer state. */
 export type PeerState = (typeof PeerState)[keyof typeof PeerState]
+
+/** The state in a notification that only introduces its sender. Servers of every release count no vote with an unknown state. */
+export const INTRODUCTION_STATE = -1
 
 /** The first field of a handshake that announces one address. Every server understands this form. */
 export const ELECTION_PROTOCOL_VERSION = -65536
@@ -103,10 +107,14 @@ export interface ElectionNotification {
   readonly isLeaderMissed: boolean
   /** Set with `isLeaderMissed` if that leader allows early failover. Releases without leases never set it. */
   readonly isFailoverAllowed?: true
+  /** Sent since 0.9.0: see `withClusterIdentity`. */
+  readonly identity?: ClusterIdentity
 }
 
 /** The fields of an outgoing notification. */
-export type NewNotification = Omit<ElectionNotification, 'version' | 'isLeaderMissed'> & { readonly isLeaderMissed?: boolean }
+export type NewNotification = Omit<ElectionNotification, 'version' | 'isLeaderMissed' | 'identity'> & {
+  readonly isLeaderMissed?: boolean
+}
 
 /** Writes a length-prefixed notification of the current version. */
 export function writeElectionNotification(out: ByteWriter, notification: NewNotification): void {
@@ -126,6 +134,15 @@ export function writeElectionNotification(out: ByteWriter, notification: NewNoti
   utf8Write(config, out.bytes, out.position)
   out.position += configLength
   for (const mark of marks) out.writeInt(mark)
+}
+
+/** Returns a copy of a length-prefixed notification that ends with the sender's identity. */
+export function withClusterIdentity(frame: Uint8Array, identity: ClusterIdentity): Uint8Array {
+  const out = new ByteWriter(frame.length + 64)
+  out.writeBytes(frame)
+  writeClusterIdentity(out, identity)
+  out.view.setInt32(0, out.position - 4)
+  return out.toBytes()
 }
 
 /** Bytes of a notification without its configuration. */
@@ -162,10 +179,17 @@ export function readElectionNotification(input: ByteReader): ElectionNotificatio
   if (configLength < 0 || configLength > input.remaining()) return null
   const config = utf8Read(input.bytes, input.position, input.position + configLength)
   input.position += configLength
-  const isLeaderMissed = input.remaining() >= MARK_SIZE && input.readInt() === LEADER_MISSED
+  const isLeaderMissed = skipMark(input, LEADER_MISSED)
   const notification = { state, leader, zxid, electionEpoch, peerEpoch, version, config, isLeaderMissed }
-  const isFailoverAllowed = isLeaderMissed && input.remaining() >= MARK_SIZE && input.readInt() === FAILOVER_ALLOWED
-  return isFailoverAllowed ? { ...notification, isFailoverAllowed } : notification
+  const isFailoverAllowed = isLeaderMissed && skipMark(input, FAILOVER_ALLOWED)
+  const identity = readClusterIdentity(input)
+  return { ...notification, ...(isFailoverAllowed && { isFailoverAllowed }), ...(identity !== null && { identity }) }
+}
+
+function skipMark(input: ByteReader, mark: number): boolean {
+  const isPresent = input.remaining() >= MARK_SIZE && input.view.getInt32(input.position) === mark
+  if (isPresent) input.position += MARK_SIZE
+  return isPresent
 }
 
 function parseAddress(text: string, offset: number): ElectionAddress {

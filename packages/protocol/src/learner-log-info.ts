@@ -63,11 +63,7 @@ export function writeHistoryFacts(out: ByteWriter, info: HistoryFacts): void {
   out.writeInt(LOG_INFO_MARK)
   out.writeInt((isNewDiskApproved ? FLAG_APPROVED : 0) | diskFlags | agreementFlag | rootFlag)
   out.writeNumber(historyId)
-  out.writeInt(marks.length)
-  for (const { zxid, fingerprint } of marks) {
-    out.writeNumber(zxid)
-    out.writeInt(fingerprint)
-  }
+  writeTransactionMarks(out, marks)
   if (claim === undefined) return
   out.writeInt(claim.epoch)
   out.writeNumber(claim.zxid)
@@ -79,14 +75,29 @@ export function readHistoryFacts(input: ByteReader): HistoryFacts | null {
   if (input.remaining() < LOG_INFO_SIZE_MIN || input.readInt() !== LOG_INFO_MARK) return null
   const flags = input.readInt()
   const historyId = input.readNumber()
-  const count = input.readInt()
-  if (count < 0 || count > TRANSACTION_MARKS_MAX || input.remaining() < count * MARK_BYTES) return null
-  const marks: TransactionMark[] = []
-  for (let index = 0; index < count; index++) marks.push({ zxid: input.readNumber(), fingerprint: input.readInt() })
+  const marks = readTransactionMarks(input)
+  if (marks === null) return null
   const agreement = (flags & FLAG_OTHER) !== 0 ? 'other' : (flags & FLAG_SAME) !== 0 ? 'same' : 'unknown'
   const isNewDiskApproved = (flags & FLAG_APPROVED) !== 0
   const firstRoot = (['open', 'closed'] as const).find((root) => (flags & ROOT_FLAGS[root]) !== 0)
   const hasClaim = (flags & FLAG_CLAIM) !== 0 && input.remaining() >= CLAIM_BYTES
   const claim = hasClaim ? { epoch: input.readInt(), zxid: input.readNumber(), isExact: input.readBoolean() } : undefined
   return { agreement, firstRoot, historyId, isNewDiskApproved, isFromElsewhere: (flags & FLAG_ELSEWHERE) !== 0, marks, claim }
+}
+
+export function writeTransactionMarks(out: ByteWriter, marks: readonly TransactionMark[]): void {
+  out.writeInt(marks.length)
+  for (const { zxid, fingerprint } of marks) {
+    out.writeNumber(zxid)
+    out.writeInt(fingerprint)
+  }
+}
+
+/** Returns null if the count is invalid. */
+export function readTransactionMarks(input: ByteReader): TransactionMark[] | null {
+  const count = input.readInt()
+  if (count < 0 || count > TRANSACTION_MARKS_MAX || input.remaining() < count * MARK_BYTES) return null
+  const marks: TransactionMark[] = []
+  for (let index = 0; index < count; index++) marks.push({ zxid: input.readNumber(), fingerprint: input.readInt() })
+  return marks
 }

@@ -4,6 +4,7 @@
 import { numberAt } from './basics/int64.ts'
 import { type ByteReader, DecodeError } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
+import { type ClusterIdentity, readClusterIdentity, writeClusterIdentity } from './cluster-identity.ts'
 import type { LearnerInfo } from './generated/quorum-records.ts'
 import type { TransactionMark } from './learner-log-info.ts'
 
@@ -195,6 +196,7 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 //
 // Apache's servers ignore the extension. The length covers only the fields up to `unloggedEpoch`, and shows which of them are present.
 // `aclInherit` and `historyId` are present only if their flags are set; older servers do not read these two fields.
+// A `ClusterIdentity` may follow.
 
 /** The marker that begins the extension: "tskp" in ASCII. */
 const EXTENSION_MARK = 0x74736b70
@@ -243,6 +245,8 @@ export interface Extension {
   readonly aclInherit?: string
   /** The leader's cluster ID, or 0 if it has none. Observers get 0 until the leader serves. Sent only by leaders, since 0.6.0. */
   readonly historyId?: number
+  /** Sent since 0.9.0. */
+  readonly identity?: ClusterIdentity
 }
 
 export function writeExtension(out: ByteWriter, extension: Extension): void {
@@ -269,6 +273,7 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
   if (extension.aclInherit) out.writeString(extension.aclInherit)
   if (extension.historyId !== undefined) out.writeNumber(extension.historyId)
+  if (extension.identity !== undefined) writeClusterIdentity(out, extension.identity)
 }
 
 /** Returns null if the other server sent no extension. */
@@ -281,7 +286,7 @@ export function readExtension(input: ByteReader): Extension | null {
   const lastTransaction = isLastTold ? { zxid: input.readNumber(), fingerprint: input.readInt() } : null
   const flagsEnd = isLastTold ? 24 : 12
   const flags = length >= flagsEnd && input.remaining() >= 4 ? input.readInt() : 0
-  return {
+  const extension: Extension = {
     readableBytes,
     lastTransaction,
     hasLeases: (flags & HAS_LEASES) !== 0,
@@ -295,6 +300,8 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & INHERITS_ACLS) !== 0 && input.remaining() >= 4 && { aclInherit: input.readString() ?? '' }),
     ...((flags & SENDS_HISTORY) !== 0 && input.remaining() >= 8 && { historyId: input.readNumber() }),
   }
+  const identity = readClusterIdentity(input)
+  return identity === null ? extension : { ...extension, identity }
 }
 
 /** The data of a learner's first packet. */

@@ -2,6 +2,7 @@
 
 export * from './adler32.ts'
 export * from './clickhouse-keeper.ts'
+export * from './cluster-identity.ts'
 export * from './crc32.ts'
 export * from './election-messages.ts'
 export * from './ephemeral-owner.ts'

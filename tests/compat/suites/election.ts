@@ -109,6 +109,7 @@ class Voice {
       authentication: null,
       oracle: null,
       formerAddresses: [],
+      history: { clusterId: () => 0, hasTransactions: () => true, compare() {} },
       quorumProofMs: 20_000,
     }
     this.service = new ElectionService(

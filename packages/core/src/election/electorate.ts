@@ -1,4 +1,5 @@
 import { ConfigError } from '../membership/config-error.ts'
+import { areDisjoint } from '../membership/member-equality.ts'
 import { formatMembership, type Membership, parseMembershipText } from '../membership/membership.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { MemberRole } from '../membership/server-line.ts'
@@ -59,6 +60,12 @@ export class Electorate {
     if (text === null || text === this.text) return null
     const membership = this.parse(text)
     return membership !== null && membership.version > this.committed.version ? membership : null
+  }
+
+  /** Whether a peer's configuration has no address in common with the one in force. */
+  isDisjointFrom(text: string | null): boolean {
+    const membership = text === null || text === this.text ? null : this.parse(text)
+    return membership !== null && areDisjoint(membership, this.committed.membership)
   }
 
   /** Whether a peer's configuration is static (version 0) and does not list `serverId` as a voter. */

@@ -33,6 +33,7 @@ import type { ElectionEffects, ElectionOptions, ElectionParticipation } from './
 import { type ElectionConfiguration, Electorate } from './electorate.ts'
 import { ExcludedCandidates } from './excluded-candidates.ts'
 import { ForeignDiskVoters } from './foreign-disk-voters.ts'
+import type { ClusterRelation } from './neighbour-guard.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
 import { type CastVote, type DecidedVote, type Vote, votesAgree } from './vote.ts'
 import { VoterContactTracker } from './voter-contact-tracker.ts'
@@ -78,12 +79,14 @@ function isPeerState(code: number): code is PeerState {
 
 /** A server's part in elections, from its start until the members change. Then a new object replaces this one. */
 export class FastLeaderElection {
+  electorate: Electorate
+  /** The vote that has won the last election; null if the present role was assigned without one. */
+  elected: DecidedVote | null = null
   private readonly serverId: number
   private readonly effects: ElectionEffects
   private readonly options: ElectionOptions
   private readonly partnerAbsence = new PartnerAbsence()
   private readonly excludedCandidates = new ExcludedCandidates()
-  private electorate: Electorate
   private peerState: PeerState = PeerState.looking
   /** The current round. All servers in one election eventually reach the same number. */
   private roundNumber = 0
@@ -303,6 +306,7 @@ export class FastLeaderElection {
   assumeRole(state: PeerState): void {
     assert(this.phase === 'idle', 'a role must not be assigned during an election round')
     this.peerState = state
+    this.elected = null
     this.isYielding = state === PeerState.leading
   }
 
@@ -338,9 +342,18 @@ export class FastLeaderElection {
   }
 
   /** A notification from a peer has arrived. */
-  notification(from: number, notification: ElectionNotification, nowMs: number): void {
-    if (this.isStopped) return
-    if (this.peerState === PeerState.looking && this.isReplacedBy(notification)) return
+  notification(
+    from: number,
+    notification: ElectionNotification,
+    nowMs: number,
+    relation: Exclude<ClusterRelation, 'foreign'> = 'same',
+  ): void {
+    // A guest and its hosts have different histories, so they hold no election together.
+    if (this.isStopped || (relation === 'host' && notification.state === PeerState.looking)) return
+    if (relation === 'guest') return this.replyToGuest(from, notification, nowMs)
+    // The vote of a suspect still counts, because members with static lists may spell all addresses differently.
+    const isSuspect = relation === 'unknown' && this.electorate.isDisjointFrom(notification.config)
+    if (this.peerState === PeerState.looking && !isSuspect && this.isReplacedBy(notification)) return
     if (!this.electorate.voters.has(from)) {
       this.replyToNonVoter(from, nowMs)
       return
@@ -356,7 +369,12 @@ export class FastLeaderElection {
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {
       if (notification.state === PeerState.looking) this.replyToLooking(from)
-      else if (this.isReplacing(from, notification)) this.effects.leaderReplaced(from)
+      else if (
+        !isSuspect &&
+        this.isReplacing(from, notification) &&
+        (relation !== 'unknown' || this.peers.isNewClaim(notification))
+      )
+        this.effects.leaderReplaced(from)
       return
     }
     if (notification.state === PeerState.looking && this.excludedCandidates.voterIsLooking(from, nowMs))
@@ -453,7 +471,7 @@ export class FastLeaderElection {
   }
 
   /** The other voter in an ensemble of two with an oracle; otherwise null. */
-  private partner(): number | null {
+  partner(): number | null {
     return this.options.hasOracle ? otherVoterOf(this.serverId, [this.electorate.committed]) : null
   }
 
@@ -474,6 +492,12 @@ export class FastLeaderElection {
     if (membership === null || !this.effects.adoptConfiguration(membership)) return false
     this.stop()
     return true
+  }
+
+  private replyToGuest(from: number, notification: ElectionNotification, nowMs: number): void {
+    if (notification.state !== PeerState.looking) return
+    if (notification.leader === from && this.electorate.voters.has(from)) this.recordSelfVote(notification, nowMs)
+    this.replyToNonVoter(from, nowMs)
   }
 
   /** The votes of observers and of servers that are not members do not count, but the answer tells these servers which leader to follow. */
@@ -747,6 +771,7 @@ export class FastLeaderElection {
     this.inbox.clear()
     this.supporters = supporters
     this.outcome = { leader, zxid, peerEpoch, round }
+    this.elected = this.outcome
     this.peerState = this.stateUnder(leader)
     this.isYielding = leader === this.serverId
     this.schedule(Number.POSITIVE_INFINITY)

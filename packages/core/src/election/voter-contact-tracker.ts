@@ -13,6 +13,7 @@ export class VoterContactTracker {
   private readonly known = new Set<number>()
   private readonly heard = new Set<number>()
   private readonly retried = new Set<number>()
+  private readonly claimedEpochs = new Map<number, number>()
 
   electionStarted(): void {
     this.selfVotes.clear()
@@ -25,6 +26,13 @@ export class VoterContactTracker {
   hear(serverId: number): void {
     this.known.add(serverId)
     this.heard.add(serverId)
+  }
+
+  /** True once for each epoch that a voter claims to lead. A neighbour without a cluster ID would otherwise depose leader after leader. */
+  isNewClaim({ leader, peerEpoch }: Vote): boolean {
+    if (this.claimedEpochs.get(leader) === peerEpoch) return false
+    this.claimedEpochs.set(leader, peerEpoch)
+    return true
   }
 
   /** Whether the voter has sent anything since the search began. */

@@ -24,6 +24,18 @@ export function hasSameQuorumAddresses(one: Member, other: Member): boolean {
   return isSameSet(one.addresses.map(quorumAddress), other.addresses.map(quorumAddress))
 }
 
+/** Whether both lists name quorum addresses, wildcards aside, but none in common. */
+export function areDisjoint(one: Membership, other: Membership): boolean {
+  const addresses = namedAddresses(one)
+  const others = new Set(namedAddresses(other))
+  return addresses.length > 0 && others.size > 0 && !addresses.some((address) => others.has(address))
+}
+
+function namedAddresses({ members }: Membership): string[] {
+  const addresses = [...members.values()].flatMap((member) => member.addresses)
+  return addresses.filter(({ host }) => !isAnyAddress(host)).map((address) => quorumAddress(address).toLowerCase())
+}
+
 /** Whether both have the same quorum and election addresses. */
 export function hasSameAddresses(one: Member, other: Member): boolean {
   return isSameSet(one.addresses.map(fullAddress), other.addresses.map(fullAddress))

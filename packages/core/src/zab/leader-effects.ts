@@ -1,5 +1,6 @@
 import type { RestoreMark } from '../database/stored-restore-mark.ts'
 import type { DiskStatus } from '../election/disk-status.ts'
+import type { NeighbourGuard } from '../election/neighbour-guard.ts'
 import type { MemberReplacements } from '../membership/member-replacements.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { LearnerHistory, LocalHistoryView } from './history-comparison.ts'
@@ -121,6 +122,7 @@ export interface LeaderOptions {
   /** If reconfiguration is disabled, configurations have no versions and `lastSeen` never changes. */
   readonly isReconfigEnabled: boolean
   readonly replacements?: MemberReplacements
+  readonly neighbours?: NeighbourGuard
   readonly tickTimeMs: number
   /** See `ElectionBackoff.aheadBackoff`. */
   readonly aheadBackoff?: number

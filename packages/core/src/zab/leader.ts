@@ -479,6 +479,8 @@ export class Leader<Link extends object> {
       return
     }
     const info = readLearnerInfoData(data)
+    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, this.state === 'leading') ?? null
+    if (refusal !== null) return this.close(link, refusal)
     if (info.configVersion > this.configs.committed.version) {
       this.close(
         link,

@@ -20,7 +20,10 @@ export interface ObserverMasterEffects<Link extends object>
 
 /** The facts that an observer master needs. */
 export interface ObserverMasterOptions
-  extends Pick<LeaderOptions, 'tickTimeMs' | 'initLimitTicks' | 'syncLimitTicks' | 'snapshotSyncsMax' | 'diffSyncsMax'> {
+  extends Pick<
+    LeaderOptions,
+    'tickTimeMs' | 'initLimitTicks' | 'syncLimitTicks' | 'snapshotSyncsMax' | 'diffSyncsMax' | 'neighbours'
+  > {
   /** The epoch of the follower's leader. */
   readonly epoch: number
   /** The follower's present configurations. */
@@ -149,6 +152,8 @@ export class ObserverMaster<Link extends object> {
       return
     }
     const info = readLearnerInfoData(packetReaderOf(bytes, start, end))
+    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, true) ?? null
+    if (refusal !== null) return this.close(link, refusal)
     const { version } = this.options.configs.committed
     if (info.configVersion > version) {
       this.close(

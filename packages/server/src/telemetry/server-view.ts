@@ -123,10 +123,22 @@ export interface EnsembleView {
   readonly contact?: SyncedLearners | null
   /** Why this member is not serving yet, with advice for the operator; null when it serves. */
   readonly waitingFor: string | null
+  /** 0 if this member has none yet. */
+  readonly clusterId?: number
+  readonly foreignServers?: readonly ForeignServer[]
   /** The observers connected to this server. */
   observers(): Iterable<ObserverView>
   /** Clears the counters of all connected observers. */
   resetObserverStats(): void
+}
+
+/** A server of another ensemble that a member has met on the election port. */
+export interface ForeignServer {
+  readonly address: string
+  readonly clusterId: number
+  /** True if it answered at the address of the member `serverId`. Otherwise it has called, and `serverId` is its own id. */
+  readonly isDialled: boolean
+  readonly serverId: number
 }
 
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */

@@ -55,6 +55,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
         committed: membership.committed,
         lastSeen: membership.lastSeen,
         isReconfigEnabled: config.reconfigEnabled,
+        neighbours: host.election.screening.guard,
         replacements: host.replacements,
         tickTimeMs: config.tickTimeMs,
         aheadBackoff: host.lifecycle.backoff.aheadBackoff,
@@ -246,7 +247,10 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   }
 
   sendLeaderInfo(wire: SimulatedLink, zxid: number): void {
-    wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY_HISTORY.bytes, { lastMark: this.host.replica.latestMarks()[0] })
+    wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY_HISTORY.bytes, {
+      lastMark: this.host.replica.latestMarks()[0],
+      identity: this.host.election.screening.guard.identity,
+    })
   }
 
   synchronise(wire: SimulatedLink, learner: LearnerHistory): void {

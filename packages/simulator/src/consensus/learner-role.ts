@@ -123,8 +123,13 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     this.learner.logged(zxid)
   }
 
-  packet(_wire: SimulatedLink, { type, zxid, bytes, enclosure: { fastHeartbeat, successorId, history } }: Packet): void {
-    if (fastHeartbeat !== undefined) {
+  packet(_wire: SimulatedLink, { type, zxid, bytes, enclosure }: Packet): void {
+    const { fastHeartbeat, successorId, history } = enclosure
+    const { screening, machine } = this.host.election
+    const refusal =
+      type === QuorumPacketType.leaderInfo ? screening.guard.whyLeaderRefused(enclosure, epochOf(zxid), machine.elected) : null
+    if (refusal !== null) this.host.end(refusal)
+    else if (fastHeartbeat !== undefined) {
       this.learner.progressed()
       this.liveness.signed(fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard)
       if (fastHeartbeat.isUnheard) this.sendPingReply(zxid)
@@ -154,9 +159,10 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     const { id, membership } = this.host
+    const { identity } = this.host.election.screening.guard
     const bytes = encodeToBytes((out) => {
       writeLearnerInfo(out, { serverId: id, protocolVersion: 0x10000, configVersion: membership.committed.version })
-      writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, hasLeases: true, hasAdoptedEpoch })
+      writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, hasLeases: true, hasAdoptedEpoch, identity })
     })
     const type = this.isObserver ? QuorumPacketType.observerInfo : QuorumPacketType.followerInfo
     this.wire?.send(type, zxid, bytes, { hasClients: this.hasClients })

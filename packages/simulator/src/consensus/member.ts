@@ -1,6 +1,7 @@
 // One process of a server. It carries out the effects of `MemberLifecycle`, as `QuorumPeer` does, but without clients, trees or files.
 
 import {
+  compareHistories,
   type DataConflict,
   type DiskVerdict,
   type ElectionConfiguration,
@@ -23,6 +24,7 @@ import {
   electionSettingsOf,
   JoinStatusReporter,
   QuorumPortBindMonitor,
+  type ScreenedHistory,
 } from '@tskeeper/server/internals'
 import { SimulatedLeaderRole } from './leader-role.ts'
 import { SimulatedLearnerRole } from './learner-role.ts'
@@ -180,7 +182,14 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
   private makeElection(): ElectionService {
     const { tickTimeMs } = this.config
     const oracle = { isAllowed: () => this.isFavouredByOracle, intervalMs: tickTimeMs / 2, timeoutMs: () => 2 * tickTimeMs }
+    const history: ScreenedHistory = {
+      clusterId: () => this.disk.clusterId,
+      hasTransactions: () => this.disk.last.zxid > 0,
+      compare: (marks, done) =>
+        done(compareHistories({ agreement: 'unknown', historyId: 0, marks }, this.replica), this.replica.latestMarks()),
+    }
     const settings = {
+      history,
       ...electionSettingsOf(this.config),
       bindAttemptsMax: 0,
       authentication: null,

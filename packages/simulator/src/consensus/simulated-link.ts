@@ -1,12 +1,13 @@
 // The link between a leader and a learner. The packets stay in a table, and the virtual network carries only their indexes.
 
-import { QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/server'
+import { type ClusterIdentity, QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection, Timers } from '@tskeeper/server'
 import { EMPTY_HISTORY, type Transaction } from './storage-model.ts'
 
 /** The packet fields that the server's roles read directly, bypassing the state machines. */
 export interface PacketExtras {
   readonly hasClients?: boolean
+  readonly identity?: ClusterIdentity
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */
   readonly history?: Transaction

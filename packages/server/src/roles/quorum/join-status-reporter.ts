@@ -6,6 +6,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { formatAcceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { ElectionService } from './election/election-service.ts'
+import { foreignServerText } from './election/peer-screening.ts'
 import type { QuorumPortBindMonitor } from './leader/quorum-port-bind-monitor.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { Role } from './role.ts'
@@ -84,6 +85,7 @@ export class JoinStatusReporter {
       const { awaitedVoters } = election().machine
       if (disk.kind === 'incomplete') this.logWaitReason(this.lossText(disk))
       else if (awaitedVoters !== null) this.logWaitReason(this.newDiskText(awaitedVoters))
+      else if (this.foreignText() !== '') this.logWaitReason(`a quorum${this.foreignText()}`)
     }
     this.checkAfter(CHECK_INTERVAL_MS)
   }
@@ -121,7 +123,17 @@ export class JoinStatusReporter {
     const others = isOthersDiskNew
       ? `. The new disk of ${serverNames(election.machine.newDiskIds)} does not count towards a quorum, because it may have lost writes`
       : ''
-    return `${serverNames(silent)}, from which no message has arrived${others}${portProblem}`
+    return `${serverNames(silent)}, from which no message has arrived${others}${portProblem}${this.foreignText()}`
+  }
+
+  /** Empty unless other ensembles answer at members' addresses. */
+  private foreignText(): string {
+    const found = this.deps.election().screening.foreignServers.filter(({ isDialled }) => isDialled)
+    if (found.length === 0) return ''
+    return (
+      `. ${found.map(foreignServerText).join('. ')}. This server keeps its data. If the address was reused, start the absent member or correct DNS. ` +
+      "If a member has another cluster's disk, stop that member, move its version-2 directory away and start it"
+    )
   }
 
   private lossText(loss: DiskDataLoss): string {

@@ -3,7 +3,9 @@
 
 import {
   type CommittedWindow,
+  compareHistories,
   type FingerprintLookupResult,
+  type HistoryRelation,
   type LeaderJoinAttempt,
   lastHeldZxidUpTo,
   transactionFingerprint,
@@ -92,6 +94,20 @@ export class LocalHistory {
       this.lookedUp = null
       link.release()
     })
+  }
+
+  /** See `ScreenedHistory.compare`. */
+  compare(marks: readonly TransactionMark[], done: (relation: HistoryRelation, own: readonly TransactionMark[]) => void): void {
+    this.deps.queue.run(this.comparison(marks), (error, result) => {
+      if (error !== null) throw error
+      done(...(result as [HistoryRelation, TransactionMark[]]))
+    })
+  }
+
+  private *comparison(marks: readonly TransactionMark[]): DiskJob<[HistoryRelation, TransactionMark[]]> {
+    const found = yield* this.findFirst(marks)
+    const local = { id: 0, transactionAt: (zxid: number) => found.get(zxid) ?? 'unknown' }
+    return [compareHistories({ agreement: 'unknown', historyId: 0, marks }, local), yield* this.latestMarks()]
   }
 
   private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, FingerprintLookupResult>> {

@@ -3,7 +3,8 @@
 import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-server-view.ts'
-import type { EnsemblePhase, EnsembleView, SyncedLearners } from '../../telemetry/server-view.ts'
+import type { EnsemblePhase, EnsembleView, ForeignServer, SyncedLearners } from '../../telemetry/server-view.ts'
+import type { PeerScreening } from './election/peer-screening.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 import type { Role } from './role.ts'
 import { observerViewOf } from './sync/observer-link.ts'
@@ -12,6 +13,7 @@ export interface PeerViewSource {
   readonly serverId: number
   readonly isArchive: boolean
   readonly membership: EnsembleMembership
+  readonly screening: PeerScreening
   readonly state: PeerState
   /** Null while the member looks for a leader. */
   readonly role: Role | null
@@ -44,7 +46,15 @@ export function peerViewOf(info: PeerViewSource): RoleView {
   }
 }
 
-function ensembleViewOf({ serverId, isArchive, membership, role, leaderId, waitingFor }: PeerViewSource): EnsembleView {
+function ensembleViewOf({
+  serverId,
+  isArchive,
+  membership,
+  screening,
+  role,
+  leaderId,
+  waitingFor,
+}: PeerViewSource): EnsembleView {
   return {
     serverId,
     isArchive,
@@ -60,6 +70,12 @@ function ensembleViewOf({ serverId, isArchive, membership, role, leaderId, waiti
     },
     get waitingFor(): string | null {
       return waitingFor()
+    },
+    get clusterId(): number {
+      return screening.guard.identity.clusterId
+    },
+    get foreignServers(): readonly ForeignServer[] {
+      return screening.foreignServers
     },
     observers: () => (role?.observerLinks ?? []).map(observerViewOf).filter((observer) => observer !== null),
     resetObserverStats: () => {

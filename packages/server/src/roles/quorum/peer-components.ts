@@ -170,6 +170,8 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new QuorumOracleFile(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
+    this.addresses.isForeign = (address) =>
+      this.election.screening.foreignServers.some((server) => server.isDialled && server.address === address)
   }
 
   get verdict(): DiskVerdict {
@@ -234,6 +236,8 @@ export class QuorumPeerComponents implements MemberRuntimeState {
       epochs: this.epochs,
       diskProbe: this.diskProbe,
       localHistory: this.localHistory,
+      neighbours: election.screening.guard,
+      elected: election.machine.elected,
       admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,
       joinLimitMs: member.backoff.joinLimitMs(member.leaderId ?? this.serverId),
@@ -322,6 +326,11 @@ export class QuorumPeerComponents implements MemberRuntimeState {
         authentication: sasl?.peers ?? null,
         oracle: this.makeElectionOracle(),
         learnAddress: (name) => this.addresses.learn(name),
+        history: {
+          clusterId: () => this.localHistory.id,
+          hasTransactions: () => this.replica.lastTransactionZxid > 0,
+          compare: (marks, done) => this.localHistory.compare(marks, done),
+        },
         formerAddresses: electionAddressesOf(config.formerMember),
         replacements: MemberReplacements.inTree(() => this.replica.database),
       },

@@ -280,7 +280,9 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     const { leaderId } = this.member
     const { serverId, membership, joinState, policy } = this.components
     const waitingFor = (): string | null => policy.waitingFor ?? joinState.waitingFor(role)
-    return peerViewOf({ serverId, isArchive: this.config.quorum.isArchive, membership, state, role, leaderId, waitingFor })
+    const { isArchive } = this.config.quorum
+    const { screening } = this.components.election
+    return peerViewOf({ serverId, isArchive, membership, screening, state, role, leaderId, waitingFor })
   }
 
   reportConflict(data: DataConflict): void {

@@ -1,4 +1,4 @@
-import type { ElectionDiskFindings, Epochs, LearnerSyncKind, MemberLifecycle } from '@tskeeper/core'
+import type { DecidedVote, ElectionDiskFindings, Epochs, LearnerSyncKind, MemberLifecycle, NeighbourGuard } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -28,6 +28,9 @@ export interface RoleDeps extends MemberDeps {
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
   readonly localHistory: LocalHistory
+  readonly neighbours: NeighbourGuard
+  /** See `FastLeaderElection.elected`. */
+  readonly elected: DecidedVote | null
   readonly admission: ElectionDiskFindings
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */

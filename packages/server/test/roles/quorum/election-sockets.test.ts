@@ -27,6 +27,7 @@ const settings = {
   authentication: null,
   oracle: null,
   formerAddresses: [],
+  history: { clusterId: () => 0, hasTransactions: () => true, compare() {} },
   quorumProofMs: 20_000,
 }
 

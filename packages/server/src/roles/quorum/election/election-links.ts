@@ -6,6 +6,9 @@
 //     1 -> 2   "I am 1, at host:port"   closed
 //     2 -> 1   "I am 2, at host:port"   votes both ways from here on
 //
+// The dialling server follows its handshake with an introduction, which names its cluster. The other one judges that before it touches an
+// existing link. If it does not keep the connection, it answers with its own introduction, so the caller learns who has the address.
+//
 // A broken link does not come back by itself: the next vote for that server opens a new one. Links are idle while there is a leader, so a
 // firewall may forget one without telling either side. A link that stays silent when the server needs an answer is replaced.
 
@@ -16,13 +19,15 @@ import {
   ByteWriter,
   type ElectionAddress,
   type ElectionHandshake,
+  INTRODUCTION_STATE,
   writeElectionHandshake,
 } from '@tskeeper/protocol/server'
 import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerAuthResult } from '../../../security/sasl/peer-authentication.ts'
 import { ElectionHandshakeReader } from './election-handshake-reader.ts'
-import { ElectionLink } from './election-link.ts'
+import { ElectionLink, peekFirstFrame } from './election-link.ts'
+import type { PeerOrigin } from './peer-screening.ts'
 
 /** The maximum number of concurrent handshakes. Further connections are refused, because anyone can connect to this port. */
 const HANDSHAKES_MAX = 256
@@ -32,6 +37,8 @@ const REPLACEMENT_MS = 10
  * A link is replaced if no answer arrives within this time. By default, a looking server resends its vote more often than that.
  */
 const SILENCE_MS = 1200
+/** How long to wait for the introduction of a server with a larger id. Apache's servers and earlier releases may send nothing. */
+const INTRODUCTION_MS = 100
 /** How long a server may take to connect back, as a multiple of the time that the connection to it took. */
 const CALL_BACK_CONNECTS = 4
 /** The most peers outside the configuration that the server keeps track of. */
@@ -46,6 +53,8 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly addressesOf: (serverId: number) => readonly ElectionAddress[]
   /** Returns the reason to refuse a connection from the server that announces these addresses, or null to accept it. */
   readonly whyRefused?: (serverId: number, announced: readonly ElectionAddress[]) => string | null
+  /** Without it, the links speak only Apache's protocol. */
+  readonly screening?: LinkScreening
   /** A payload from another server, valid during the call. */
   readonly receive: (serverId: number, payload: ByteReader) => void
   /** Called when a new link to another server is established. */
@@ -54,6 +63,13 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly unreachable: (serverId: number) => void
   /** Called when a link broke and was not replaced. The last vote sent over it may be lost. */
   readonly lost: (serverId: number) => void
+}
+
+/** See `PeerScreening`. */
+interface LinkScreening {
+  introduction(): Uint8Array
+  sign(frame: Uint8Array, recipientId: number): Uint8Array
+  admits(origin: PeerOrigin, payload: ByteReader): boolean
 }
 
 export interface ElectionLinkSettings {
@@ -80,6 +96,8 @@ interface Peer {
   silence: TimerHandle | null
   /** Whether this peer has sent a vote since the last connection attempt began. */
   hasAnswered: boolean
+  /** The last link led to another server. New links are then not logged, because a looking server dials every second. */
+  isRefused: boolean
   /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
   /** The connection errors logged since the peer was last connected. Retries run every second, but each distinct error is logged once. */
@@ -96,9 +114,9 @@ export class ElectionLinks {
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
   private readonly handshakes = new Set<ElectionHandshakeReader>()
-  /** Outgoing connections to servers with larger ids, kept open only until the peer closes them. */
+  /** Connections that carry no votes, kept open only until the peer closes them. */
   private readonly leaving = new Set<NetworkConnection>()
-  /** Connections whose remote side has sent its server id, but has not authenticated yet. */
+  /** Connections whose remote side has sent its server id, but has not authenticated or introduced itself yet. */
   private readonly unproven = new Set<NetworkConnection>()
   /** The reasons for which members were refused. Such a server keeps trying, but each reason is logged once. */
   private readonly refusals = new Set<string>()
@@ -199,14 +217,14 @@ export class ElectionLinks {
   private verify(connection: NetworkConnection, handshake: ElectionHandshake, bytes: Uint8Array): void {
     const { authentication, handshakeTimeoutMs } = this.options
     if (authentication === null) {
-      this.welcome(connection, handshake, { failure: null, rest: bytes, isEnded: false })
+      this.screen(connection, handshake, { failure: null, rest: bytes, isEnded: false })
       return
     }
     this.unproven.add(connection)
     authentication.accepted(connection, bytes, handshakeTimeoutMs, (outcome) => {
       this.unproven.delete(connection)
       if (this.isClosed) connection.destroy()
-      else if (outcome.failure === null) this.welcome(connection, handshake, outcome)
+      else if (outcome.failure === null) this.screen(connection, handshake, outcome)
       else
         this.logger[outcome.isRepeat === true ? 'debug' : 'warn'](
           `An election connection from ${connection.remoteAddress} (server ${handshake.serverId}) was closed: ${outcome.failure}`,
@@ -214,10 +232,40 @@ export class ElectionLinks {
     })
   }
 
+  private screen(connection: NetworkConnection, handshake: ElectionHandshake, read: PeerAuthResult): void {
+    const { screening, serverId: localId } = this.options
+    const { serverId } = handshake
+    if (screening === undefined) return this.welcome(connection, handshake, read)
+    this.unproven.add(connection)
+    // A server with a smaller id either introduces itself or closes, so the longer wait delays nobody.
+    peekFirstFrame(connection, read, this.runtime.timers, serverId < localId ? SILENCE_MS : INTRODUCTION_MS, (first) => {
+      this.unproven.delete(connection)
+      const origin = { serverId, address: connection.remoteAddress, isDialled: false }
+      if (this.isClosed) connection.destroy()
+      else if (first.payload !== null && !screening.admits(origin, first.payload))
+        this.dismiss(connection, serverId, first.isEnded)
+      else this.welcome(connection, handshake, first)
+    })
+  }
+
+  /** Closes an accepted connection. Tells the caller which server it has reached, unless it has hung up. */
+  private dismiss(connection: NetworkConnection, serverId: number, isEnded: boolean): void {
+    if (isEnded || this.options.screening === undefined || this.leaving.size >= HANDSHAKES_MAX) return connection.destroy()
+    this.introduce(connection, serverId)
+    this.closeGracefully(connection)
+  }
+
+  /** Returns false if the write is buffered. */
+  private introduce(connection: NetworkConnection, serverId: number): boolean {
+    const { screening } = this.options
+    const frame = screening?.sign(screening.introduction(), serverId)
+    return frame === undefined || connection.write(frame, frame.length)
+  }
+
   private welcome(
     connection: NetworkConnection,
     { serverId: announcedId, addresses }: ElectionHandshake,
-    { rest, isEnded }: PeerAuthResult,
+    { rest, isEnded }: Pick<PeerAuthResult, 'rest' | 'isEnded'>,
   ): void {
     const serverId = announcedId === ANONYMOUS_OBSERVER_ID ? this.nextAnonymousId-- : announcedId
     const peer = serverId === this.options.serverId ? null : this.peerOf(serverId)
@@ -239,7 +287,7 @@ export class ElectionLinks {
       return
     }
     if (serverId < this.options.serverId) {
-      connection.destroy()
+      this.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
       return
@@ -249,7 +297,7 @@ export class ElectionLinks {
       return
     }
     this.unlink(peer)
-    const link = this.newLink(peer, connection)
+    const link = this.newLink(peer, connection, { serverId, address: connection.remoteAddress, isDialled: false })
     handOn(rest, link)
   }
 
@@ -275,7 +323,7 @@ export class ElectionLinks {
         // Wait for the peer only on a slow network. On a fast one, a retry is cheap and shows at once whether the peer has crashed.
         if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
           peer.awaitedUntilMs = clock.monotonicMs() + callBackMs
-        return this.dialled(peer, connection, address.host)
+        return this.dialled(peer, connection, address)
       }
       const { serverId } = peer
       const problem = `Cannot connect to the election port of server ${serverId} at ${address.host}:${address.port}: ${error?.message ?? ''}`
@@ -288,7 +336,11 @@ export class ElectionLinks {
     })
   }
 
-  private dialled(peer: Peer, connection: NetworkConnection, dialledHost: string): void {
+  private dialled(peer: Peer, connection: NetworkConnection, { host: dialledHost, port }: ElectionAddress): void {
+    const isDialled = this.options
+      .addressesOf(peer.serverId)
+      .some((listed) => listed.host === dialledHost && listed.port === port)
+    const origin = { serverId: peer.serverId, address: connection.remoteAddress, isDialled }
     const handshake = new ByteWriter(64)
     const { serverId, localAddresses, isMultiAddressEnabled } = this.options
     writeElectionHandshake(handshake, serverId, localAddresses, isMultiAddressEnabled)
@@ -297,7 +349,7 @@ export class ElectionLinks {
     const isTaken = connection.write(bytes, bytes.length)
     const { authentication, handshakeTimeoutMs } = this.options
     if (authentication === null) {
-      this.stay(peer, connection, isTaken, NO_BYTES)
+      this.stay(peer, connection, origin, isTaken, NO_BYTES)
       return
     }
     peer.attempt = { cancel: () => connection.destroy() }
@@ -308,7 +360,7 @@ export class ElectionLinks {
       peer.attempt = null
       if (this.isClosed) connection.destroy()
       // If authentication took place, the peer has already read the handshake. Otherwise the peer will read it later.
-      else if (failure === null) this.stay(peer, connection, true, rest)
+      else if (failure === null) this.stay(peer, connection, origin, true, rest)
       else
         this.logger[isRepeat === true ? 'debug' : 'warn'](
           `Cannot establish an election connection with server ${peer.serverId}: ${failure}`,
@@ -317,13 +369,24 @@ export class ElectionLinks {
   }
 
   /** Keeps an outgoing connection only if this server has the larger id. */
-  private stay(peer: Peer, connection: NetworkConnection, isFree: boolean, rest: Uint8Array): void {
-    if (peer.serverId > this.options.serverId) {
-      this.closeGracefully(connection)
-      return
-    }
+  private stay(peer: Peer, connection: NetworkConnection, origin: PeerOrigin, isFree: boolean, rest: Uint8Array): void {
+    const isTaken = this.introduce(connection, peer.serverId)
+    if (peer.serverId > this.options.serverId) return this.awaitIntroduction(connection, origin, rest)
     this.unlink(peer)
-    handOn(rest, this.newLink(peer, connection, isFree))
+    handOn(rest, this.newLink(peer, connection, origin, isFree && isTaken))
+  }
+
+  /** Reads the answer of a server with a larger id. Servers of every release close the connection themselves. */
+  private awaitIntroduction(connection: NetworkConnection, origin: PeerOrigin, rest: Uint8Array): void {
+    const { screening, handshakeTimeoutMs, unreachable } = this.options
+    if (screening === undefined) return this.closeGracefully(connection)
+    this.leaving.add(connection)
+    peekFirstFrame(connection, { rest, isEnded: false }, this.runtime.timers, handshakeTimeoutMs, ({ payload }) => {
+      this.leaving.delete(connection)
+      connection.destroy()
+      if (this.isClosed || payload === null || !isIntroduction(payload)) return
+      if (!screening.admits(origin, payload)) unreachable(origin.serverId)
+    })
   }
 
   /** Closes the connection gracefully, so that the peer can still read a handshake. */
@@ -342,11 +405,16 @@ export class ElectionLinks {
     connection.end()
   }
 
-  private newLink(peer: Peer, connection: NetworkConnection, isFree = true): ElectionLink {
+  private newLink(peer: Peer, connection: NetworkConnection, origin: PeerOrigin, isFree = true): ElectionLink {
     const link = new ElectionLink(peer.serverId, connection, isFree, {
       received: (_link, payload) => {
+        const { position } = payload
+        if (this.options.screening?.admits(origin, payload) === false) return this.refuseLink(peer, connection, origin)
+        payload.position = position
+        if (isIntroduction(payload)) return
         stopWaiting(peer)
         peer.hasAnswered = true
+        peer.isRefused = false
         this.options.receive(peer.serverId, payload)
       },
       drained: (drained) => this.flush(peer, drained),
@@ -356,7 +424,7 @@ export class ElectionLinks {
     peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
     this.options.linked?.(peer.serverId)
-    this.logger.info(
+    this.logger[peer.isRefused ? 'debug' : 'info'](
       `Established an election connection with server ${peer.serverId} at ${connection.remoteAddress}:${connection.remotePort}`,
     )
     peer.waiting ??= peer.lastSent
@@ -364,12 +432,22 @@ export class ElectionLinks {
     return link
   }
 
+  /** Unlike a lost link, a refused one is not dialled again before the next vote. */
+  private refuseLink(peer: Peer, connection: NetworkConnection, { isDialled }: PeerOrigin): void {
+    peer.link?.detach()
+    peer.isRefused = true
+    this.unlink(peer)
+    this.dismiss(connection, peer.serverId, isDialled)
+    if (this.isStranger(peer)) this.peers.delete(peer.serverId)
+    else if (isDialled) this.options.unreachable(peer.serverId)
+  }
+
   private flush(peer: Peer, link: ElectionLink): void {
     const frame = peer.waiting
     if (frame === null || link.isBusy) return
     peer.waiting = null
     peer.lastSent = frame
-    link.write(frame)
+    link.write(this.options.screening?.sign(frame, peer.serverId) ?? frame)
   }
 
   private unlink(peer: Peer): void {
@@ -410,6 +488,7 @@ export class ElectionLinks {
       replacement: null,
       silence: null,
       hasAnswered: false,
+      isRefused: false,
       awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),
       waiting: null,
@@ -431,6 +510,10 @@ export class ElectionLinks {
   private isStranger(peer: Peer): boolean {
     return this.options.addressesOf(peer.serverId).length === 0
   }
+}
+
+function isIntroduction(payload: ByteReader): boolean {
+  return payload.remaining() >= 4 && payload.view.getInt32(payload.position) === INTRODUCTION_STATE
 }
 
 function stopWaiting(peer: Peer): void {

@@ -10,6 +10,7 @@ import {
   type MemberReplacements,
   type Membership,
   mayMembershipPredateReplacement,
+  NeighbourGuard,
   type QuorumVerifier,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -18,6 +19,7 @@ import {
   ByteWriter,
   type ElectionAddress,
   type ElectionNotification,
+  INTRODUCTION_STATE,
   PeerState,
   readElectionNotification,
   writeElectionNotification,
@@ -27,6 +29,7 @@ import type { ServerConfig } from '../../../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import { type ElectionLinkSettings, ElectionLinks } from './election-links.ts'
 import { ElectionListener } from './election-listener.ts'
+import { type PeerOrigin, PeerScreening, type ScreenedHistory } from './peer-screening.ts'
 
 /** The settings for elections. */
 export interface ElectionSettings extends ElectionLinkSettings {
@@ -42,6 +45,7 @@ export interface ElectionSettings extends ElectionLinkSettings {
   readonly learnAddress?: (name: string) => void
   /** The addresses on which this server listens for votes while it is not a member of any configuration. */
   readonly formerAddresses: readonly ElectionAddress[]
+  readonly history: ScreenedHistory
   readonly replacements?: MemberReplacements
   /** See `ElectionOptions`. */
   readonly quorumProofMs: number
@@ -49,7 +53,7 @@ export interface ElectionSettings extends ElectionLinkSettings {
 
 export function electionSettingsOf(
   config: ServerConfig,
-): Omit<ElectionSettings, 'authentication' | 'oracle' | 'formerAddresses'> {
+): Omit<ElectionSettings, 'authentication' | 'oracle' | 'formerAddresses' | 'history'> {
   const { quorum, tickTimeMs, syncLimit } = config
   return {
     connectTimeoutMs: quorum.electionConnectTimeoutMs,
@@ -97,6 +101,7 @@ export class ElectionService {
   readonly heardIds: Set<number> = new Set()
   /** The election state machine. Do not cache it: `restart` replaces it. Inputs that need the clock or links go through the service. */
   machine: FastLeaderElection
+  readonly screening: PeerScreening
   private readonly serverId: number
   private readonly settings: ElectionSettings
   private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
@@ -131,6 +136,8 @@ export class ElectionService {
     const localAddresses = localAddressesIn(configuration, serverId)
     this.localAddresses = localAddresses.length > 0 ? localAddresses : settings.formerAddresses
     this.machine = this.makeElection(recovered)
+    const guard = new NeighbourGuard({ ...settings.history, serverId, election: () => this.machine })
+    this.screening = new PeerScreening(guard, settings.history, runtime.clock, logger)
     this.links = this.makeLinks()
     this.listen()
   }
@@ -142,6 +149,7 @@ export class ElectionService {
 
   /** See `FastLeaderElection.beginLooking`. */
   beginLooking(stalledUntilMs?: number): void {
+    this.screening.guard.servingEnded()
     this.machine.beginLooking(this.nowMs(), stalledUntilMs)
   }
 
@@ -151,6 +159,7 @@ export class ElectionService {
    */
   synchronised(epoch: number): void {
     this.machine.synchronised(epoch)
+    this.screening.guard.synchronised(epoch)
     this.links.replaceVotes(frameOf(this.machine.outcomeNotification))
   }
 
@@ -218,6 +227,7 @@ export class ElectionService {
     const { state, currentVote } = this.machine
     this.machine.stop()
     this.links.close()
+    this.screening.forgetSightings()
     this.configuration = configuration
     const localAddresses = localAddressesIn(configuration, this.serverId)
     if (localAddresses.length > 0) this.localAddresses = localAddresses
@@ -283,6 +293,14 @@ export class ElectionService {
         const listed = addressesIn(configuration, serverId)
         return settings.replacements?.whyFormerMachine(serverId, announced, listed, configuration.committed) ?? null
       },
+      screening: {
+        introduction: () => frameOf({ ...this.machine.outcomeNotification, state: INTRODUCTION_STATE }),
+        sign: (frame: Uint8Array, serverId: number) => this.screening.sign(frame, serverId),
+        admits: (origin: PeerOrigin, payload: ByteReader) => {
+          const notification = readElectionNotification(payload)
+          return notification === null || this.screening.admits(origin, notification)
+        },
+      },
       receive: (serverId: number, payload: ByteReader) => this.receive(serverId, payload),
       linked: (serverId: number) => {
         for (const { host } of addressesIn(this.configuration, serverId)) this.settings.learnAddress?.(host)
@@ -315,10 +333,11 @@ export class ElectionService {
 
   private receive(serverId: number, payload: ByteReader): void {
     const notification = readElectionNotification(payload)
-    if (notification === null) return
+    const relation = this.screening.guard.relationTo(notification?.identity)
+    if (notification === null || relation === 'foreign') return
     if (this.heardIds.size < HEARD_IDS_MAX) this.heardIds.add(serverId)
-    if (notification.isLeaderMissed) this.leaderMissed(serverId, notification)
-    this.machine.notification(serverId, notification, this.nowMs())
+    if (notification.isLeaderMissed && (relation === 'same' || relation === 'unknown')) this.leaderMissed(serverId, notification)
+    this.machine.notification(serverId, notification, this.nowMs(), relation)
   }
 
   private leaderMissed(serverId: number, { state, leader, peerEpoch, isFailoverAllowed }: ElectionNotification): void {

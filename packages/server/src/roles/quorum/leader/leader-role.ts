@@ -88,6 +88,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         lastSeen: membership.lastSeen,
         isReconfigEnabled: config.reconfigEnabled,
         replacements: MemberReplacements.inTree(() => replica.database),
+        neighbours: deps.neighbours,
         tickTimeMs: config.tickTimeMs,
         aheadBackoff: deps.member.backoff.aheadBackoff,
         initLimitTicks: config.initLimit,
@@ -354,6 +355,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       lastTransaction,
       aclInherit,
       historyId: clusterId,
+      identity: this.deps.neighbours.identity,
       ...features,
     })
     link.flushLater()

@@ -39,7 +39,12 @@ export class LearnerHistoryReporter {
   writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {
     const { isObserver, serverId, membership, config, clients } = this.deps
     const reported = this.deps.policy.introduce(zxid, membership.committed.version)
-    const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
+    const flags = {
+      hasClients: clients.hasClients,
+      hasAdoptedEpoch,
+      closesConnections: !config.quorum.keepsConnections,
+      identity: this.deps.neighbours.identity,
+    }
     writeLearnerInfo(out, isObserver, reported.zxid, serverId, reported.version, logEntryReadLimitBytes(config), flags)
   }
 

@@ -256,7 +256,8 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
       this.leaderTransferPacket(type, packetDataReader(packet, bytes))
     )
       return
-    if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
+    if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(zxid, new ByteReader(bytes.subarray(dataStart, dataEnd))))
+      return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
   }
 
@@ -272,10 +273,11 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   /** Handles LEADERINFO: the protocol version, then a tskeeper leader's extension. Returns false if this server refuses the leader. */
-  private leaderGreeted(input: ByteReader): boolean {
+  private leaderGreeted(zxid: number, input: ByteReader): boolean {
     if (this.phase.name === 'connecting') this.enter({ name: 'greeted', serving: null })
     if (input.remaining() >= 4) input.readInt()
     const extension = readExtension(input)
+    if (this.isRefused(this.deps.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.deps.elected))) return false
     this.introduction.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
     this.leaderClusterId = extension?.historyId ?? 0

@@ -45,6 +45,8 @@ interface Name {
 
 /** A network for the links between members. */
 export class DnsCachingNetwork implements Network {
+  /** Whether another ensemble has answered at this address. */
+  isForeign: (address: string) => boolean = () => false
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
   private readonly names = new Map<string, Name>()
@@ -179,6 +181,9 @@ export class DnsCachingNetwork implements Network {
       timeoutTimer.cancel()
       name.lookup = 'none'
       name.error = error
+      // Failing name servers may deny names too, so that answer alone does not discard an address.
+      if (error !== null && 'code' in error && error.code === 'ENOTFOUND')
+        name.addresses = name.addresses.filter((address) => !this.isForeign(address))
       if (error === null) {
         name.addresses = addresses
         name.isFailing = false

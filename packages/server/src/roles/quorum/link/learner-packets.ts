@@ -25,7 +25,7 @@ export function writeLearnerInfo(
   serverId: number,
   configVersion: number,
   readableBytes: number,
-  flags: Pick<Extension, 'hasClients' | 'hasAdoptedEpoch' | 'closesConnections'>,
+  flags: Pick<Extension, 'hasClients' | 'hasAdoptedEpoch' | 'closesConnections' | 'identity'>,
 ): void {
   const start = beginDataPacket(out, isObserver ? QuorumPacketType.observerInfo : QuorumPacketType.followerInfo, zxid)
   out.writeNumber(serverId)

@@ -88,6 +88,7 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
       {
         epoch,
         configs: membership,
+        neighbours: deps.neighbours,
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
@@ -282,6 +283,7 @@ export class ObserverMasterService implements QuorumLinkHandler, ObserverMasterE
         hasKeeper: upstream.hasKeeper,
         aclInherit: upstream.aclInherit,
         unloggedEpoch: upstream.unloggedEpoch,
+        identity: deps.neighbours.identity,
       })
       link.flushLater()
     })

@@ -30,6 +30,7 @@ const settings: ElectionSettings = {
   authentication: null,
   oracle: null,
   formerAddresses: [],
+  history: { clusterId: () => 0, hasTransactions: () => true, compare() {} },
   quorumProofMs: 20_000,
 }
 

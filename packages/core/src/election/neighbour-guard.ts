@@ -1,0 +1,196 @@
+// Keeps ensembles apart where addresses are reused. A server at a member's address, or with a member's id, may belong to a neighbour.
+//
+// A member that was given another cluster's disk sees the same as a member among neighbours: servers with another cluster ID. Only the
+// former finds them at a quorum of its voters' addresses, so that decides (rule `quorum-before-join`). Connections that others have opened
+// prove nothing, because a whole neighbouring ensemble dials a member that has inherited one of its addresses (rule `only-dialled-count`).
+
+import { type ClusterIdentity, type ElectionNotification, PeerState, RELATED_IDS_MAX } from '@tskeeper/protocol/server'
+import type { Electorate } from './electorate.ts'
+import type { Vote } from './vote.ts'
+
+/**
+ * - `same`: the peer has this server's cluster ID, or a transaction in common with it;
+ * - `unknown`: one of the two has no cluster ID, or the peer sends none;
+ * - `guest`: the peer has another cluster's data, and is ready to replace it. It may join a serving leader, but has no vote;
+ * - `host`: this server is the peer's guest;
+ * - `foreign`: the peer belongs to another cluster.
+ */
+export type ClusterRelation = 'same' | 'unknown' | 'guest' | 'host' | 'foreign'
+
+/** Answers further apart than this form no quorum, because the addresses may have changed hands in between. */
+const ANSWER_LIFETIME_MS = 3000
+
+/** The present state of the guarded server. */
+export interface GuardedServer {
+  readonly serverId: number
+  clusterId(): number
+  hasTransactions(): boolean
+  election(): { readonly electorate: Electorate; partner(): number | null }
+}
+
+/** Where a notification comes from. */
+export interface NotificationOrigin {
+  /** The id that the link stands for. */
+  readonly serverId: number
+  /** This server has opened the connection, to an address that its list has for that id. */
+  readonly isDialled: boolean
+}
+
+/** A voter's last word that it serves. `clusterId` is 0 if it has named none. */
+interface ServiceReport {
+  readonly leader: number
+  readonly epoch: number
+  readonly clusterId: number
+  readonly atMs: number
+}
+
+/** What is known of other cluster IDs. It holds only while this server has `clusterId`. */
+interface Findings {
+  readonly clusterId: number
+  relatedIds: readonly number[]
+  /** The cluster whose guest this server is, and the voters that were seen to serve it. */
+  joined: { readonly clusterId: number; readonly witnesses: ReadonlySet<number> } | null
+}
+
+export class NeighbourGuard {
+  private readonly server: GuardedServer
+  private readonly reports = new Map<number, ServiceReport>()
+  /** The cluster ID that last answered at each voter's address. */
+  private readonly dialledIds = new Map<number, number>()
+  /** 0 while this server does not serve. */
+  private servingEpoch = 0
+  private lastFindings: Findings | null = null
+
+  constructor(server: GuardedServer) {
+    this.server = server
+  }
+
+  private get findings(): Findings {
+    const clusterId = this.server.clusterId()
+    if (this.lastFindings?.clusterId !== clusterId) this.lastFindings = { clusterId, relatedIds: [], joined: null }
+    return this.lastFindings
+  }
+
+  get identity(): ClusterIdentity {
+    const { clusterId, relatedIds, joined } = this.findings
+    const { serverId } = this.server
+    const { servingEpoch } = this
+    return { clusterId, serverId, recipientId: -1, servingEpoch, joinedId: joined?.clusterId ?? 0, relatedIds, marks: [] }
+  }
+
+  relationTo(peer: ClusterIdentity | undefined): ClusterRelation {
+    const { clusterId, relatedIds, joined } = this.findings
+    if (peer === undefined || peer.clusterId === 0 || clusterId === 0) return 'unknown'
+    // Only the server with the longer log may be able to find the common transaction, so the word of either counts.
+    if (peer.clusterId === clusterId || relatedIds.includes(peer.clusterId) || peer.relatedIds.includes(clusterId)) return 'same'
+    if (peer.clusterId === joined?.clusterId) return 'host'
+    return peer.joinedId === clusterId ? 'guest' : 'foreign'
+  }
+
+  /** A server with `clusterId` has a transaction in common with this one. Two leaders have then each invented an ID for one cluster. */
+  relate(clusterId: number): void {
+    const { findings } = this
+    if (!findings.relatedIds.includes(clusterId))
+      findings.relatedIds = [...findings.relatedIds, clusterId].slice(-RELATED_IDS_MAX)
+  }
+
+  /** This server begins to serve. Under Apache's leader a guest keeps its cluster ID, although it now has its hosts' history. */
+  synchronised(epoch: number): void {
+    const { findings } = this
+    this.servingEpoch = epoch
+    if (findings.joined !== null) this.relate(findings.joined.clusterId)
+    findings.joined = null
+  }
+
+  servingEnded(): void {
+    this.servingEpoch = 0
+  }
+
+  /** Judges a notification. It is `misdirected` if either end is not the server that the other expects, as when members swap addresses. */
+  heard(origin: NotificationOrigin, notification: ElectionNotification, nowMs: number): ClusterRelation | 'misdirected' {
+    const { identity } = notification
+    const isMisdirected = identity !== undefined && this.isMisdirected(origin, identity)
+    if (!isMisdirected && this.server.election().electorate.voters.has(origin.serverId)) this.record(origin, notification, nowMs)
+    const relation = this.isUninvited(notification) ? 'foreign' : this.relationTo(identity)
+    return isMisdirected && relation !== 'foreign' ? 'misdirected' : relation
+  }
+
+  private isMisdirected(origin: NotificationOrigin, { serverId, recipientId }: ClusterIdentity): boolean {
+    return serverId !== origin.serverId || (recipientId >= 0 && recipientId !== this.server.serverId)
+  }
+
+  /**
+   * Whether this server is empty, and a cluster with entirely other addresses calls it. Its votes would make a new ensemble wait for data.
+   * Members may spell their addresses differently, so that cluster is accepted once this server has reached it by its own list.
+   */
+  private isUninvited({ identity, config }: ElectionNotification): boolean {
+    const { server } = this
+    if (identity === undefined || identity.clusterId === 0 || server.clusterId() !== 0 || server.hasTransactions()) return false
+    return ![...this.dialledIds.values()].includes(identity.clusterId) && server.election().electorate.isDisjointFrom(config)
+  }
+
+  private record({ serverId, isDialled }: NotificationOrigin, notification: ElectionNotification, nowMs: number): void {
+    const { findings, reports } = this
+    const relation = this.relationTo(notification.identity)
+    const clusterId = notification.identity?.clusterId ?? 0
+    if (isDialled) this.dialledIds.set(serverId, clusterId)
+    else if (relation !== 'same' && relation !== 'unknown') return
+    if (relation === 'same' && findings.joined?.witnesses.has(serverId) === true) findings.joined = null
+    reports.delete(serverId)
+    const epoch = servingEpochIn(notification)
+    if (epoch <= 0) return
+    reports.set(serverId, { leader: notification.leader, epoch, clusterId, atMs: nowMs })
+    if (relation !== 'foreign' || this.servingEpoch !== 0) return
+    const isFresh = (report: ServiceReport): boolean => nowMs - report.atMs <= ANSWER_LIFETIME_MS
+    const witnesses = this.quorumUnder(
+      notification.leader,
+      epoch,
+      (report) => [0, clusterId].includes(report.clusterId) && isFresh(report),
+    )
+    if (witnesses !== null) findings.joined = { clusterId, witnesses }
+  }
+
+  /** The other voters that serve under this leader, if they are a quorum; else null. */
+  private quorumUnder(leader: number, epoch: number, counts: (report: ServiceReport) => boolean): ReadonlySet<number> | null {
+    const voters = new Set<number>()
+    for (const [id, report] of this.reports)
+      if (id !== this.server.serverId && report.leader === leader && report.epoch === epoch && counts(report)) voters.add(id)
+    return this.server.election().electorate.committed.containsQuorum(voters) ? voters : null
+  }
+
+  /** Why a leader or an observer master must close the link of this learner before it changes anything, or null. */
+  whyLearnerRefused(learner: ClusterIdentity | undefined, isServing: boolean): string | null {
+    const relation = this.relationTo(learner)
+    if (relation === 'same' || relation === 'unknown' || (relation === 'guest' && isServing)) return null
+    return `it belongs to another ensemble, with the cluster ID ${learner?.clusterId}`
+  }
+
+  /**
+   * Why a learner must leave the leader that has sent this LEADERINFO, or null. `elected` is the outcome of its election, if any.
+   * Releases before 0.9.0 send only a `historyId`, and Apache's leaders nothing.
+   */
+  whyLeaderRefused(
+    leader: { readonly identity?: ClusterIdentity; readonly historyId?: number } | null,
+    epoch: number,
+    elected: Vote | null,
+  ): string | null {
+    const { server } = this
+    const relation = this.relationTo(leader?.identity)
+    if (relation === 'same' || relation === 'host') return null
+    if (relation !== 'unknown')
+      return `the leader belongs to another ensemble, with the cluster ID ${leader?.identity?.clusterId}`
+    if (!server.hasTransactions() || (server.clusterId() !== 0 && leader?.historyId === server.clusterId())) return null
+    // Without IDs, demand as much as Apache's server: a leader that has served before the election needs a quorum of the other voters.
+    if (elected === null || epoch > elected.peerEpoch || elected.leader === server.election().partner()) return null
+    if (this.quorumUnder(elected.leader, elected.peerEpoch, () => true) !== null) return null
+    return `server ${elected.leader} already leads, but no quorum of the other voters serves under it, so it may belong to another ensemble`
+  }
+}
+
+/**
+ * A vote does not show that its sender serves: the sender may just have decided for a stranger (rule `votes-prove-nothing`). But a server
+ * that sends no identity tells nothing more.
+ */
+function servingEpochIn({ identity, state, peerEpoch }: ElectionNotification): number {
+  return identity?.servingEpoch ?? (state === PeerState.following || state === PeerState.leading ? peerEpoch : 0)
+}
