@@ -2,6 +2,7 @@
 
 import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol'
 import { rules } from '@tskeeper/protocol/basics'
+import { withCallerFrames } from './caller-stack.ts'
 import { badArgumentsError } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
 import { type WarningTarget, warn } from './warning-logger.ts'
@@ -9,6 +10,7 @@ import { type WarningTarget, warn } from './warning-logger.ts'
 export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
 export { asError, callAndLogFailure, inspected, messageOf } from './callback-errors.ts'
+export { expectingErrors, withCallerFrames } from './caller-stack.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
 export { loggerOf } from './warning-logger.ts'
@@ -30,14 +32,23 @@ export function checkArguments<const Values extends readonly unknown[]>(
   return checked as unknown as Values
 }
 
-/** Checks the arguments of all methods of a class. Call it in a static block, where `clientOf` can read hidden fields. */
+/**
+ * Checks the arguments of all methods of a class, and adds the caller to the stack traces of their rejections. Call it in a static block,
+ * where `clientOf` can read hidden fields.
+ */
 export function checkMethods<T extends object>(
   prototype: T,
   prefix: string,
   methods: rules.MethodSignatures<T>,
   clientOf: (owner: T) => WarningTarget | null = () => null,
 ): void {
-  rules.checkMethods(prototype, prefix, methods, { error, warn: (message, owner) => warn(message, clientOf(owner)) })
+  rules.checkMethods(
+    prototype,
+    prefix,
+    methods,
+    { error, warn: (message, owner) => warn(message, clientOf(owner)) },
+    withCallerFrames,
+  )
 }
 
 /** Checks only the type. Each call checks the path's syntax, which depends on the create mode. */

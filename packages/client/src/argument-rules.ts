@@ -13,7 +13,9 @@ type Instead = NonNullable<rules.OptionAdvice['instead']>
 
 // These types list method names instead of deriving them from the classes, because the classes import their rule tables from here. The
 // compiler still reports a missing method where a class passes its table to `checkMethods`.
-type Rejecting<Name extends string> = Readonly<Record<Name, { readonly rejects: rules.Signature }>>
+type Rejecting<Name extends string> = Readonly<
+  Record<Name, { readonly rejects: rules.Signature; readonly isUnwrapped?: boolean }>
+>
 type Throwing<Name extends string, More = unknown> = Readonly<Record<Name, { readonly throws: rules.Signature } & More>>
 
 const {
@@ -355,7 +357,7 @@ export function transactionBuilderRules<Builder>(
     set: { throws: { path, data, options: opVersion }, to: keep },
     delete: { throws: { path, options: opVersion }, to: keep },
     check: { throws: { path, version }, to: keep },
-    commit: { rejects: { options: plain } },
+    commit: { isUnwrapped: true, rejects: { options: plain } },
   }
 }
 
@@ -463,12 +465,13 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
       listener: callback,
     },
   },
-  create: { rejects: create },
-  createWithStat: { rejects: create },
-  get: { rejects: { path, options: watchedRead } },
-  getOrNull: { rejects: { path, options: watchedRead } },
-  exists: { rejects: { path, options: watchedRead } },
-  set: { rejects: { path, data, options: versioned } },
+  // The fastest methods are unwrapped, and add the caller's frames themselves: see caller-stack.ts.
+  create: { isUnwrapped: true, rejects: create },
+  createWithStat: { isUnwrapped: true, rejects: create },
+  get: { isUnwrapped: true, rejects: { path, options: watchedRead } },
+  getOrNull: { isUnwrapped: true, rejects: { path, options: watchedRead } },
+  exists: { isUnwrapped: true, rejects: { path, options: watchedRead } },
+  set: { isUnwrapped: true, rejects: { path, data, options: versioned } },
   // As in earlier releases, `put` accepts `version` and applies it if the node exists.
   put: {
     rejects: {
@@ -484,6 +487,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
     },
   },
   delete: {
+    isUnwrapped: true,
     rejects: {
       path,
       options: operation<Options.DeleteOptions>(
@@ -499,18 +503,18 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
       ),
     },
   },
-  children: { rejects: { path, options: childrenRead } },
-  childrenWithStat: { rejects: { path, options: childrenRead } },
-  sync: { rejects: { path: optional(path), options: read } },
-  getAcl: { rejects: { path, options: read } },
-  isContainer: { rejects: { path, options: read } },
-  setAcl: { rejects: { path, acl, options: versioned } },
+  children: { isUnwrapped: true, rejects: { path, options: childrenRead } },
+  childrenWithStat: { isUnwrapped: true, rejects: { path, options: childrenRead } },
+  sync: { isUnwrapped: true, rejects: { path: optional(path), options: read } },
+  getAcl: { isUnwrapped: true, rejects: { path, options: read } },
+  isContainer: { isUnwrapped: true, rejects: { path, options: read } },
+  setAcl: { isUnwrapped: true, rejects: { path, acl, options: versioned } },
   transaction: {
     throws: {
       operations: rule('left out: add steps to the result, or use multi(operations)', (value) => Object(value) !== value),
     },
   },
-  multi: { rejects: { operations: transactionOps, options: plain } },
+  multi: { isUnwrapped: true, rejects: { operations: transactionOps, options: plain } },
   multiRead: { rejects: { operations: readOps, options: read } },
   addWatch: {
     rejects: {
@@ -545,7 +549,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   observeChildren: { throws: { path, options: options<Options.IterationOptions>({ signal }, iteration) } },
   observeTree: { throws: { path, options: options<Options.IterationOptions>({ signal }, { instead: ITERATION_ADVICE }) } },
   getEphemerals: { rejects: { prefix: optional(path), options: read } },
-  getAllChildrenNumber: { rejects: { path, options: read } },
+  getAllChildrenNumber: { isUnwrapped: true, rejects: { path, options: read } },
   whoAmI: { rejects: { options: read } },
   getConfig: { rejects: { options: watchedRead } },
   reconfig: { rejects: { options: { ...reconfigOptions, check: (value, warn) => reconfigOptions.check(value ?? 0, warn) } } },
@@ -553,6 +557,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   updateServers: { throws: { connectString } },
   // Invalid options must not prevent the close, because an open client keeps its locks.
   close: {
+    isUnwrapped: true,
     rejects: {
       options: lenient(
         'options',

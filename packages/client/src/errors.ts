@@ -149,6 +149,30 @@ function hasBrand(value: unknown, name: symbol): boolean {
   return typeof value === 'object' && value !== null && inspected(() => Reflect.get(value, name) === true, false)
 }
 
+/** The stack trace API of V8, which other engines may lack. */
+export const stackApi: {
+  readonly name: string
+  stackTraceLimit?: number
+  captureStackTrace?(target: object, above: unknown): void
+} = Error
+
+/** The errors of `withoutFrames` that have no stack trace yet. */
+export const framelessErrors: WeakSet<Error> = new WeakSet()
+
+/** Creates an error without the cost of a stack trace. `withCallerFrames` adds one if the error reaches the program. */
+export function withoutFrames<T extends Error>(create: () => T): T {
+  const limit = stackApi.stackTraceLimit
+  // An assignment would throw under `--frozen-intrinsics`.
+  if (stackApi.captureStackTrace === undefined || !Reflect.set(stackApi, 'stackTraceLimit', 0)) return create()
+  try {
+    const error = create()
+    framelessErrors.add(error)
+    return error
+  } finally {
+    Reflect.set(stackApi, 'stackTraceLimit', limit)
+  }
+}
+
 /** Converts a numeric protocol error code to its name. */
 export function errorCodeOf(wireCode: number): ErrorCode | 'OK' {
   const name = errorEntry(wireCode)?.name as ErrorName | undefined
@@ -162,7 +186,7 @@ export function errorFromWire(wireCode: number, operation: string, path: string 
   const subject = path === null ? operation : `${operation} ${path}`
   const advice = adviceFor(code, operation, path)
   const message = `${subject}: ${meaning}${advice === null ? '' : `; ${advice}`} (${code})`
-  return new ZooKeeperError(code === 'OK' ? 'UNKNOWN_ERROR' : code, message, { wireCode, path })
+  return withoutFrames(() => new ZooKeeperError(code === 'OK' ? 'UNKNOWN_ERROR' : code, message, { wireCode, path }))
 }
 
 /** The first ZooKeeper release that supports each of the newer operations. */

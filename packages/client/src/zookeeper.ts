@@ -2,6 +2,7 @@ import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { checkArguments, checkMethods, warn } from './argument-checks.ts'
 import { CLIENT_METHOD_RULES, CLIENT_OPTION_RULES, clientConstructorRules } from './argument-rules.ts'
+import { callerRethrower, expectingErrors } from './caller-stack.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data-encoding.ts'
@@ -272,13 +273,14 @@ export class ZooKeeper implements AsyncDisposable {
 
   async #create(path: string, data: DataInput, options: CreateOptions): Promise<CreatedNode> {
     const plan = prepareCreateRequest(path, data, options, this.#chroot)
+    const rethrow = callerRethrower()
     try {
       const created = plan.isProtected
         ? await new ProtectedCreate(this.#session, this.#attempts, plan).run(options)
         : await this.#requester.repeat(false, options, (limits) => attemptCreate(this.#session, plan, limits))
       return { path: this.#chroot.toClient(created.path), stat: created.stat }
     } catch (error) {
-      throw addCreatedParentsToError(error, plan, this.#chroot)
+      return rethrow(addCreatedParentsToError(error, plan, this.#chroot))
     }
   }
 
@@ -289,11 +291,12 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Like `get`, but returns null if the node does not exist. */
   async getOrNull(path: string, options?: WatchOptions): Promise<ReadableValue | null> {
+    const rethrow = callerRethrower()
     try {
-      return await this.get(path, options)
+      return await expectingErrors(() => this.get(path, options))
     } catch (error) {
       if (isZooKeeperError(error, 'NO_NODE')) return null
-      throw error
+      return rethrow(error)
     }
   }
 
@@ -324,7 +327,9 @@ export class ZooKeeper implements AsyncDisposable {
     // Alternate between set and create until one succeeds, because other clients may create and delete the node meanwhile.
     for (let isThere = true, isInDoubt = false; ; isThere = !isThere) {
       try {
-        return isThere ? await this.set(path, value, limits) : (await this.#create(path, value, options)).stat
+        return isThere
+          ? await expectingErrors(() => this.set(path, value, limits))
+          : (await expectingErrors(() => this.#create(path, value, options))).stat
       } catch (error) {
         if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
           throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
@@ -347,6 +352,7 @@ export class ZooKeeper implements AsyncDisposable {
     checkPath(path)
     // `/` means the server's root even with a chroot, so that the server refuses the delete and the chroot node survives.
     const serverPath = path === '/' ? '/' : this.#chroot.toServer(path)
+    const rethrow = callerRethrower()
     try {
       if (options.recursive === true) await deleteSubtree(this.#session, this.#attempts, path, serverPath, version, options)
       else {
@@ -355,7 +361,7 @@ export class ZooKeeper implements AsyncDisposable {
         )
       }
     } catch (error) {
-      if (options.missingOk !== true || !isZooKeeperError(error, 'NO_NODE')) throw error
+      if (options.missingOk !== true || !isZooKeeperError(error, 'NO_NODE')) rethrow(error)
     }
   }
 
@@ -404,10 +410,17 @@ export class ZooKeeper implements AsyncDisposable {
   /** Applies all operations atomically. Rejects with a `TransactionError` that names the failed operation. */
   async multi(operations: readonly TransactionOperation[], options?: OperationOptions): Promise<TransactionResult[]> {
     const ops = prepareMultiOps(operations, this.#chroot)
-    const results = await this.#requester.repeat(false, options, (limits) =>
-      commitDeletingPinChildren(this.#session, this.#attempts, ops, limits),
-    )
-    return results.map((result) => (result.type === 'create' ? { ...result, path: this.#chroot.toClient(result.path) } : result))
+    const rethrow = callerRethrower()
+    try {
+      const results = await this.#requester.repeat(false, options, (limits) =>
+        commitDeletingPinChildren(this.#session, this.#attempts, ops, limits),
+      )
+      return results.map((result) =>
+        result.type === 'create' ? { ...result, path: this.#chroot.toClient(result.path) } : result,
+      )
+    } catch (error) {
+      return rethrow(error)
+    }
   }
 
   /** Reads several nodes with one request. Each read succeeds or fails by itself. */

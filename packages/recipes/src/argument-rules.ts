@@ -9,6 +9,7 @@ import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
 
 export { checks }
 export const rules: typeof checks.rules = checks.rules
+export const expectingErrors: typeof checks.expectingErrors = checks.expectingErrors
 /** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
 export const layouts: typeof checks.layouts = checks.layouts
 export type Rule = checks.rules.Rule
@@ -173,7 +174,7 @@ export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = {
 
 // ---- methods
 
-type Rejecting = { readonly rejects: Signature }
+type Rejecting = { readonly rejects: Signature; readonly isUnwrapped?: boolean }
 type Throwing = { readonly throws: Signature }
 
 /** The signature of a method that takes only `WaitOptions` and waits for other clients. */
@@ -205,7 +206,7 @@ export const CLEANUP_METHOD_SIGNATURE: Rejecting = {
 }
 
 export const LEASE_METHOD_SIGNATURES: { readonly release: Rejecting; readonly toJSON: null } = {
-  release: CLEANUP_METHOD_SIGNATURE,
+  release: { ...CLEANUP_METHOD_SIGNATURE, isUnwrapped: true },
   toJSON: null,
 }
 

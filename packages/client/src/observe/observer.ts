@@ -1,4 +1,5 @@
 import { whenAborted } from '../abort-listeners.ts'
+import { rethrowWithCallerFrames } from '../caller-stack.ts'
 import { isZooKeeperError } from '../errors.ts'
 import { abortableSleep } from '../operations/retry-loop.ts'
 import type { Session } from '../session/session.ts'
@@ -65,7 +66,15 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   next(): Promise<IteratorResult<T>> {
     const step = this.#steps.then(() => this.#step())
     this.#steps = step.catch(() => undefined)
-    return step
+    const result: typeof step = step.catch((error: unknown) => {
+      try {
+        return rethrowWithCallerFrames(error)
+      } finally {
+        // An abandoned step must not end the process. This handler comes last, because V8 traces only promises that have a single one.
+        result.catch(() => undefined)
+      }
+    })
+    return result
   }
 
   async return(): Promise<IteratorResult<T>> {

@@ -1,5 +1,6 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { asError } from '../callback-errors.ts'
+import { withCallerFrames } from '../caller-stack.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
@@ -61,6 +62,10 @@ export class Stream<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T>> {
+    return withCallerFrames(this.#take())
+  }
+
+  #take(): Promise<IteratorResult<T>> {
     const value = this.#values.shift()
     if (value !== undefined) return Promise.resolve({ done: false, value })
     if (!this.#isEnded) return new Promise((resolve, reject) => this.#takers.push({ resolve, reject }))

@@ -9,7 +9,7 @@ import {
   writeExpectedStat,
   writeMultiHeader,
 } from '@tskeeper/protocol'
-import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError } from '../errors.ts'
+import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError, withoutFrames } from '../errors.ts'
 import type { ReadResult, TransactionResult } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat } from '../stat.ts'
@@ -178,13 +178,8 @@ export function transactionError(wireCodes: readonly number[], ops: readonly Mul
   const path = ops[failedIndex]?.path ?? null
   const reason = errorFromWire(wireCode, `part ${failedIndex} of the transaction,`, path)
   const partCodes = wireCodes.map((code): ErrorCode | 'OK' => errorCodeOf(code))
-  return new TransactionError(
-    reason.code,
-    `${reason.message}; no operation was applied`,
-    { path, wireCode },
-    failedIndex,
-    partCodes,
-  )
+  const message = `${reason.message}; no operation was applied`
+  return withoutFrames(() => new TransactionError(reason.code, message, { path, wireCode }, failedIndex, partCodes))
 }
 
 function readReadResult(input: ByteReader, op: number, multiOp: MultiReadOp): ReadResult {

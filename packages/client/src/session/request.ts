@@ -1,7 +1,8 @@
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import { whenAborted } from '../abort-listeners.ts'
 import { messageOf } from '../callback-errors.ts'
-import { ZooKeeperError } from '../errors.ts'
+import { rejectWithCallerFrames, resolveInOrder } from '../caller-stack.ts'
+import { withoutFrames, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, ReadOptions } from '../options.ts'
 import type { WriteGuard } from '../recipe-hooks.ts'
 import { afterDeadline, type DeadlineRuntime } from '../runtime/deadline.ts'
@@ -80,6 +81,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   readonly #resolve: (result: Result) => void
   readonly #reject: (error: ZooKeeperError) => void
   xid = 0
+  /** Whether the program itself gets the promise, so that an error needs the caller's stack frames. */
+  showsCaller = false
   /** Whether this is a linearizable read, which must be preceded by a `ReadFence`. */
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
@@ -129,14 +132,16 @@ export class Request<Body, Result> implements RequestContent<Body> {
     this.status = RequestStatus.settled
     this.encoded = null
     if (this.onSettled !== null) this.onSettled(null)
-    this.#resolve(result)
+    if (this.showsCaller) resolveInOrder(this.#resolve, result)
+    else this.#resolve(result)
   }
 
   fail(error: ZooKeeperError): void {
     this.status = RequestStatus.settled
     this.encoded = null
     if (this.onSettled !== null) this.onSettled(error)
-    this.#reject(error)
+    if (this.showsCaller) rejectWithCallerFrames(this.#resolve, this.#reject, error)
+    else this.#reject(error)
   }
 
   /** Fails the request because no reply will arrive. `wasSent` says whether a server may have received it. */
@@ -144,14 +149,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
     const mayHaveBeenApplied = wasSent && this.operation.isWrite
     const reason = ABANDON_REASONS[code]
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
-    this.fail(
-      new ZooKeeperError(code, message, {
-        path: this.path,
-        wireCode: ABANDON_WIRE_CODES[code],
-        mayHaveBeenApplied,
-        cause: cause ?? undefined,
-      }),
-    )
+    const details = { path: this.path, wireCode: ABANDON_WIRE_CODES[code], mayHaveBeenApplied, cause: cause ?? undefined }
+    this.fail(withoutFrames(() => new ZooKeeperError(code, message, details)))
   }
 
   /** Returns the message suffix that says whether a write may have taken effect. Empty for reads. */
@@ -164,7 +163,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
   giveUp(code: 'TIMEOUT' | 'ABORTED', reason: string, cause: unknown): void {
     const mayHaveBeenApplied = this.status === RequestStatus.written && this.operation.isWrite
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
-    this.fail(new ZooKeeperError(code, message, { path: this.path, mayHaveBeenApplied, cause }))
+    this.fail(withoutFrames(() => new ZooKeeperError(code, message, { path: this.path, mayHaveBeenApplied, cause })))
   }
 }
 

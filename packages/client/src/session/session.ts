@@ -226,10 +226,12 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     body: Body,
     watch: WatchFn | null = null,
     options: RequestOptions = NO_LIMITS,
+    showsCaller = false,
   ): Promise<Result> {
     this.deferred.drain()
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
+      request.showsCaller = showsCaller
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig

@@ -16,6 +16,7 @@ import {
   checks,
   copiedDataRule,
   countRule,
+  expectingErrors,
   rules,
 } from '../argument-rules.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
@@ -127,7 +128,7 @@ export class DoubleBarrier {
       try {
         const me = await this.#join(path, signal)
         const roundZxid = await this.#untilReady(me, signal)
-        return { leave: (wait) => this.#leave(me, roundZxid, wait) }
+        return { leave: (wait) => checks.withCallerFrames(this.#leave(me, roundZxid, wait)) }
       } catch (error) {
         await this.#withdraw(path)
         if (!isContenderLost(error)) throw error
@@ -172,7 +173,10 @@ export class DoubleBarrier {
   async #begin(signal: AbortSignal): Promise<void> {
     try {
       signal.throwIfAborted()
-      await unlessAborted(signal, this.#zk.create(this.#readyPath, '', { acl: this.#acl, retry: retries.none }))
+      await unlessAborted(
+        signal,
+        expectingErrors(() => this.#zk.create(this.#readyPath, '', { acl: this.#acl, retry: retries.none })),
+      )
     } catch (error) {
       // The caller counts the members again, because a blind retry could begin a later round too early.
       if (isTransientError(error)) await backOffUntilConnected(this.#zk, signal, 1)
@@ -237,17 +241,21 @@ export class DoubleBarrier {
       try {
         const stat = await unlessAborted(signal, this.#zk.exists(this.#readyPath))
         if (stat === null || stat.czxid !== roundZxid) return
-        const marked = await unlessAborted(signal, this.#zk.set(this.#readyPath, '', { version: stat.version })).catch(
-          (error: unknown) => {
-            // Continue without the version bump at a quota or memory limit, because the round must still end.
-            if (isQuotaOrMemoryError(error)) return stat
-            throw error
-          },
-        )
+        const marked = await unlessAborted(
+          signal,
+          expectingErrors(() => this.#zk.set(this.#readyPath, '', { version: stat.version })),
+        ).catch((error: unknown) => {
+          // Continue without the version bump at a quota or memory limit, because the round must still end.
+          if (isQuotaOrMemoryError(error)) return stat
+          throw error
+        })
         if (marked.czxid !== roundZxid) continue
         const deletion = this.#zk.transaction().delete(this.#readyPath, { version: marked.version })
         if (last !== undefined) deletion.delete(last.path)
-        await unlessAborted(signal, deletion.commit())
+        await unlessAborted(
+          signal,
+          expectingErrors(() => deletion.commit()),
+        )
       } catch (error) {
         if (isZooKeeperError(error, 'NO_NODE')) return
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, signal, failures)

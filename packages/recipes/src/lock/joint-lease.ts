@@ -35,7 +35,7 @@ export class JointLease implements Lease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
-    this.#released ??= this.#release()
+    this.#released ??= checks.withCallerFrames(this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#released)
   }
 

@@ -178,7 +178,7 @@ class Entry implements Lease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
-    this.#left ??= this.#leave()
+    this.#left ??= checks.withCallerFrames(this.#leave())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
   }
 

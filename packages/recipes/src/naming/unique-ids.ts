@@ -4,6 +4,7 @@ import {
   checkRecipeArguments,
   checks,
   copiedDataRule,
+  expectingErrors,
   NON_BLOCKING_METHOD_SIGNATURE,
   namePrefixRule,
   rules,
@@ -95,7 +96,7 @@ export class UniqueIds {
     })
     signal.throwIfAborted()
     // Write without a version check, because a check would make concurrent calls fail and lose their order.
-    if (stat === null || stat.dataLength === 0) return (await zk.set(this.path, '')).mzxid
+    if (stat === null || stat.dataLength === 0) return (await expectingErrors(() => zk.set(this.path, ''))).mzxid
     const scratch = childPath(this.path, SCRATCH)
     try {
       const [, written] = await zk.transaction().create(scratch, '').set(scratch, '').delete(scratch).commit()
@@ -113,7 +114,7 @@ export class UniqueIds {
       const { data, isNull, stat } = await this.#zk.get(this.path)
       signal.throwIfAborted()
       try {
-        return (await this.#zk.set(this.path, isNull ? null : data, { version: stat.version })).mzxid
+        return (await expectingErrors(() => this.#zk.set(this.path, isNull ? null : data, { version: stat.version }))).mzxid
       } catch (error) {
         if (!isZooKeeperError(error, 'BAD_VERSION')) throw error
       }

@@ -1,5 +1,5 @@
 import { type Acl, isZooKeeperError, type NodeValue, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { loggerOf } from '../argument-rules.ts'
+import { expectingErrors, loggerOf } from '../argument-rules.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /**
@@ -84,7 +84,9 @@ export async function makeContainerCollectable(zk: ZooKeeper, path: string, acl:
   const child = childPath(path, CONTAINER_PIN_NAME)
   try {
     // The version check fails the transaction if data was written to the container, which must then stay.
-    await zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none })
+    await expectingErrors(() =>
+      zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none }),
+    )
   } catch (error) {
     loggerOf(zk).debug('could not mark the directory of a cancelled call as used', { path, error })
   }
@@ -121,7 +123,7 @@ export async function createInWaitQueueDirectory<T>(
 async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<boolean> {
   try {
     // Never retry: that could recreate the container after its last child is gone, and servers never delete an unused container.
-    await zk.create(path, '', { mode: 'container', acl, retry: retries.none })
+    await expectingErrors(() => zk.create(path, '', { mode: 'container', acl, retry: retries.none }))
     newestDirectories.set(zk, path)
     return true
   } catch (error) {
@@ -194,7 +196,7 @@ const clientsWithoutContainers = new WeakSet<ZooKeeper>()
 async function createDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   if (clientsWithoutContainers.has(zk)) return createPersistentDirectory(zk, path, acl)
   try {
-    await zk.create(path, '', { mode: 'container', acl })
+    await expectingErrors(() => zk.create(path, '', { mode: 'container', acl }))
   } catch (error) {
     if (isZooKeeperError(error, 'NODE_EXISTS')) return
     if (!isZooKeeperError(error, 'UNIMPLEMENTED')) throw error
@@ -205,7 +207,7 @@ async function createDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[])
 
 async function createPersistentDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
-    await zk.create(path, '', { acl })
+    await expectingErrors(() => zk.create(path, '', { acl }))
   } catch (error) {
     if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
   }

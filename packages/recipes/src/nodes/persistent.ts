@@ -5,6 +5,7 @@
 // persistent child, the pin (see `directory.ts`). Where the server cannot tell the type, each recipe guesses it from the node's Stat.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { expectingErrors } from '../argument-rules.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
@@ -27,7 +28,7 @@ export async function createPersistent(zk: ZooKeeper, create: PersistentNodeSpec
   const { path, data, acl, changes } = create
   const attempt = (): Promise<string> => {
     // Disable the client's retries. They would ignore the signal, and could create the node after the caller has deleted it.
-    const creating = zk.create(path, data, { acl, retry: retries.none })
+    const creating = expectingErrors(() => zk.create(path, data, { acl, retry: retries.none }))
     return changes?.track(creating) ?? creating
   }
   try {

@@ -6,7 +6,7 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, type ZooKeeper } from '@tskeeper/client'
-import { loggerOf } from '../argument-rules.ts'
+import { expectingErrors, loggerOf } from '../argument-rules.ts'
 import { pause } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
@@ -55,7 +55,7 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedNodeSpec):
   // Override the client's default deadline, which would otherwise cancel the create.
   const options = { mode, acl, protected: true, retry: RETRY, deadlineMs: Number.POSITIVE_INFINITY }
   const attempt = (): Promise<CreatedNode> => {
-    const creating = zk.createWithStat(childPath(directory, kind), data, options)
+    const creating = expectingErrors(() => zk.createWithStat(childPath(directory, kind), data, options))
     onSent?.()
     return changes?.track(creating) ?? creating
   }
@@ -75,7 +75,7 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedNodeSpec):
 /** Returns a node's children, or none if it does not exist. Does not retry. */
 export async function childrenOrEmpty(zk: ZooKeeper, directory: string): Promise<string[]> {
   try {
-    return await zk.children(directory)
+    return await expectingErrors(() => zk.children(directory))
   } catch (error) {
     if (isZooKeeperError(error, 'NO_NODE')) return []
     throw error

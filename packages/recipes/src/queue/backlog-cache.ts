@@ -9,7 +9,7 @@
 // children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../argument-rules.ts'
 import { listDirectory, nodeNameOf, parentPathOf, rootClientOf } from '../nodes/directory.ts'
 import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
@@ -179,7 +179,7 @@ class QueueView {
     if (this.#stat !== undefined && (await zk.exists(directory, WITHOUT_RETRY).then((stat) => this.#catchUp(stat)))) return
     this.#unwatch()
     await this.#addWatch()
-    await zk.childrenWithStat(directory, WITHOUT_RETRY).then(
+    await expectingErrors(() => zk.childrenWithStat(directory, WITHOUT_RETRY)).then(
       ({ children, stat }) => this.#load(children, stat),
       (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.#load([], null) : Promise.reject(error)),
     )

@@ -2,7 +2,7 @@
 // if a consumer has the entry, and no consumer can get it afterwards.
 
 import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { layouts } from '../argument-rules.ts'
+import { expectingErrors, layouts } from '../argument-rules.ts'
 import { ensureDirectory, nodeNameOf, parentPathOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
@@ -65,7 +65,7 @@ async function remove(
     // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
     // see `EntryQueue`.
     for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
-    return changes.track(transaction.commit({ retry: retries.none, signal }))
+    return changes.track(expectingErrors(() => transaction.commit({ retry: retries.none, signal })))
   }
   for (;;) {
     try {

@@ -1,7 +1,7 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 
 import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
-import { layouts, loggerOf } from '../argument-rules.ts'
+import { expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
 import { NodeLease, untilDoneOrAborted } from '../lock/lease.ts'
 import { childPath, ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { handlerBackoffMs } from '../session/background-loop.ts'
@@ -215,7 +215,7 @@ export class EntryClaimer {
         const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#queue.acl })
         if (claim.isCounted) transaction.create(childPath(path, ATTEMPT_NODE_NAME)).delete(childPath(path, ATTEMPT_NODE_NAME))
         else transaction.check(path, -1)
-        const committing = transaction.commit({ retry: retries.none })
+        const committing = expectingErrors(() => transaction.commit({ retry: retries.none }))
         // The reads are sent one event loop turn later. So all claims of a batch share one fsync, and the servers work while the reads are
         // encoded.
         const readSoon = (resolve: (reads: Reads) => void) => this.#zk.runtime.timers.soon(() => resolve(this.#read(claim)))

@@ -1,5 +1,13 @@
 import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACL_OPTION_RULES, checkRecipeArguments, checks, loggerOf, NO_DEADLINE_OPTION_HINTS, rules } from '../argument-rules.ts'
+import {
+  ACL_OPTION_RULES,
+  checkRecipeArguments,
+  checks,
+  expectingErrors,
+  loggerOf,
+  NO_DEADLINE_OPTION_HINTS,
+  rules,
+} from '../argument-rules.ts'
 import type { Lease } from '../lock/lease.ts'
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
@@ -392,7 +400,7 @@ export class ScheduledJob {
     const fenced = () => this.#zk.transaction().check(lease.path, -1)
     const writing = retryInSession(this.#zk, null, async () => {
       try {
-        await fenced().set(this.#recordPath, data).commit()
+        await expectingErrors(() => fenced().set(this.#recordPath, data).commit())
       } catch (error) {
         if (!(error instanceof TransactionError && error.failedIndex === 1 && error.code === 'NO_NODE')) throw error
         await fenced().create(this.#recordPath, data, { acl: this.#acl }).commit()

@@ -227,5 +227,6 @@ export const withRecipeTimeout: typeof withCancellation = (zk, what, options, ta
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
   if (!isLimited(options)) return cleanup
-  return withCancellation(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
+  const waiting = withCancellation(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
+  return internalChecks.withCallerFrames(waiting)
 }

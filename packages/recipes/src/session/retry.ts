@@ -2,7 +2,7 @@
 // transactions) must find out for themselves whether they took effect.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../argument-rules.ts'
+import { checks, expectingErrors } from '../argument-rules.ts'
 import { pause, unlessAborted } from './cancellation.ts'
 
 /** The delay after the first failure. It doubles up to PAUSE_MS_MAX. */
@@ -32,7 +32,7 @@ export async function retryInSession<T>(zk: ZooKeeper, signal: AbortSignal | nul
   for (let failures = 1; ; failures += 1) {
     signal?.throwIfAborted()
     try {
-      return await (signal === null ? attempt() : attemptUnlessAborted(zk, signal, attempt))
+      return await expectingErrors(() => (signal === null ? attempt() : attemptUnlessAborted(zk, signal, attempt)))
     } catch (error) {
       if (!isTransientError(error)) throw error
       await backOffUntilConnected(zk, signal, failures)

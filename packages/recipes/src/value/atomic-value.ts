@@ -15,6 +15,7 @@ import {
   checkRecipeArguments,
   checks,
   codecRule,
+  expectingErrors,
   NON_BLOCKING_METHOD_SIGNATURE,
   notPromiseRule,
   rules,
@@ -318,7 +319,7 @@ export class AtomicValue<T> implements AsyncDisposable {
         await this.#pinner.pin(signal)
         signal.throwIfAborted()
         const transaction = this.#zk.transaction().set(this.path, data, { version }).set(this.#marker, number)
-        await changes.track(transaction.commit({ retry: retries.none }))
+        await changes.track(expectingErrors(() => transaction.commit({ retry: retries.none })))
         return true
       } catch (error) {
         if (isZooKeeperError(error, 'BAD_VERSION'))

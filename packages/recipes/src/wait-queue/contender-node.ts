@@ -4,7 +4,7 @@
 // release wakes one client and not all.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
-import { checks, layouts } from '../argument-rules.ts'
+import { checks, expectingErrors, layouts } from '../argument-rules.ts'
 import { childPath, listDirectory, nodeNameOf } from '../nodes/directory.ts'
 import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
@@ -101,7 +101,7 @@ export async function joinWaitQueue(
 ): Promise<ContenderNode> {
   let listing: Promise<readonly string[]> | null = null
   const contender = await createContender(zk, options, signal, () => {
-    listing = zk.children(options.directory, { retry: retries.none }).catch(() => [])
+    listing = expectingErrors(() => zk.children(options.directory, { retry: retries.none })).catch(() => [])
   })
   contender.listing = listing
   return contender

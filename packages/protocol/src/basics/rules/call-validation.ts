@@ -80,8 +80,14 @@ function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly u
  */
 export type MethodSignatures<T> = {
   readonly [Key in keyof T & string as T[Key] extends (...values: never[]) => unknown ? Key : never]:
-    | (T[Key] extends (...values: never[]) => Promise<unknown> ? { readonly rejects: Signature } : Throwing<T>)
+    | (T[Key] extends (...values: never[]) => Promise<unknown> ? Rejecting : Throwing<T>)
     | null
+}
+
+interface Rejecting {
+  readonly rejects: Signature
+  /** Exempts the method from `wrapPromise`. Set it if calls share a promise, because each wrapper could be an unhandled rejection. */
+  readonly isUnwrapped?: boolean
 }
 
 interface Throwing<T> {
@@ -95,13 +101,15 @@ export function checkMethods<T extends object>(
   prefix: string,
   methods: MethodSignatures<T>,
   reporter: ValidationReporter<T>,
+  wrapPromise?: (result: Promise<unknown>) => Promise<unknown>,
 ): void {
-  type Entry = { readonly rejects: Signature } | Throwing<T> | null
+  type Entry = Rejecting | Throwing<T> | null
   for (const [name, entry] of Object.entries<Entry>(methods)) {
     if (entry === null) continue
     const method = Reflect.get(prototype, name) as (...values: unknown[]) => unknown
     const rejects = 'rejects' in entry
     const check = createValidator(prefix + name, rejects ? entry.rejects : entry.throws, reporter)
+    const wrap = rejects && entry.isUnwrapped !== true ? wrapPromise : undefined
     const checked = function (this: T, ...values: unknown[]): unknown {
       try {
         check(values, this)
@@ -110,7 +118,9 @@ export function checkMethods<T extends object>(
         if (entry.to === undefined) throw error
         return entry.to(this, error)
       }
-      return method.apply(this, values)
+      const result = method.apply(this, values)
+      // A method may pass on the result of a program's mock, which need not be a promise.
+      return wrap !== undefined && result instanceof Promise ? wrap(result) : result
     }
     Object.defineProperties(checked, { name: { value: name }, length: { value: method.length } })
     Object.defineProperty(prototype, name, { value: checked, writable: true, configurable: true })
