@@ -129,6 +129,20 @@ test('expireSession works whichever server the client is connected to', async ()
   await expect(ensemble.expireSession(1n)).rejects.toThrow('knows no session 0x1')
 })
 
+test('a client of all members learns of expireSession before its timeout, also while a member is down', async () => {
+  await using ensemble = await startEnsemble(3)
+  for (const stopped of [undefined, ensemble.followers()[0]]) {
+    await stopped?.stop()
+    await using client = await connect(ensemble.connectString, { sessionTimeoutMs: 60_000 })
+    const first = new Promise((resolve) => {
+      client.on('suspect', () => resolve('suspect'))
+      client.on('state', ({ state }) => state === 'expired' && resolve(state))
+    })
+    await ensemble.expireSession(client.sessionId)
+    expect(await first).toBe('expired')
+  }
+})
+
 test('all servers are stopped and started again, on the same data', async () => {
   await using ensemble = await startEnsemble(3, { disk: 'files' })
   await write(ensemble.server(1), '/kept')

@@ -55,6 +55,8 @@ class Evidence {
   readonly target: TransportTarget
   /** The latest attempt here, if its answer was "expired". */
   expiredOn: Connection | null = null
+  /** The latest attempt here, if its server does not know the scheme `ensemble`. */
+  schemeRefusedOn: Connection | null = null
   /** The result of the latest probe since the address began to answer "expired". */
   probed: ProbeResult | null = null
   behind: BehindProof | null = null
@@ -69,6 +71,10 @@ class Evidence {
 
   constructor(target: TransportTarget) {
     this.target = target
+  }
+
+  get hasAnswer(): boolean {
+    return this.expiredOn !== null || this.schemeRefusedOn !== null || this.behind !== null
   }
 }
 
@@ -106,6 +112,15 @@ export class SessionLossDetector {
     return false
   }
 
+  /**
+   * Records that the server does not know the scheme `ensemble`, like a neighbour with the default settings. Returns whether that
+   * holds for all listed servers, so that the client can never connect.
+   */
+  confirmsUnknownScheme(connection: Connection): boolean {
+    this.#evidenceAt(connection.target as TransportTarget).schemeRefusedOn = connection
+    return this.#listed().every((evidence) => evidence?.schemeRefusedOn)
+  }
+
   /** Called when the server has granted a session. Returns the error if that shows a rollback. */
   rollbackShownBy(connection: Connection): ZooKeeperError | null {
     const { target, behind } = this.#evidenceAt(connection.target as TransportTarget)
@@ -118,6 +133,7 @@ export class SessionLossDetector {
     if (connection.target === null) return
     const evidence = this.#evidenceAt(connection.target)
     if (evidence.expiredOn !== connection) evidence.expiredOn = null
+    if (evidence.schemeRefusedOn !== connection) evidence.schemeRefusedOn = null
     evidence.isProbeDue = evidence.expiredOn !== null || (connection.wasTurnedAway && this.#owner.lastZxid > 0n)
     this.#startProbes()
   }
@@ -171,8 +187,7 @@ export class SessionLossDetector {
    * and often only one family works. So the family with more answers represents the name.
    */
   #listed(): (Evidence | undefined)[] {
-    const answerCount = (keys: string[]): number =>
-      keys.map((key) => this.#evidence.get(key)).filter((evidence) => evidence?.expiredOn || evidence?.behind).length
+    const answerCount = (keys: string[]): number => keys.filter((key) => this.#evidence.get(key)?.hasAnswer).length
     const keys = this.#selector.addresses.flatMap((addresses) => {
       const v4 = addresses.filter(({ host }) => !host.includes(':')).map(formatHost)
       const v6 = addresses.filter(({ host }) => host.includes(':')).map(formatHost)

@@ -502,8 +502,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     else this.#grantConfirmedMs = monotonicMs
   }
 
-  onAuthReply(_connection: Connection, wireCode: number): void {
+  onAuthReply(connection: Connection, wireCode: number): void {
     if (this.#auth.onReply(wireCode)) return
+    if (this.#grantStage === 'naming' && !this.#lossDetector.confirmsUnknownScheme(connection))
+      return connection.fail('the server has no provider for the scheme "ensemble"', null)
     this.#failAuth(new ZooKeeperError('AUTH_FAILED', 'the server refused the credentials', { wireCode }))
   }
 

@@ -1,6 +1,6 @@
 // A client whose list has servers of its own ensemble, of a neighbour, restored ones, and some that are down.
 
-import { Op } from '@tskeeper/protocol'
+import { ErrorCode, Op } from '@tskeeper/protocol'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -20,6 +20,7 @@ const KINDS = {
   wiped: { zxid: 7n, isForgetful: true },
   'neighbour ahead': { zxid: 900n, isForgetful: true, rejectsName: true },
   'neighbour behind': { zxid: 7n, isForgetful: true, rejectsName: true },
+  'neighbour without the scheme': { zxid: 900n, isForgetful: true, authCode: ErrorCode.AUTH_FAILED },
   down: { mode: 'refuse' },
   'not serving': { zxid: -1n },
   'read-only': { zxid: 7n, grant: { timeoutMs: TIMEOUT_MS, sessionId: 1n, isReadOnly: true } },
@@ -88,13 +89,13 @@ function disconnected(kinds: readonly Kind[], options?: ClientOptions, seed?: nu
 const seeds = fc.integer({ min: 1, max: 1_000_000 })
 const connectStrings = fc.constantFrom(undefined, 'all')
 const listsOf = (...kinds: Kind[]) => fc.array(fc.constantFrom(...kinds), { minLength: 1, maxLength: 5 })
-const NEIGHBOURS = ['neighbour ahead', 'neighbour behind'] as const
+const NEIGHBOURS = ['neighbour ahead', 'neighbour behind', 'neighbour without the scheme'] as const
 const RUNS = { numRuns: 200 }
 
 /** The rules, for a list without a server that resumes the session. */
 function expectedEnd(kinds: readonly Kind[], isNamed: boolean): 'at once' | 'after the timeout' | 'never' {
   const counted = kinds.filter((kind) => !isNamed || !kind.startsWith('neighbour'))
-  const expired = counted.filter((kind) => ['closed', 'neighbour ahead'].includes(kind)).length
+  const expired = counted.filter((kind) => ['closed', 'neighbour ahead', 'neighbour without the scheme'].includes(kind)).length
   const behind = counted.filter((kind) => ['restored', 'wiped', 'neighbour behind'].includes(kind)).length
   if (expired >= 2 || 2 * behind > kinds.length || expired + behind === kinds.length) return 'at once'
   return expired + behind > 0 ? 'after the timeout' : 'never'
