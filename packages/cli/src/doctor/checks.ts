@@ -18,7 +18,7 @@ import { checkElectionPorts } from './checks/election-ports.ts'
 import { checkAclInheritance, isAclInheritanceUsed } from './checks/inherited-acls.ts'
 import { checkLargeChildLists } from './checks/large-child-lists.ts'
 import { checkLeaders } from './checks/leaders.ts'
-import { checkMemberPortClashes, checkMembership } from './checks/membership.ts'
+import { checkMemberPortClashes, checkMembership, checkOtherEnsembles } from './checks/membership.ts'
 import { checkPurging } from './checks/purging.ts'
 import { checkCorruptionRepairs, checkQuarantine } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
@@ -49,7 +49,11 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   {
     name: 'members',
     needsDiagnosis: true,
-    run: (info) => [...extendCheckToArchives(checkMembership, isArchiveFollowing)(info), ...checkMemberPortClashes(info)],
+    run: (info) => [
+      ...extendCheckToArchives(checkMembership, isArchiveFollowing)(info),
+      ...checkMemberPortClashes(info),
+      ...checkOtherEnsembles(info),
+    ],
   },
   {
     name: 'ports',

@@ -27,6 +27,7 @@ import {
   multipleStandaloneServersWarning,
 } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
+import { otherEnsembleWarnings } from '../survey/other-ensembles.ts'
 import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
 import { parseTimeoutSeconds } from '../text/time-arguments.ts'
 
@@ -188,6 +189,7 @@ function statusText(status: EnsembleStatus): string {
   )
   if (members.length > 1 && unseen.length > 0)
     problems.push(`The data of ${unseen.map(({ info }) => info.name).join(', ')} was not compared: no usable admin port.`)
+  for (const warning of otherEnsembleWarnings(members.map(({ info }) => info))) problems.push(shownText(warning))
   for (const warning of dataWarnings) problems.push(`${warning} ${DIGEST_MISMATCH_ADVICE}`)
   return [...table, '', ...problems, verdictOf(status), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',

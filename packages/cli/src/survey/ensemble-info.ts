@@ -85,6 +85,14 @@ export interface ServerDiagnosis {
   /** Oldest first. */
   readonly digests?: readonly { readonly zxid: number; readonly digest: number }[]
   readonly digest_differs?: boolean
+  /** This field and the next are missing in earlier releases. The ID is 0 if the server has none. */
+  readonly cluster_id?: number
+  readonly foreign_servers?: readonly {
+    readonly address: string
+    readonly cluster_id: number
+    readonly server_id: number
+    readonly is_dialled: boolean
+  }[]
   /** This field and the next are missing in earlier releases. Only the leader lists archives. */
   readonly is_archive?: boolean
   readonly archives?: readonly ArchiveReport[]

@@ -15,6 +15,7 @@ import {
   resolveHostAddresses,
 } from '../connect/member-endpoints.ts'
 import { type EnsembleInfo, isServing, type MemberInfo, type UnreachableElectionPort } from './ensemble-info.ts'
+import { withoutOtherEnsembles } from './other-ensembles.ts'
 import { type MemberProbeResult, queryAdminPortInfo, queryMember } from './query-member.ts'
 
 export interface DiscoverySeeds {
@@ -109,7 +110,10 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
   // Of the other named addresses, list only non-members, so that no member appears twice.
   const strangers = aliases.filter((reply) => memberAt(reply, membership) === null)
   const named = [...direct, ...strangers].map((reply) => memberInfo(reply, memberAt(reply, membership), true))
-  const members = await Promise.all([...named, ...others].map((info) => withPorts(info, membership)))
+  const members = withoutOtherEnsembles(
+    await Promise.all([...named, ...others].map((info) => withPorts(info, membership))),
+    membership,
+  )
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
 }
 

@@ -141,6 +141,12 @@ export interface ForeignServer {
   readonly serverId: number
 }
 
+export function foreignServerText({ serverId, address, clusterId, isDialled }: ForeignServer): string {
+  return isDialled
+    ? `Another ensemble (cluster ID ${clusterId}) answers at ${address}, the address of server ${serverId}`
+    : `Server ${serverId} of another ensemble (cluster ID ${clusterId}) calls from ${address}`
+}
+
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
 export interface SyncedLearners {
   readonly epoch: number

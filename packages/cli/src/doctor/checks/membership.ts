@@ -1,5 +1,6 @@
 import { parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
 import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
+import { otherEnsembleWarnings } from '../../survey/other-ensembles.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
@@ -15,6 +16,16 @@ export function checkMemberPortClashes({ membership }: EnsembleInfo): readonly F
       remedy: 'Correct the line with tskeeper shell reconfig, before you restart a member.',
     },
   ]
+}
+
+export function checkOtherEnsembles({ members }: EnsembleInfo): readonly Finding[] {
+  return otherEnsembleWarnings(members).map((problem) => ({
+    severity: 'warning',
+    problem,
+    meaning: "An address was reused, or a member has another cluster's disk. The two ensembles ignore each other's votes.",
+    remedy:
+      'Start the absent member, or correct DNS. For a wrong disk, see "Diverged log or wrong cluster" in docs/operating/recovery.md.',
+  }))
 }
 
 /** Reports members that disagree about the membership. */

@@ -91,6 +91,13 @@ function syncOf(view: ServerView): CommandFields {
   const localHistory = view.readings.histories?.find(({ id }) => id === (view.ensemble?.serverId ?? 0))
   return {
     epoch: contact?.epoch ?? null,
+    cluster_id: view.ensemble?.clusterId ?? 0,
+    foreign_servers: (view.ensemble?.foreignServers ?? []).map(({ address, clusterId, serverId, isDialled }) => ({
+      address,
+      cluster_id: clusterId,
+      server_id: serverId,
+      is_dialled: isDialled,
+    })),
     master_id: contact?.masterId ?? null,
     learner_ids: contact?.learnerIds ?? null,
     digests: digests.map(({ zxid, digest }) => ({ zxid, digest: fingerprintOf(digest) })),

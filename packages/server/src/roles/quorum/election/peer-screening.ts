@@ -10,7 +10,7 @@ import {
   withClusterIdentity,
 } from '@tskeeper/protocol/server'
 import type { Clock } from '../../../runtime/runtime.ts'
-import type { ForeignServer } from '../../../telemetry/server-view.ts'
+import { type ForeignServer, foreignServerText } from '../../../telemetry/server-view.ts'
 
 /** A comparison may scan a log, so it is repeated for the same peer only after this time. */
 const COMPARISON_INTERVAL_MS = 30_000
@@ -127,12 +127,6 @@ export class PeerScreening {
       this.guard.relate(peer.clusterId)
     })
   }
-}
-
-export function foreignServerText({ serverId, address, clusterId, isDialled }: ForeignServer): string {
-  return isDialled
-    ? `Another ensemble (cluster ID ${clusterId}) answers at ${address}, the address of server ${serverId}`
-    : `Server ${serverId} of another ensemble (cluster ID ${clusterId}) calls from ${address}`
 }
 
 /** Evicts the entry that was set longest ago. */

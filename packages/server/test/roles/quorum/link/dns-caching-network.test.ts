@@ -89,3 +89,20 @@ test('real sockets listen and connect at the cached address when a name no longe
   })
   expect(peer).toBe('127.0.0.1')
 })
+
+test('a cached address is dropped only if its name is gone and another ensemble has answered there', () => {
+  const { lookups, outcomes, addresses, connect } = setUp()
+  addresses.learn(TARGET.host)
+  lookups.shift()?.(null, ['10.0.0.1'])
+  const steps = [
+    ['ENOTFOUND', false],
+    ['EAI_AGAIN', true],
+    ['ENOTFOUND', true],
+  ] as const
+  for (const [code, isForeign] of steps) {
+    addresses.isForeign = () => isForeign
+    connect()
+    lookups.shift()?.(Object.assign(new Error(code), { code }), [])
+  }
+  expect(outcomes).toEqual(['10.0.0.1', '10.0.0.1', 'ENOTFOUND'])
+})

@@ -1,0 +1,177 @@
+import { type ClusterIdentity, type ElectionNotification, PeerState } from '@tskeeper/protocol/server'
+import { expect, test } from 'vitest'
+import { Electorate } from '../../src/election/electorate.ts'
+import { FastLeaderElection } from '../../src/election/fast-leader-election.ts'
+import { NeighbourGuard } from '../../src/election/neighbour-guard.ts'
+import { parseMembershipText } from '../../src/membership/membership.ts'
+import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
+import { createNoOpEffects } from '../../src/zab/no-op-effects.ts'
+
+const [OURS, THEIRS] = [11, 22]
+/** Server 3 leads epoch 5. */
+const ELECTED = { leader: 3, zxid: 0, peerEpoch: 5 }
+
+const listOf = (...hosts: string[]) => hosts.map((host, index) => `server.${index + 1}=${host}:2888:3888:participant`).join('\n')
+const OUR_LIST = listOf('0.0.0.0', 'x2', 'x3')
+const OTHER_LIST = listOf('0.0.0.0', 'y2', 'y3')
+const configurationOf = (list: string) =>
+  ({ role: 'participant', committed: makeQuorumVerifier(parseMembershipText(list, false)), lastSeen: null }) as const
+
+function identityOf(serverId: number, fields: Partial<ClusterIdentity> = {}): ClusterIdentity {
+  return { clusterId: THEIRS, serverId, recipientId: 1, servingEpoch: 5, joinedId: 0, relatedIds: [], marks: [], ...fields }
+}
+
+function voteOf(serverId: number, config = OUR_LIST): ElectionNotification {
+  const state = serverId === 3 ? PeerState.leading : PeerState.following
+  return { ...ELECTED, state, electionEpoch: 1, version: 2, config, isLeaderMissed: false }
+}
+
+/** The guard of server 1. `hear` with null for the fields stands for Apache's server or an earlier release. */
+function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIST) {
+  const electorate = new Electorate(configurationOf(list), false)
+  const guard = new NeighbourGuard({
+    serverId: 1,
+    clusterId: () => disk.clusterId,
+    hasTransactions: () => disk.hasTransactions,
+    election: () => ({ electorate, partner: () => null }),
+  })
+  const hear = (
+    serverId: number,
+    fields: Partial<ClusterIdentity> | null = {},
+    { isDialled = true, nowMs = 0, config = list } = {},
+  ) =>
+    guard.heard(
+      { serverId, isDialled },
+      { ...voteOf(serverId, config), ...(fields && { identity: identityOf(serverId, fields) }) },
+      nowMs,
+    )
+  return { guard, hear, disk }
+}
+
+test('quorum-before-join: a member joins another cluster only when a quorum of its other voters serves it', () => {
+  const { guard, hear } = setUp()
+  expect(hear(3)).toBe('foreign')
+  expect(guard.whyLeaderRefused({ identity: identityOf(3) }, 5, ELECTED)).toContain('another ensemble')
+  expect(hear(2)).toBe('host')
+  expect(guard.whyLeaderRefused({ identity: identityOf(3) }, 5, ELECTED)).toBeNull()
+  expect(guard.identity).toMatchObject({ clusterId: OURS, joinedId: THEIRS })
+})
+
+test('only-dialled-count: a whole ensemble that calls a member stays foreign', () => {
+  const { hear } = setUp()
+  expect([hear(2, {}, { isDialled: false }), hear(3, {}, { isDialled: false }), hear(3)]).toEqual(Array(3).fill('foreign'))
+})
+
+test('votes-prove-nothing: a voter that has only decided for a stranger is no witness', () => {
+  const { guard, hear } = setUp()
+  hear(2, { clusterId: 0, servingEpoch: 0 })
+  expect(hear(3)).toBe('foreign')
+  hear(3, null)
+  expect(guard.whyLeaderRefused(null, 5, ELECTED)).toContain('no quorum of the other voters')
+})
+
+test.each([
+  ['of a third cluster', { clusterId: 33 }, 0],
+  ['of our own cluster', { clusterId: OURS }, 0],
+  ['in another epoch', { servingEpoch: 4 }, 0],
+  ['with another id', { serverId: 3 }, 0],
+  ['that was heard long ago', {}, -3001],
+])('a server %s is no witness', (_, fields, nowMs) => {
+  const { hear } = setUp()
+  hear(2, fields, { nowMs })
+  expect(hear(3)).toBe('foreign')
+})
+
+test('the vote of a server that sends no identity is a witness', () => {
+  const { hear } = setUp()
+  hear(2, null)
+  expect(hear(3)).toBe('host')
+})
+
+test('one of two voters keeps its data', () => {
+  expect(setUp(undefined, listOf('x1', 'x2')).hear(2)).toBe('foreign')
+})
+
+test('a guest takes its word back when a real member returns to the address of a witness', () => {
+  const { hear } = setUp()
+  expect([hear(2), hear(3), hear(2, { clusterId: OURS }), hear(3)]).toEqual(['foreign', 'host', 'same', 'foreign'])
+})
+
+test("a guest that keeps its ID under Apache's leader gets its vote back when it serves", () => {
+  const { guard, hear } = setUp()
+  hear(3, null)
+  hear(2)
+  guard.synchronised(5)
+  expect(guard.identity).toMatchObject({ joinedId: 0, relatedIds: [THEIRS], servingEpoch: 5 })
+})
+
+test('a leader refuses a stranger, and takes a guest only while it serves', () => {
+  const { guard } = setUp()
+  const learners = [identityOf(2), identityOf(2, { joinedId: OURS }), identityOf(2, { clusterId: 0 }), undefined]
+  expect(learners.map((learner) => guard.whyLearnerRefused(learner, true) === null)).toEqual([false, true, true, true])
+  expect(learners.map((learner) => guard.whyLearnerRefused(learner, false) === null)).toEqual([false, false, true, true])
+})
+
+test('a common transaction counts for both sides, until the disk gets another history', () => {
+  const { guard, hear, disk } = setUp()
+  expect(hear(2, { relatedIds: [OURS] })).toBe('same')
+  guard.relate(THEIRS)
+  expect(hear(2)).toBe('same')
+  disk.clusterId = 33
+  expect(hear(2)).toBe('foreign')
+})
+
+test('members that have swapped addresses do not count for each other', () => {
+  const { hear } = setUp()
+  expect(hear(2, { clusterId: OURS, serverId: 3 })).toBe('misdirected')
+  expect(hear(2, { clusterId: OURS, recipientId: 3 })).toBe('misdirected')
+})
+
+test('an empty server accepts a caller with other addresses only after it has reached that cluster itself', () => {
+  const { hear } = setUp({ clusterId: 0, hasTransactions: false })
+  const call = () => hear(3, {}, { isDialled: false, config: OTHER_LIST })
+  expect([call(), hear(2, {}, { config: OTHER_LIST }), call()]).toEqual(['foreign', 'unknown', 'unknown'])
+})
+
+test('a leader without an identity needs a quorum of the others only if it has served before the election', () => {
+  const { guard, hear } = setUp()
+  hear(3, null)
+  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).not.toBeNull()
+  expect(guard.whyLeaderRefused({ historyId: OURS }, 5, ELECTED)).toBeNull()
+  expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
+  hear(2, null)
+  expect(guard.whyLeaderRefused(null, 5, ELECTED)).toBeNull()
+})
+
+function electionWith(events: string[]) {
+  const options = { serverId: 1, lastZxid: 1, currentEpoch: 1, minIntervalMs: 200, maxIntervalMs: 1000, quorumProofMs: 1000 }
+  return new FastLeaderElection(
+    { ...options, ...configurationOf(OUR_LIST), isMultiAddressEnabled: false, hasOracle: false },
+    createNoOpEffects({ adoptConfiguration: () => events.push('adopts') > 0, leaderReplaced: () => void events.push('resigns') }),
+  )
+}
+
+test.each([
+  ['same', OTHER_LIST, ['adopts']],
+  ['unknown', OTHER_LIST, []],
+  ['unknown', listOf('y1', 'X2', 'y3'), ['adopts']],
+  ['guest', OUR_LIST, []],
+] as const)('a newer list needs an equal ID or a common address (%s, %#)', (relation, list, expected) => {
+  const events: string[] = []
+  electionWith(events).notification(3, voteOf(3, `${list}\nversion=500000000`), 0, relation)
+  expect(events).toEqual(expected)
+})
+
+test.each([
+  [OTHER_LIST, []],
+  [OUR_LIST, ['resigns']],
+])('a leader without an ID deposes this one at most once (%#)', (list, expected) => {
+  const events: string[] = []
+  const election = electionWith(events)
+  for (const epoch of [2, 3]) {
+    election.assumeRole(PeerState.leading)
+    election.synchronised(epoch)
+    election.notification(3, voteOf(3, list), 0, 'unknown')
+  }
+  expect(events).toEqual(expected)
+})
