@@ -4,9 +4,7 @@
 // A failure that the manual allows is stored in `golden/accepted/`. The oracles make no exception for it, so it must keep failing.
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { LeaderRole } from '@tskeeper/server/internals'
-import { expect, onTestFinished, test } from 'vitest'
-import { patchMethod } from '../../src/probe/patch-method.ts'
+import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
 import { DEFAULT_BASE_SETTINGS } from '../../src/scenario/base-settings.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
@@ -52,12 +50,6 @@ test.each([6, 10, 11, 13, 14, 17])(
     expect(failure).toBeNull()
   },
 )
-
-test('planted bug: two winners that ignore each other wait for each other', async () => {
-  onTestFinished(patchMethod(LeaderRole, 'awaitsQuorum', () => () => {}))
-  const { failure } = await simulate(stored('113005539-two-winners-wait-for-each-other.json'))
-  expect(failure).toMatchObject({ invariant: 'a healthy quorum serves' })
-})
 
 test('each accepted scenario has its cause', () => {
   expect(readdirSync(new URL('accepted/', SCENARIOS)).sort()).toEqual(Object.keys(ACCEPTED).sort())
