@@ -55,11 +55,16 @@ function table(isStandalone: boolean): MatrixCell[] {
   // The first event never targets the second follower, because both followers are equivalent until then.
   const firsts = all.filter(({ role }) => role !== 'other')
   const pairs = firsts.flatMap((first) => (first.role === 'follower' ? all : firsts).map((second) => [first, second]))
-  return [...firsts.map((first) => [first]), ...pairs].map((steps) => ({
+  return [...firsts.map((first) => [first]), ...pairs.filter((pair) => !givesStrangerQuorum(pair))].map((steps) => ({
     name: (isStandalone ? 'standalone:' : '') + steps.map(({ name }) => name).join('+'),
     isStandalone,
     steps,
   }))
+}
+
+/** A stranger at the address of the only voter has a quorum of the addresses, so no member can tell it from a restored ensemble. */
+function givesStrangerQuorum([first, second]: readonly MatrixCellStep[]): boolean {
+  return first?.name === `shrink-to@${first?.role}` && second?.name === `reused-address@${first.role}`
 }
 
 /** The cells with one event, followed by the pairs shuffled by the seed, so that the first pairs are a fair sample. */
@@ -104,12 +109,14 @@ export function planMatrixCell(cell: MatrixCell, seed: number): MatrixCellPlan {
     const clientCount = d.clients.length
     const planned = [step.event.plan(at, d)].flat()
     // Client operations cannot be triggered by a server event, and faults must keep their timing relative to those operations.
-    const isAimed = index > 0 && aim !== null && d.clients.length === clientCount
+    // The steps in which an address changes hands must keep their timing, too.
+    const isAimed =
+      index > 0 && aim !== null && d.clients.length === clientCount && !planned.some((fault) => 'neighbour' in fault)
     const faults = planned.map((fault) => (isAimed && fault.atMs === at.atMs ? { aim, ...fault } : fault))
     d.add(...faults)
     return { ...step, ...at, faults }
   })
-  d.scenario.isReconfigEnabled = d.faults.some(({ kind }) => kind === 'shrink')
+  d.scenario.isReconfigEnabled ||= d.faults.some(({ kind }) => kind === 'shrink')
   // This client checks that the ensemble serves after the faults end.
   if (d.clients.length === 0) d.clients.push([])
   const calmMs = Math.max(...steps.map(({ atMs }) => atMs), ...d.faults.map(faultEndMs))

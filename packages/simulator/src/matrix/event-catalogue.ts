@@ -1,6 +1,7 @@
 // The events that the fault matrix combines: ordinary failures, operator commands, and workloads that exceed a limit. A failure is lasting
 // (see `isLasting`) unless its name says otherwise.
 
+import { addNeighbour, inheritAddress, loseAddress } from '../scenario/neighbour-features.ts'
 import { LASTING_FAULT_TIMING, SESSION_HOLDER_PLANS } from '../scenario/outage-features.ts'
 import type { Fault, FaultTrigger, Operation } from '../scenario/scenario.ts'
 import type { ScenarioDraft } from '../scenario/scenario-draft.ts'
@@ -156,6 +157,22 @@ const LINKS: Record<string, MatrixEvent> = {
   'no-dns': { plan: ({ atMs }, d) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'no-name-server', isHanging: d.chance(0.5) }) },
 }
 
+const ADDRESSES: Record<string, MatrixEvent> = {
+  // The member stays down, and a neighbour takes its address.
+  'reused-address': {
+    roles: ANY,
+    isFatal: true,
+    evidence: /neighbour \d +gets the address \S+ of server/,
+    plan: (at, d) => loseAddress(d, { ...lasting(at), neighbour: movingNeighbour(at, d) }),
+  },
+  // The member restarts at an address that the neighbour still uses for one of its own.
+  'inherited-address': {
+    roles: ANY,
+    evidence: /server \d +gets the address \S+ of neighbour/,
+    plan: (at, d) => inheritAddress(d, { ...lasting(at), neighbour: movingNeighbour(at, d) }),
+  },
+}
+
 const COMMANDS: Record<string, MatrixEvent> = {
   'move-leader': {
     roles: FOLLOWERS,
@@ -254,10 +271,25 @@ const LOADS: Record<string, MatrixEvent> = {
   },
 }
 
-export const MATRIX_EVENTS: Readonly<Record<string, MatrixEvent>> = { ...PROCESSES, ...DISKS, ...LINKS, ...COMMANDS, ...LOADS }
+export const MATRIX_EVENTS: Readonly<Record<string, MatrixEvent>> = {
+  ...PROCESSES,
+  ...DISKS,
+  ...LINKS,
+  ...ADDRESSES,
+  ...COMMANDS,
+  ...LOADS,
+}
 
 function lasting({ atMs, server }: MatrixEventContext): typeof LASTING_FAULT_TIMING & Omit<MatrixEventContext, 'peers'> {
   return { ...LASTING_FAULT_TIMING, atMs, server }
+}
+
+/** Adds the neighbour, and picks its member that moves. Both events of a pair move the same one, because two would be a quorum. */
+function movingNeighbour({ server }: MatrixEventContext, d: ScenarioDraft): number {
+  const earlier = d.faults.find((fault) => fault.kind === 'relocate-neighbour')
+  if (earlier !== undefined) return earlier.neighbour
+  addNeighbour(d)
+  return d.pick([server, d.server()])
 }
 
 function writeLarge(d: ScenarioDraft, waitMs: number, count: number): void {

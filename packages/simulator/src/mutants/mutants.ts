@@ -16,6 +16,7 @@ import { KEEPER_EXTENSION_MUTANTS } from './keeper-extensions.ts'
 import { LEARNER_SYNC_MUTANTS } from './learner-sync.ts'
 import { LEASE_MUTANTS } from './leases.ts'
 import type { Mutant } from './mutant.ts'
+import { NEIGHBOUR_MUTANTS } from './neighbours.ts'
 import { OPERATOR_MUTANTS } from './operator-actions.ts'
 import { OVERLOAD_MUTANTS } from './overload.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
@@ -58,4 +59,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...DELIVERY_ORDER_MUTANTS,
   ...OVERLOAD_MUTANTS,
   ...AVAILABILITY_MUTANTS,
+  ...NEIGHBOUR_MUTANTS,
 ]

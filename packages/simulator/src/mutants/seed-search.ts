@@ -18,6 +18,13 @@ import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
  * features and changes no scenario, so it stays short when the recorded seed no longer finds the bug.
  */
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
+  'follows-a-stranger': [1617, 'reused-address'],
+  'takes-a-strangers-list': [2612, 'reused-address'],
+  'one-stranger-is-a-quorum': [1617, 'reused-address'],
+  'callers-are-witnesses': [1087, 'neighbour'],
+  'one-server-ends-session': [193, 'reused-address'],
+  'one-server-shows-restore': [1010, 'reused-address'],
+  'any-name-is-accepted': [63, 'neighbour'],
   'wrong-vote-order': [30, 'depose'],
   'same-epoch': [1, 'depose'],
   'leader-without-followers': [34, 'aimed', 'depose'],

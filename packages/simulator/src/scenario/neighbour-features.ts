@@ -13,8 +13,8 @@ const HISTORY_FROM_MS = 500
 const HISTORY_STEP_MS = 150
 
 export const NEIGHBOUR_FEATURES: ScenarioFeatures = {
-  neighbour: [0, neighbour],
-  'reused-address': [0, reusedAddress],
+  neighbour: [0.03, neighbour],
+  'reused-address': [0.01, reusedAddress],
 }
 
 /** A member of the main ensemble, a member of the neighbour, and the time for which a name is wrong. */
@@ -22,7 +22,6 @@ type Encounter = Pick<Fault, 'atMs' | 'durationMs' | 'isLasting'> & { readonly s
 
 /** Adds the neighbour. Leader transfers, writes and a reconfiguration put either ensemble ahead in epoch, zxid and list version. */
 export function addNeighbour(d: ScenarioDraft): void {
-  if (d.scenario.neighbour !== undefined) return
   const plan: NeighbourPlan = {
     hasSameNames: d.chance(0.5),
     isReconfigEnabled: d.chance(0.6),
@@ -49,7 +48,7 @@ export function loseAddress(d: ScenarioDraft, { server, neighbour, ...when }: En
   return [
     { ...when, kind: 'relocate', server, address: 'any', isNameGone: d.chance(0.3), staysDown: true },
     { atMs, durationMs: 20, kind: 'relocate-neighbour', neighbour, address: 'foreign', isNameGone: false },
-    { atMs, durationMs: 1500, kind: 'elect-neighbour', neighbour: leader },
+    { atMs: atMs + 20, durationMs: 1500, kind: 'elect-neighbour', neighbour: leader },
   ]
 }
 

@@ -13,8 +13,6 @@ test('a seed makes the same scenario each time, which survives being saved', () 
 
 test('seeds reach every feature, and none has a pair from the table of exclusions', () => {
   const drawn = seeds(4000).map((seed) => featuresOfSeed(seed))
-  // These run only on request, until members and clients tell ensembles apart.
-  for (const name of ['neighbour', 'reused-address']) drawn.push(featuresOfSeed(1, { with: [name] }))
   expect(SCENARIO_FEATURE_NAMES.filter((name) => !drawn.some((on) => on.has(name)))).toEqual([])
   expect(new Set(SCENARIO_FEATURE_NAMES).size).toBe(SCENARIO_FEATURE_NAMES.length)
   for (const [kept, dropped, reason] of FEATURE_EXCLUSIONS) {

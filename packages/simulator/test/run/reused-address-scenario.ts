@@ -1,8 +1,8 @@
 // Scenarios in which a member goes down, the neighbour's member with its id gets its address, and server 2 restarts while the name is stale.
 
-import { CLIENT_WARM_UP_MS, enableOutageOracles, LASTING_FAULT_TIMING } from './outage-features.ts'
-import type { Scenario } from './scenario.ts'
-import { ScenarioDraft } from './scenario-draft.ts'
+import { CLIENT_WARM_UP_MS, enableOutageOracles, LASTING_FAULT_TIMING } from '../../src/scenario/outage-features.ts'
+import type { Scenario } from '../../src/scenario/scenario.ts'
+import { ScenarioDraft } from '../../src/scenario/scenario-draft.ts'
 
 export interface ReusedAddressCase {
   /** The role of the member that gets the address. */
