@@ -1,7 +1,7 @@
 // A tskeeper extension of votes, FOLLOWERINFO, OBSERVERINFO and LEADERINFO, which names the sender's cluster. It comes last in each of
 // them, so Apache's servers and releases before 0.9.0 ignore it.
 //
-//     int "tsid"  long clusterId  long serverId  long recipientId  int servingEpoch  long joinedId
+//     int "tsid"  long clusterId  long serverId  long recipientId  int servingEpoch  long joinedId  bool isEmpty
 //     int count, long relatedId ...  int count, (long zxid, int fingerprint) ...
 
 import type { ByteReader } from './byte-reader.ts'
@@ -18,6 +18,8 @@ export interface ClusterIdentity {
   readonly servingEpoch: number
   /** The cluster for which the sender is ready to give up its history, or 0. */
   readonly joinedId: number
+  /** The sender has neither a cluster ID nor a transaction. */
+  readonly isEmpty: boolean
   /** Other cluster IDs with which the sender has found a common transaction. */
   readonly relatedIds: readonly number[]
   /** Recent transactions, newest first. Empty until the sender has met another cluster ID. */
@@ -27,7 +29,7 @@ export interface ClusterIdentity {
 export const RELATED_IDS_MAX = 16
 
 const IDENTITY_MARK = 0x74736964
-const IDENTITY_SIZE_MIN = 48
+const IDENTITY_SIZE_MIN = 49
 
 export function writeClusterIdentity(out: ByteWriter, identity: ClusterIdentity): void {
   out.writeInt(IDENTITY_MARK)
@@ -36,6 +38,7 @@ export function writeClusterIdentity(out: ByteWriter, identity: ClusterIdentity)
   out.writeNumber(identity.recipientId)
   out.writeInt(identity.servingEpoch)
   out.writeNumber(identity.joinedId)
+  out.writeBoolean(identity.isEmpty)
   out.writeInt(identity.relatedIds.length)
   for (const id of identity.relatedIds) out.writeNumber(id)
   writeTransactionMarks(out, identity.marks)
@@ -49,9 +52,10 @@ export function readClusterIdentity(input: ByteReader): ClusterIdentity | null {
   const recipientId = input.readNumber()
   const servingEpoch = input.readInt()
   const joinedId = input.readNumber()
+  const isEmpty = input.readBoolean()
   const count = input.readInt()
   if (count < 0 || count > RELATED_IDS_MAX || input.remaining() < count * 8 + 4) return null
   const relatedIds = Array.from({ length: count }, () => input.readNumber())
   const marks = readTransactionMarks(input)
-  return marks === null ? null : { clusterId, serverId, recipientId, servingEpoch, joinedId, relatedIds, marks }
+  return marks === null ? null : { clusterId, serverId, recipientId, servingEpoch, joinedId, isEmpty, relatedIds, marks }
 }

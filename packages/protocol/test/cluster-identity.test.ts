@@ -15,6 +15,7 @@ const identity = {
   recipientId: -1,
   servingEpoch: 7,
   joinedId: 9,
+  isEmpty: true,
   relatedIds: [4, 5],
   marks: [{ zxid: 2 ** 33 + 1, fingerprint: -6 }],
 }

@@ -1,4 +1,4 @@
-import type { ElectionNotification, PeerState } from '@tskeeper/protocol/server'
+import type { ClusterIdentity, ElectionNotification, PeerState } from '@tskeeper/protocol/server'
 import type { Membership } from '../membership/membership.ts'
 import type { DiskStatus } from './disk-status.ts'
 import type { ElectionConfiguration } from './electorate.ts'
@@ -25,7 +25,7 @@ export interface ElectionEffects {
    * other members: then this election is over and a new one replaces it. Returns false if the server refused the configuration, or if only
    * its version is new; then the server has called `configure`.
    */
-  adoptConfiguration(membership: Membership): boolean
+  adoptConfiguration(membership: Membership, sender: ClusterIdentity | undefined): boolean
   /** Reports a LOOKING voter while this server leads, or a LOOKING voter with a new disk during this server's election backoff. */
   voterLooking(serverId: number): void
   /**

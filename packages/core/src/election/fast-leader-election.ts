@@ -489,7 +489,7 @@ export class FastLeaderElection {
   /** Returns true if the notification has a configuration that makes this election obsolete. */
   private isReplacedBy(notification: ElectionNotification): boolean {
     const membership = this.electorate.newerIn(notification.config)
-    if (membership === null || !this.effects.adoptConfiguration(membership)) return false
+    if (membership === null || !this.effects.adoptConfiguration(membership, notification.identity)) return false
     this.stop()
     return true
   }

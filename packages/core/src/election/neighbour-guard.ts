@@ -19,6 +19,8 @@ export type ClusterRelation = 'same' | 'unknown' | 'guest' | 'host' | 'foreign'
 
 /** Answers further apart than this form no quorum, because the addresses may have changed hands in between. */
 const ANSWER_LIFETIME_MS = 3000
+/** How long an empty server waits for further voters, before it takes the list of those that have answered. */
+const OTHER_ANSWERS_MS = 1000
 
 /** The present state of the guarded server. */
 export interface GuardedServer {
@@ -59,6 +61,7 @@ export class NeighbourGuard {
   private readonly dialledIds = new Map<number, number>()
   /** 0 while this server does not serve. */
   private servingEpoch = 0
+  private firstAnswerMs = Number.POSITIVE_INFINITY
   private lastFindings: Findings | null = null
 
   constructor(server: GuardedServer) {
@@ -71,11 +74,24 @@ export class NeighbourGuard {
     return this.lastFindings
   }
 
+  private get isEmpty(): boolean {
+    return this.server.clusterId() === 0 && !this.server.hasTransactions()
+  }
+
   get identity(): ClusterIdentity {
     const { clusterId, relatedIds, joined } = this.findings
     const { serverId } = this.server
-    const { servingEpoch } = this
-    return { clusterId, serverId, recipientId: -1, servingEpoch, joinedId: joined?.clusterId ?? 0, relatedIds, marks: [] }
+    const { servingEpoch, isEmpty } = this
+    return {
+      clusterId,
+      serverId,
+      recipientId: -1,
+      servingEpoch,
+      joinedId: joined?.clusterId ?? 0,
+      isEmpty,
+      relatedIds,
+      marks: [],
+    }
   }
 
   relationTo(peer: ClusterIdentity | undefined): ClusterRelation {
@@ -125,7 +141,7 @@ export class NeighbourGuard {
    */
   private isUninvited({ identity, config }: ElectionNotification): boolean {
     const { server } = this
-    if (identity === undefined || identity.clusterId === 0 || server.clusterId() !== 0 || server.hasTransactions()) return false
+    if (identity === undefined || identity.clusterId === 0 || !this.isEmpty) return false
     return ![...this.dialledIds.values()].includes(identity.clusterId) && server.election().electorate.isDisjointFrom(config)
   }
 
@@ -133,6 +149,7 @@ export class NeighbourGuard {
     const { findings, reports } = this
     const relation = this.relationTo(notification.identity)
     const clusterId = notification.identity?.clusterId ?? 0
+    if (isDialled && clusterId !== 0) this.firstAnswerMs = Math.min(this.firstAnswerMs, nowMs)
     if (isDialled) this.dialledIds.set(serverId, clusterId)
     else if (relation !== 'same' && relation !== 'unknown') return
     if (relation === 'same' && findings.joined?.witnesses.has(serverId) === true) findings.joined = null
@@ -156,6 +173,19 @@ export class NeighbourGuard {
     for (const [id, report] of this.reports)
       if (id !== this.server.serverId && report.leader === leader && report.epoch === epoch && counts(report)) voters.add(id)
     return this.server.election().electorate.committed.containsQuorum(voters) ? voters : null
+  }
+
+  /**
+   * Whether a newer list in this peer's vote may be stored. An empty server cannot tell its cluster from a neighbour with the same host
+   * names, so it believes most of its voters. It may be wrong all the same, so members with data do not believe it.
+   */
+  trustsListOf(peer: ClusterIdentity | undefined, nowMs: number): boolean {
+    if (!this.isEmpty) return peer?.isEmpty !== true || !this.server.hasTransactions()
+    if (peer === undefined || peer.clusterId === 0) return true
+    const others = [...this.server.election().electorate.voters].filter((id) => id !== this.server.serverId)
+    const answers = others.flatMap((id) => this.dialledIds.get(id) || [])
+    const count = answers.filter((clusterId) => clusterId === peer.clusterId).length
+    return 2 * count > (nowMs - this.firstAnswerMs < OTHER_ANSWERS_MS ? others.length : answers.length)
   }
 
   /** Why a leader or an observer master must close the link of this learner before it changes anything, or null. */

@@ -18,7 +18,17 @@ const configurationOf = (list: string) =>
   ({ role: 'participant', committed: makeQuorumVerifier(parseMembershipText(list, false)), lastSeen: null }) as const
 
 function identityOf(serverId: number, fields: Partial<ClusterIdentity> = {}): ClusterIdentity {
-  return { clusterId: THEIRS, serverId, recipientId: 1, servingEpoch: 5, joinedId: 0, relatedIds: [], marks: [], ...fields }
+  return {
+    clusterId: THEIRS,
+    serverId,
+    recipientId: 1,
+    servingEpoch: 5,
+    joinedId: 0,
+    isEmpty: false,
+    relatedIds: [],
+    marks: [],
+    ...fields,
+  }
 }
 
 function voteOf(serverId: number, config = OUR_LIST): ElectionNotification {
@@ -141,6 +151,22 @@ test('a leader without an identity needs a quorum of the others only if it has s
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
   hear(2, null)
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).toBeNull()
+})
+
+test('an empty server takes the list of the cluster that most of its voters have', () => {
+  const { guard, hear } = setUp({ clusterId: 0, hasTransactions: false })
+  const trusts = (nowMs: number) => guard.trustsListOf(identityOf(3), nowMs)
+  hear(3)
+  expect([trusts(0), trusts(1000)]).toEqual([false, true])
+  hear(2, { clusterId: OURS })
+  expect(trusts(1000)).toBe(false)
+  hear(2)
+  expect(trusts(0)).toBe(true)
+})
+
+test('a member takes no list from an empty server', () => {
+  const { guard } = setUp()
+  expect([true, false].map((isEmpty) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), 0))).toEqual([false, true])
 })
 
 function electionWith(events: string[]) {

@@ -98,6 +98,8 @@ interface Peer {
   hasAnswered: boolean
   /** The last link led to another server. New links are then not logged, because a looking server dials every second. */
   isRefused: boolean
+  /** The IP address of the peer's last link or call. */
+  address: string | null
   /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
   /** The connection errors logged since the peer was last connected. Retries run every second, but each distinct error is logged once. */
@@ -287,6 +289,12 @@ export class ElectionLinks {
       return
     }
     if (serverId < this.options.serverId) {
+      // The peer has moved. An attempt on its old address would block the call back until it times out.
+      if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) {
+        peer.attempt?.cancel()
+        peer.attempt = null
+      }
+      peer.address = connection.remoteAddress
       this.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
@@ -352,11 +360,13 @@ export class ElectionLinks {
       this.stay(peer, connection, origin, isTaken, NO_BYTES)
       return
     }
-    peer.attempt = { cancel: () => connection.destroy() }
+    const attempt = { cancel: () => connection.destroy() }
+    peer.attempt = attempt
     // The address that a server announces may be spelled differently from the host in its principal.
     const hosts = this.options.addressesOf(peer.serverId).map(({ host }) => host)
     const host = hosts.includes(dialledHost) ? dialledHost : (hosts[0] ?? dialledHost)
     authentication.connected(connection, host, handshakeTimeoutMs, ({ failure, isRepeat, rest }) => {
+      if (peer.attempt !== attempt) return
       peer.attempt = null
       if (this.isClosed) connection.destroy()
       // If authentication took place, the peer has already read the handshake. Otherwise the peer will read it later.
@@ -421,6 +431,7 @@ export class ElectionLinks {
       ended: (_ended, reason) => this.ended(peer, reason),
     })
     peer.link = link
+    peer.address = origin.address
     peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
     this.options.linked?.(peer.serverId)
@@ -489,6 +500,7 @@ export class ElectionLinks {
       silence: null,
       hasAnswered: false,
       isRefused: false,
+      address: null,
       awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),
       waiting: null,

@@ -269,7 +269,8 @@ export class ElectionService {
         this.links.stopAsking()
         this.events.decided(state, vote, supporters)
       },
-      adoptConfiguration: (membership) => {
+      adoptConfiguration: (membership, sender) => {
+        if (!this.screening.guard.trustsListOf(sender, this.nowMs())) return false
         if (
           this.mayBeSuccessor &&
           mayMembershipPredateReplacement(this.serverId, this.configuration.committed.membership, membership)
