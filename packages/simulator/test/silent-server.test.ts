@@ -124,3 +124,15 @@ test('open probes leave the places of maxClientCnxns to clients, but only for a 
   await ensemble.pass(1000)
   expect([closedCount, old.isClosed]).toEqual([5, false])
 })
+
+test('a server at its limit of connections tolerates a probe from each client at once', async () => {
+  const ensemble = await ThreeVoterEnsemble.start({ maxClientCnxns: '300' })
+  const { transport } = machineClientRuntime(ensemble.machine, ensemble.network)
+  const target = { address: serverAddress(1), host: '', port: CLIENT_PORT, tls: null }
+  const clients = Array.from({ length: 300 }, () => ensemble.connect(1, 0n))
+  await ensemble.until(() => clients.every(({ sessionId }) => sessionId !== null))
+  ensemble.warnings.length = 0
+  for (const _ of clients) transport.connect(target, { onOpen() {}, onData() {}, onDrain() {}, onClose() {} })
+  await ensemble.pass(500)
+  expect(ensemble.warnings).toEqual([])
+})

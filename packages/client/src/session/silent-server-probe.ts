@@ -49,6 +49,23 @@ export interface ProbedConnection {
 /** The timers and sockets of one check. */
 type Check = (TimerHandle | null)[]
 
+/** When any client of a runtime last began to check an address, and when its kernel last answered. */
+interface SharedChecks {
+  beganMs: number
+  answeredMs: number
+}
+
+/** Without sharing, thousands of clients in one process would spend longer on dialling than their server pauses. */
+const sharedChecks = new WeakMap<ClientRuntime, Map<string, SharedChecks>>()
+
+function sharedChecksOf(runtime: ClientRuntime, { address, port }: TransportTarget): SharedChecks {
+  const byAddress = sharedChecks.get(runtime) ?? new Map<string, SharedChecks>()
+  const key = `${address} ${port}`
+  const shared = byAddress.get(key) ?? { beganMs: Number.NEGATIVE_INFINITY, answeredMs: Number.NEGATIVE_INFINITY }
+  sharedChecks.set(runtime, byAddress.set(key, shared))
+  return shared
+}
+
 export class SilentServerProbe {
   readonly #runtime: ClientRuntime
   readonly #servers: ServerList
@@ -93,14 +110,27 @@ export class SilentServerProbe {
       const leftMs = this.#silentSinceMs + SILENCE_MS - this.#runtime.clock.monotonicMs()
       if (leftMs > 1) return this.#watch(leftMs)
       this.#watch(CHECK_INTERVAL_MS)
-      if (this.#connection.canMove) this.#beginCheck()
+      if (this.#connection.canMove) this.#checkUnlessAnswered()
     })
   }
 
-  #beginCheck(): void {
-    const { server } = this.#connection
+  /** Waits for another client's recent probe instead of sending one. Only an answer is shared: each client reaches its own verdict. */
+  #checkUnlessAnswered(): void {
+    const shared = sharedChecksOf(this.#runtime, this.#target)
+    const nowMs = this.#runtime.clock.monotonicMs()
     const check: Check = []
     this.#check = check
+    const { beganMs } = shared
+    if (nowMs - beganMs < WITNESS_DELAY_MS) {
+      check.push(afterDeadline(this.#runtime, WITNESS_DELAY_MS, () => shared.answeredMs < beganMs && this.#beginCheck(check)))
+      return
+    }
+    shared.beganMs = nowMs
+    this.#beginCheck(check)
+  }
+
+  #beginCheck(check: Check): void {
+    const { server } = this.#connection
     const others = shuffled(this.#servers.others(server), this.#runtime.random).slice(0, WITNESS_COUNT)
     const begin = (witnesses: readonly HostPort[]): void => {
       this.#probeServer(check)
@@ -147,7 +177,10 @@ export class SilentServerProbe {
   }
 
   #probeServer(check: Check): void {
-    this.#probe(check, this.#target, () => this.#endCheck())
+    this.#probe(check, this.#target, () => {
+      sharedChecksOf(this.#runtime, this.#target).answeredMs = this.#runtime.clock.monotonicMs()
+      this.#endCheck()
+    })
   }
 
   /** Calls `onAnswer` unless the host is unreachable. A refusal comes from a live host, and a local error says nothing against it. */

@@ -5,14 +5,20 @@ import { nodeTransport } from '../../src/transport/node-transport.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 /** A client whose write is in flight when its server's host goes silent. */
-async function stage({ hosts = 'a:1,b:1', end = OUTCOMES_END_ALLOWING_PROBES, isDirect = true, retryWrites = true } = {}) {
-  const world = new VirtualWorld()
+async function stage({
+  hosts = 'a:1,b:1',
+  end = OUTCOMES_END_ALLOWING_PROBES,
+  isDirect = true,
+  retryWrites = true,
+  world = new VirtualWorld(),
+} = {}) {
   const { transport } = world.runtime
   if (isDirect) Reflect.set(transport, DIRECT_CONNECT, transport.connect)
   world.addresses.set('both', ['a', 'b'])
   const [own, other] = [world.server('a:1'), world.server('b:1')]
   own.answersSetWatches = false
   own.grant.timeoutMs = 30_000
+  own.mode = 'accept'
   other.mode = 'refuse'
   const zk = world.client(hosts, { retryWrites })
   outcomeOf(zk.set('/a', 'x'))
@@ -90,4 +96,15 @@ test.each(['reply', 'reconfig', 'close'])('a %s during the check prevents the mo
   else outcomeOf<unknown>(event === 'close' ? zk.close({ deadlineMs: 9000 }) : zk.reconfig({ leaving: [3] }))
   await world.run(6000)
   expect(connection.isClosed).toBe(false)
+})
+
+test('the clients of a process share the answers to probes, and all leave when there is none', async () => {
+  const { world, own, connection } = await stage()
+  const connections = [connection, (await stage({ world })).connection]
+  own.mode = 'stall'
+  await world.run(3000)
+  expect(own.attempts.length - connections.length).toBe(1)
+  own.mode = 'silent'
+  await world.run(2500)
+  expect(connections.map(({ isClosed }) => isClosed)).toEqual([true, true])
 })

@@ -88,9 +88,9 @@ export interface DescriptorCeiling {
 
 /**
  * Clients probe a silent server with connections that close without a byte. So a new connection counts against the limits only from its first
- * byte, or after `ms`. At most `countMax` connections are exempt at a time.
+ * byte, or after this time.
  */
-export const PROBE_GRACE = { ms: 1000, countMax: 256 } as const
+export const PROBE_GRACE_MS = 1000
 
 export interface Listener {
   readonly port: number

@@ -7,7 +7,7 @@ import {
   type Listener,
   type Network,
   type NetworkConnection,
-  PROBE_GRACE,
+  PROBE_GRACE_MS,
 } from '../../runtime/network.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
 import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
@@ -58,7 +58,7 @@ export class ClientListener {
   /** The open connections whose clients have closed their side, oldest first. */
   private readonly left: Set<ClientConnection> = new Set()
   private readonly onLeft = (connection: ClientConnection): void => void this.left.add(connection)
-  /** The members of `connections` that do not count against the limits yet, oldest first: see `PROBE_GRACE`. */
+  /** The members of `connections` that do not count against the limits yet, oldest first: see `PROBE_GRACE_MS`. */
   private readonly uncounted: Set<ClientConnection> = new Set()
   private graceTimer: TimerHandle | null = null
   private readonly deps: ClientListenerDeps
@@ -234,7 +234,9 @@ export class ClientListener {
     connection.admit = this.admitDeferred
     this.uncounted.add(connection)
     for (const oldest of this.uncounted) {
-      if (this.uncounted.size <= this.deps.descriptors.probesMax) break
+      // After a pause, every client may have a probe open.
+      const clientCount = this.connections.size - this.uncounted.size
+      if (this.uncounted.size <= clientCount + this.deps.descriptors.probesMax) break
       this.admitDeferred(oldest)
     }
     if (this.graceTimer === null) this.scheduleGraceEnd()
@@ -257,8 +259,8 @@ export class ClientListener {
 
   private scheduleGraceEnd(): void {
     const { runtime, afterReports } = this.deps
-    this.graceTimer = runtime.timers.after(PROBE_GRACE.ms / 4, () => {
-      const dueMs = runtime.clock.monotonicMs() - PROBE_GRACE.ms
+    this.graceTimer = runtime.timers.after(PROBE_GRACE_MS / 4, () => {
+      const dueMs = runtime.clock.monotonicMs() - PROBE_GRACE_MS
       this.graceTimer = null
       if (this.uncounted.size === 0) return
       this.scheduleGraceEnd()

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
-import { type MemberHosts, PROBE_GRACE, peerAddress } from '../network.ts'
+import { type MemberHosts, PROBE_GRACE_MS, peerAddress } from '../network.ts'
 import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultCaCertificates } from './default-ca-certificates.ts'
@@ -18,6 +18,9 @@ const { createServer: createTlsServer, getCiphers } = process.getBuiltinModule('
 
 /** The first byte of every TLS connection. No plain connection of a client or an ensemble member begins with it. */
 const HANDSHAKE_RECORD = 0x16
+
+/** The most sockets that get `PROBE_GRACE_MS` at a time: a full accept queue on Linux. */
+const SILENT_MAX = 4096
 
 /** The most intermediate CAs that are cached. Real deployments have fewer. */
 const REMEMBERED_MAX = 8
@@ -88,7 +91,7 @@ export class TlsAcceptor {
     socket.allowHalfOpen = false
     const { acceptPlain, options } = this.deps
     if (acceptPlain !== null) this.detect(socket, options.detectionTimeoutMs)
-    else if (this.silentCount < PROBE_GRACE.countMax) this.detect(socket, Math.min(PROBE_GRACE.ms, options.handshakeTimeoutMs))
+    else if (this.silentCount < SILENT_MAX) this.detect(socket, Math.min(PROBE_GRACE_MS, options.handshakeTimeoutMs))
     else void this.encrypt(socket)
   }
 
