@@ -45,7 +45,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'leader.silenceLimitMs',
       'integer',
-      'A follower that receives nothing from the leader for this long asks the other voters. If a quorum agrees that the leader has failed, they elect a new one, without waiting for `syncLimit`. Some [mixed ensembles](migration.md#weaker-guarantees) do not allow this. A server that has just been elected gets twice this time. With 0, only `syncLimit` and `initLimit` apply.',
+      'A follower that receives nothing from the leader for this long asks the other voters. If a quorum agrees that the leader has failed, they elect a new one, without waiting for `syncLimit`. Some [mixed ensembles](migration.md#weaker-guarantees) do not allow this. A server that has just been elected gets twice this time. The 2 s after which a partitioned member refuses new clients scale with it. With 0, only `syncLimit` and `initLimit` apply.',
       {
         ...rare,
         property: true,
