@@ -24,7 +24,7 @@ export const nodeTransport: Transport = {
   },
 }
 
-Object.defineProperty(nodeTransport, DIRECT_CONNECT, { value: nodeTransport.connect })
+Object.defineProperty(nodeTransport, DIRECT_CONNECT, { value: Reflect.get(nodeTransport, 'connect') })
 
 class NodeConnection implements TransportConnection {
   readonly #handler: TransportHandler

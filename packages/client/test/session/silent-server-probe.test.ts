@@ -13,7 +13,7 @@ async function stage({
   world = new VirtualWorld(),
 } = {}) {
   const { transport } = world.runtime
-  if (isDirect) Reflect.set(transport, DIRECT_CONNECT, transport.connect)
+  if (isDirect) Reflect.set(transport, DIRECT_CONNECT, Reflect.get(transport, 'connect'))
   world.addresses.set('both', ['a', 'b'])
   const [own, other] = [world.server('a:1'), world.server('b:1')]
   own.answersSetWatches = false

@@ -69,7 +69,10 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     LATE_MOVE,
     PartitionDetector,
     'roleEnded',
-    () => PartitionDetector.prototype.stop,
+    () =>
+      function (this: PartitionDetector) {
+        this.stop()
+      },
   ),
   {
     name: 'no-session-lease',

@@ -28,7 +28,7 @@ export function machineClientRuntime(machine: Machine, network: VirtualNetwork):
 
 /** Lets the client probe silent servers through this transport, as it does through Node's. */
 export function asDirectTransport(transport: Transport): Transport {
-  return Object.assign(transport, { [Symbol.for('tskeeper.directConnect')]: transport.connect })
+  return Object.assign(transport, { [Symbol.for('tskeeper.directConnect')]: Reflect.get(transport, 'connect') })
 }
 
 export class VirtualTransport implements Transport {
