@@ -9,7 +9,7 @@ import type { Electorate } from './electorate.ts'
 import type { Vote } from './vote.ts'
 
 /**
- * - `same`: the peer has this server's cluster ID, or a transaction in common with it;
+ * - `same`: the peer has this server's cluster ID, or a transaction in common with it. An empty server goes by its voters' IDs;
  * - `unknown`: one of the two has no cluster ID, or the peer sends none;
  * - `guest`: the peer has another cluster's data, and is ready to replace it. It may join a serving leader, but has no vote;
  * - `host`: this server is the peer's guest;
@@ -61,6 +61,9 @@ export class NeighbourGuard {
   private readonly dialledIds = new Map<number, number>()
   /** 0 while this server does not serve. */
   private servingEpoch = 0
+  /** The voters that have shown this server's cluster ID since its last role. */
+  private readonly identifiedIds = new Set<number>()
+  private hasServed = false
   private firstAnswerMs = Number.POSITIVE_INFINITY
   private lastFindings: Findings | null = null
 
@@ -96,11 +99,24 @@ export class NeighbourGuard {
 
   relationTo(peer: ClusterIdentity | undefined): ClusterRelation {
     const { clusterId, relatedIds, joined } = this.findings
-    if (peer === undefined || peer.clusterId === 0 || clusterId === 0) return 'unknown'
+    if (peer === undefined || peer.clusterId === 0) return 'unknown'
+    if (clusterId === 0) return this.isEmpty && this.hasQuorumOfAddresses(peer.clusterId) ? 'same' : 'unknown'
     // Only the server with the longer log may be able to find the common transaction, so the word of either counts.
     if (peer.clusterId === clusterId || relatedIds.includes(peer.clusterId) || peer.relatedIds.includes(clusterId)) return 'same'
     if (peer.clusterId === joined?.clusterId) return 'host'
     return peer.joinedId === clusterId ? 'guest' : 'foreign'
+  }
+
+  private hasQuorumOfAddresses(clusterId: number): boolean {
+    const voters = [...this.dialledIds].flatMap(([id, answer]) => (answer === clusterId ? id : []))
+    return this.server.election().electorate.committed.containsQuorum(new Set(voters))
+  }
+
+  /** False if this server may have been started with a wrong disk, although an oracle names it: its partner has another cluster ID. */
+  get mayLeadAlone(): boolean {
+    const { clusterId, relatedIds } = this.findings
+    const partnersId = this.dialledIds.get(this.server.election().partner() ?? -1) ?? 0
+    return this.hasServed || clusterId === 0 || [0, clusterId, ...relatedIds].includes(partnersId)
   }
 
   /** A server with `clusterId` has a transaction in common with this one. Two leaders have then each invented an ID for one cluster. */
@@ -114,11 +130,13 @@ export class NeighbourGuard {
   synchronised(epoch: number): void {
     const { findings } = this
     this.servingEpoch = epoch
+    this.hasServed = true
     if (findings.joined !== null) this.relate(findings.joined.clusterId)
     findings.joined = null
   }
 
-  servingEnded(): void {
+  roleEnded(): void {
+    this.identifiedIds.clear()
     this.servingEpoch = 0
   }
 
@@ -153,6 +171,7 @@ export class NeighbourGuard {
     if (isDialled) this.dialledIds.set(serverId, clusterId)
     else if (relation !== 'same' && relation !== 'unknown') return
     if (relation === 'same' && findings.joined?.witnesses.has(serverId) === true) findings.joined = null
+    if (relation === 'same') this.identifiedIds.add(serverId)
     reports.delete(serverId)
     const epoch = servingEpochIn(notification)
     if (epoch <= 0) return
@@ -165,6 +184,9 @@ export class NeighbourGuard {
       (report) => [0, clusterId].includes(report.clusterId) && isFresh(report),
     )
     if (witnesses !== null) findings.joined = { clusterId, witnesses }
+    // A failed first leader has an ID, but nothing to lose. It must not stay out until an oracle lets it lead with an empty tree.
+    else if (serverId === this.server.election().partner() && !this.server.hasTransactions())
+      findings.joined = { clusterId, witnesses: new Set([serverId]) }
   }
 
   /** The other voters that serve under this leader, if they are a quorum; else null. */
@@ -210,9 +232,13 @@ export class NeighbourGuard {
     if (relation !== 'unknown')
       return `the leader belongs to another ensemble, with the cluster ID ${leader?.identity?.clusterId}`
     if (!server.hasTransactions() || (server.clusterId() !== 0 && leader?.historyId === server.clusterId())) return null
+    // A stale name can lead elsewhere than the link that the winner has opened. An observer's master is another server anyway.
+    if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
+      return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
     // Without IDs, demand as much as Apache's server: a leader that has served before the election needs a quorum of the other voters.
     if (elected === null || epoch > elected.peerEpoch || elected.leader === server.election().partner()) return null
-    if (this.quorumUnder(elected.leader, elected.peerEpoch, () => true) !== null) return null
+    const sinceMs = (this.reports.get(elected.leader)?.atMs ?? 0) - ANSWER_LIFETIME_MS
+    if (this.quorumUnder(elected.leader, elected.peerEpoch, ({ atMs }) => atMs >= sinceMs) !== null) return null
     return `server ${elected.leader} already leads, but no quorum of the other voters serves under it, so it may belong to another ensemble`
   }
 }

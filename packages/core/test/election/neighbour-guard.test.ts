@@ -43,7 +43,7 @@ function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIS
     serverId: 1,
     clusterId: () => disk.clusterId,
     hasTransactions: () => disk.hasTransactions,
-    election: () => ({ electorate, partner: () => null }),
+    election: () => ({ electorate, partner: () => (electorate.voters.size === 2 ? 2 : null) }),
   })
   const hear = (
     serverId: number,
@@ -167,6 +167,39 @@ test('an empty server takes the list of the cluster that most of its voters have
 test('a member takes no list from an empty server', () => {
   const { guard } = setUp()
   expect([true, false].map((isEmpty) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), 0))).toEqual([false, true])
+})
+
+test('one of two voters joins its partner if it has no transaction to lose', () => {
+  expect(setUp({ clusterId: OURS, hasTransactions: false }, listOf('x1', 'x2')).hear(2)).toBe('host')
+})
+
+test('beside a foreign partner, an oracle lets only a server lead that has served since its start', () => {
+  const { guard, hear } = setUp(undefined, listOf('x1', 'x2'))
+  expect(guard.mayLeadAlone).toBe(true)
+  hear(2)
+  expect(guard.mayLeadAlone).toBe(false)
+  guard.synchronised(1)
+  expect(guard.mayLeadAlone).toBe(true)
+})
+
+test("an empty server belongs to the cluster at a quorum of its voters' addresses, however that spells them", () => {
+  const { hear } = setUp({ clusterId: 0, hasTransactions: false })
+  expect([2, 3].map((id) => hear(id, {}, { config: OTHER_LIST }))).toEqual(['unknown', 'same'])
+})
+
+test('an old report does not confirm a later leader with the same id and epoch', () => {
+  const { guard, hear } = setUp()
+  hear(2, { clusterId: OURS })
+  hear(3, null, { nowMs: 90_000 })
+  expect(guard.whyLeaderRefused(null, 5, ELECTED)).not.toBeNull()
+})
+
+test('a winner that has named our cluster in the election must name it on its quorum port', () => {
+  const { guard, hear } = setUp()
+  hear(3, { clusterId: OURS, servingEpoch: 0 })
+  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 6, ELECTED)).toContain('cluster ID of its votes')
+  guard.roleEnded()
+  expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
 })
 
 function electionWith(events: string[]) {

@@ -149,7 +149,7 @@ export class ElectionService {
 
   /** See `FastLeaderElection.beginLooking`. */
   beginLooking(stalledUntilMs?: number): void {
-    this.screening.guard.servingEnded()
+    this.screening.guard.roleEnded()
     this.machine.beginLooking(this.nowMs(), stalledUntilMs)
   }
 
@@ -184,7 +184,7 @@ export class ElectionService {
   private consult(oracle: ElectionOracle): void {
     this.oracleTimer?.cancel()
     if (this.machine.state !== PeerState.looking) return
-    this.machine.consultOracle(oracle.isAllowed(), oracle.timeoutMs(), this.nowMs())
+    this.machine.consultOracle(oracle.isAllowed() && this.screening.guard.mayLeadAlone, oracle.timeoutMs(), this.nowMs())
     this.oracleTimer = this.runtime.timers.after(oracle.intervalMs, () => this.consult(oracle))
   }
 

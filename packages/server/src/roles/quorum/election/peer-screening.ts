@@ -14,6 +14,8 @@ import { type ForeignServer, foreignServerText } from '../../../telemetry/server
 
 /** A comparison may scan a log, so it is repeated for the same peer only after this time. */
 const COMPARISON_INTERVAL_MS = 30_000
+/** Callers choose their own ids, so together they get one comparison in this time. */
+const CALLER_COMPARISON_INTERVAL_MS = 10_000
 /** A server that has called this one is reported for so long after its last call. */
 const CALLER_LIFETIME_MS = 60_000
 /** The size of each table, because anyone can connect to the election port. */
@@ -39,8 +41,9 @@ export class PeerScreening {
   private readonly logger: Logger
   private readonly sightings = new Map<string, { readonly server: ForeignServer; readonly atMs: number }>()
   private readonly comparedAtMs = new Map<string, number>()
-  /** The last warning of a misdirected link for each server id. */
-  private readonly warnings = new Map<number, string>()
+  /** When each warning of a misdirected link was last due. It is logged again only after a break. */
+  private readonly warnings = new Map<string, number>()
+  private nextCallerComparisonMs = Number.NEGATIVE_INFINITY
   private isComparing = false
   /** Valid only with the cluster ID under which they were collected. */
   private own: Pick<ClusterIdentity, 'clusterId' | 'marks'> = { clusterId: 0, marks: [] }
@@ -79,11 +82,10 @@ export class PeerScreening {
     const verdict = this.guard.heard(origin, notification, this.clock.monotonicMs())
     if (identity !== undefined && verdict !== 'same' && verdict !== 'unknown') {
       if (verdict === 'misdirected') this.warnOfMisdirection(origin, identity)
-      else this.compareWith(identity)
+      else this.compareWith(identity, origin)
       if (verdict === 'foreign') this.sighted({ ...origin, clusterId: identity.clusterId })
     }
     if (verdict === 'foreign' || verdict === 'misdirected') return false
-    this.warnings.delete(origin.serverId)
     for (const [key, { server }] of this.sightings)
       if (server.serverId === origin.serverId && (server.isDialled || server.address === origin.address))
         this.sightings.delete(key)
@@ -94,9 +96,10 @@ export class PeerScreening {
     const problem = isDialled
       ? `Server ${peer.serverId} answers at ${address}, where server ${serverId} is expected`
       : `Server ${peer.serverId} at ${address} takes this server for server ${peer.recipientId}`
-    if (this.warnings.get(serverId) !== problem)
+    const nowMs = this.clock.monotonicMs()
+    if (nowMs - (this.warnings.get(problem) ?? Number.NEGATIVE_INFINITY) > CALLER_LIFETIME_MS)
       this.logger.warn(`${problem}. If this lasts, check DNS, the server.N lines and the myid files`)
-    setBounded(this.warnings, serverId, problem)
+    setBounded(this.warnings, problem, nowMs)
   }
 
   private sighted(server: ForeignServer): void {
@@ -110,11 +113,15 @@ export class PeerScreening {
   }
 
   /** The result counts from the next connection on: a looking server keeps dialling. */
-  private compareWith(peer: ClusterIdentity): void {
+  private compareWith(peer: ClusterIdentity, { isDialled }: PeerOrigin): void {
     const clusterId = this.history.clusterId()
     const nowMs = this.clock.monotonicMs()
     const key = `${clusterId} ${peer.clusterId} ${peer.serverId} ${peer.marks.length > 0}`
     if (this.isComparing || nowMs - (this.comparedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < COMPARISON_INTERVAL_MS) return
+    if (!isDialled) {
+      if (peer.marks.length === 0 || nowMs < this.nextCallerComparisonMs) return
+      this.nextCallerComparisonMs = nowMs + CALLER_COMPARISON_INTERVAL_MS
+    }
     setBounded(this.comparedAtMs, key, nowMs)
     this.isComparing = true
     this.history.compare(peer.marks, (relation, marks) => {
