@@ -128,8 +128,10 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     const { screening, machine } = this.host.election
     const refusal =
       type === QuorumPacketType.leaderInfo ? screening.guard.whyLeaderRefused(enclosure, epochOf(zxid), machine.elected) : null
-    if (refusal !== null) this.host.end(refusal)
-    else if (fastHeartbeat !== undefined) {
+    if (refusal !== null) {
+      this.host.lifecycle.joinFailed()
+      this.host.end(refusal)
+    } else if (fastHeartbeat !== undefined) {
       this.learner.progressed()
       this.liveness.signed(fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard)
       if (fastHeartbeat.isUnheard) this.sendPingReply(zxid)

@@ -277,7 +277,10 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     if (this.phase.name === 'connecting') this.enter({ name: 'greeted', serving: null })
     if (input.remaining() >= 4) input.readInt()
     const extension = readExtension(input)
-    if (this.isRefused(this.deps.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.deps.elected))) return false
+    if (this.isRefused(this.deps.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.deps.elected))) {
+      this.deps.member.joinFailed()
+      return false
+    }
     this.introduction.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
     this.leaderClusterId = extension?.historyId ?? 0
