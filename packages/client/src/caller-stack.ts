@@ -11,7 +11,7 @@ export let isExpectingErrors = false
 /** The number of promises that `rejectWithCallerFrames` and `resolveInOrder` have yet to settle. */
 let delayedCount = 0
 
-/** Wraps the result of a public method. Successes and failures both take one more microtask, so calls still settle in order. */
+/** Wraps the result of a public method. Successes and failures both take one more microtask, so its calls still settle in order. */
 export function withCallerFrames<T>(result: Promise<T>): Promise<T> {
   return isExpectingErrors ? result : result.then(undefined, rethrowWithCallerFrames)
 }

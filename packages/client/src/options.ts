@@ -27,7 +27,7 @@ export interface ClientOptions {
    * each round, up to the session timeout divided by the number of servers. Each attempt looks up and dials afresh. The oldest
    * TCP or TLS handshake with each address continues meanwhile for up to that maximum, and a slow lookup without limit. The client
    * uses the first connection that opens. Once two servers have accepted a connection but not answered in time, answers get
-   * that maximum from the second round on.
+   * that maximum from the second round on, but at most half of the time that the session has left.
    */
   readonly connectTimeoutMs?: number
   /** Whether the client may use a read-only server (one that has lost its quorum) until it finds a server that accepts writes. */

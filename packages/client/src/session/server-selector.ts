@@ -28,6 +28,8 @@ export type ConnectStringServers = Pick<ConnectString, 'hosts' | 'service'>
 export interface ServerSelectorOwner {
   /** The current connection or connection attempt. */
   readonly connection: Connection | null
+  /** See `SessionLiveness`. */
+  readonly leaseLeftMs: number
   /** Creates a connection that replaces the current one. The selector opens it. */
   newConnection(server: HostPort): Connection
 }
@@ -374,7 +376,8 @@ export class ServerSelector {
         // The first round stays quick, because an untried server may answer at once.
         const getsFullShare = this.#areServersSlow && this.#hosts.roundsBefore > 0
         const shareMs = this.#shareMs / attempt.addressCount
-        const predictedMs = getsFullShare ? shareMs : Math.min(allowedMs, shareMs)
+        // Leave time for another attempt: a proxy may never answer a connection that it accepted during an outage.
+        const predictedMs = Math.min(shareMs, Math.max(allowedMs, getsFullShare ? this.#owner.leaseLeftMs / 2 : 0))
         const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)

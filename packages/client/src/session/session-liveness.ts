@@ -29,6 +29,11 @@ export class SessionLiveness {
     return this.#isActive && (this.#isClosing || this.#remainingMs() <= 0)
   }
 
+  /** The time until the session becomes suspect; Infinity if there is no session to lose. */
+  get leaseLeftMs(): number {
+    return this.#isActive && !this.isSuspect ? this.#remainingMs() : Number.POSITIVE_INFINITY
+  }
+
   /** Called when a server has granted the session with this timeout. */
   begin(timeoutMs: number): void {
     // Cancel the running timer if this server granted a shorter timeout, because the timer would fire too late.

@@ -8,7 +8,7 @@
 //                 or one says so, and every other address says so too, or is behind
 //   rolled back   a majority of the listed servers is behind
 //                 or one has been behind for a session timeout
-//                 or one that was behind grants the session
+//                 or one that was behind grants the session, or has it while another grants it
 //
 // The session's own attempts supply the refusals. Probes (`server-probe.ts`) add what a refusal omits: the server's zxid, its id,
 // and whether it accepts the ensemble's name. Each probe costs a session, so they wait until every server has been tried.
@@ -102,6 +102,10 @@ export class SessionLossDetector {
     )
   }
 
+  get hasHeardExpired(): boolean {
+    return [...this.#evidence.values()].some(({ expiredOn }) => expiredOn !== null)
+  }
+
   /** Records that the server has answered "expired". Returns whether that settles it. */
   confirmsExpiry(connection: Connection): boolean {
     const evidence = this.#evidenceAt(connection.target as TransportTarget)
@@ -114,16 +118,21 @@ export class SessionLossDetector {
 
   /**
    * Records that the server does not know the scheme `ensemble`, like a neighbour with the default settings. Returns whether that
-   * holds for all listed servers, so that the client can never connect.
+   * holds for all listed servers, or for a majority once all were tried.
    */
   confirmsUnknownScheme(connection: Connection): boolean {
     this.#evidenceAt(connection.target as TransportTarget).schemeRefusedOn = connection
-    return this.#listed().every((evidence) => evidence?.schemeRefusedOn)
+    const listed = this.#listed()
+    const count = listed.filter((evidence) => evidence?.schemeRefusedOn).length
+    // A session proves that its own servers know the scheme.
+    return count === listed.length || (this.#isListTried && this.#owner.negotiatedTimeoutMs === 0 && 2 * count > listed.length)
   }
 
   /** Called when the server has granted a session. Returns the error if that shows a rollback. */
   rollbackShownBy(connection: Connection): ZooKeeperError | null {
-    const { target, behind } = this.#evidenceAt(connection.target as TransportTarget)
+    // A server that has the session is no neighbour, so its proof holds for the whole ensemble.
+    const restored = [...this.#evidence.values()].find((evidence) => evidence.behind?.hasSession === true)
+    const { target, behind } = restored ?? this.#evidenceAt(connection.target as TransportTarget)
     return behind === null || behind.hasSession === false || this.#owner.resumable === null
       ? null
       : this.#rollbackError(target, behind)
@@ -218,10 +227,18 @@ export class SessionLossDetector {
 
   #needsProbe({ expiredOn, behind, probed }: Evidence): boolean {
     if (expiredOn === null)
-      return behind === null ? this.#isListTried : behind.hasSession === null && this.#owner.resumable !== null
+      return behind === null
+        ? this.#isListTried && this.#mayAskForZxid
+        : behind.hasSession === null && this.#owner.resumable !== null
     if (serverCount([probed]) > 0) return false
     if (this.#auth.ensembleNames.length > 0) return true
     return this.#isListTried && this.#listed().filter((evidence) => evidence?.expiredOn).length >= 2
+  }
+
+  /** One probe at a time until there is a proof, because their own sessions raise the zxid, and could hide a small rollback. */
+  get #mayAskForZxid(): boolean {
+    const all = [...this.#evidence.values()]
+    return all.some(({ behind }) => behind !== null) || all.every(({ probe }) => probe === null)
   }
 
   #probe(evidence: Evidence): void {

@@ -170,6 +170,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     return Uint8Array.from(this.#password)
   }
 
+  get leaseLeftMs(): number {
+    return this.#liveness.leaseLeftMs
+  }
+
   get resumable(): SessionCredentials | null {
     return this.#isGlobal ? { id: this.#sessionId, password: this.#password } : null
   }
@@ -405,6 +409,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #adopt(connection: Connection, grant: HandshakeReply): void {
+    // A read-only server cannot know that the session has ended, and its grant would discard the others' answers.
+    if (grant.isReadOnly && this.#lossDetector.hasHeardExpired) return connection.fail('the server is read-only', null)
     const rollback = this.#lossDetector.rollbackShownBy(connection)
     if (rollback !== null) return this.onRolledBack(rollback)
     this.#lossDetector.reset()

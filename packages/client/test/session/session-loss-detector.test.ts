@@ -24,7 +24,9 @@ const KINDS = {
   down: { mode: 'refuse' },
   'not serving': { zxid: -1n },
   'read-only': { zxid: 7n, grant: { timeoutMs: TIMEOUT_MS, sessionId: 1n, isReadOnly: true } },
+  'read-only, in sync': { grant: { timeoutMs: TIMEOUT_MS, sessionId: 1n, isReadOnly: true } },
   'without a zxid': { zxid: 0n },
+  stalled: { mode: 'stall' },
   unreachable: { mode: 'silent' },
 } satisfies Record<string, Partial<FakeServer>>
 type Kind = keyof typeof KINDS
@@ -235,4 +237,34 @@ test('the error of connect says that the name was not accepted', async () => {
   const connected = scene.client.connect({ deadlineMs: 1_000 })
   scene.after(1_001)
   await expect(connected).rejects.toThrow(/has not accepted the ensemble's name/)
+})
+
+test('a restore that one server has shown ends the session, whichever server grants it later', () => {
+  const scene = disconnected(['restored', 'down', 'down'])
+  scene.after(5_000)
+  scene.kinds = ['down', 'own', 'own']
+  expect(scene.after(5_000)).toBe('expired')
+})
+
+test('a read-only server does not hide a closed session', () => {
+  const scene = disconnected(['down', 'closed', 'down'], { readOnly: true })
+  scene.after(100)
+  scene.kinds = ['read-only, in sync', 'closed', 'down']
+  expect(scene.after(5_000)).toBe('suspended')
+  scene.kinds = ['read-only, in sync', 'closed', 'closed']
+  expect(scene.after(5_000)).toBe('expired')
+})
+
+test('a named client fails if the servers that are up lack the scheme', () => {
+  const kind = 'neighbour without the scheme'
+  expect(new Scene([kind, kind, 'down'], NAMED).after(1_000)).toBe('auth-failed')
+})
+
+test('a session survives a proxy that never answers the connections of an outage', () => {
+  for (let outageMs = 1_000; outageMs <= 25_000; outageMs += 1_000) {
+    const scene = disconnected(Array(3).fill('stalled'))
+    scene.after(outageMs)
+    scene.kinds = Array(3).fill('own')
+    expect(scene.after(TIMEOUT_MS - outageMs), `${outageMs} ms`).toBe('connected')
+  }
 })
