@@ -3,10 +3,11 @@
 import type { ClientRuntime, TransportHandler, TransportTarget } from '@tskeeper/client'
 import { NeighbourGuard } from '@tskeeper/core'
 import type { ClusterIdentity } from '@tskeeper/protocol/server'
+import { ElectionLinks } from '@tskeeper/server/internal/roles/quorum/election/election-links'
 import { EnsembleAuthProvider } from '@tskeeper/server/internal/security/auth/ensemble-provider'
 import { patchMethod } from '../probe/patch-method.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
-import { type Mutant, methodMutant } from './mutant.ts'
+import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
 /** The offsets in a connect response, which begins with its length and the protocol version. */
 const TIMEOUT_OFFSET = 8
@@ -43,6 +44,26 @@ export const NEIGHBOUR_MUTANTS: readonly Mutant[] = [
     (original) =>
       function (this: NeighbourGuard, origin: object, ...rest: unknown[]) {
         return original.call(this, { ...origin, isDialled: true }, ...rest)
+      },
+  ),
+  methodMutant(
+    'empty-member-passes-list',
+    "an empty member takes a stranger's list, and members with data take it from that one",
+    [/^ensembles stay apart: .* has the member list/],
+    NeighbourGuard,
+    'trustsListOf',
+    () => () => true,
+  ),
+  methodMutant(
+    'waits-at-old-address',
+    'a member does not call a moved peer back while it still dials its old address',
+    OUTAGE,
+    ElectionLinks,
+    'welcome',
+    (original) =>
+      function (this: { peers: Map<number, { address: string | null }> }, ...args: unknown[]) {
+        for (const peer of this.peers.values()) peer.address = null
+        return original.apply(this, args)
       },
   ),
   asksOneServer('one-server-ends-session', 'a client believes the first server that says "expired"', 'expired'),

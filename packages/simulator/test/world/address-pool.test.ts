@@ -14,7 +14,7 @@ function twoNamespaces() {
     machine.boot()
     pool.add(within, machine, 'zk')
     within.of(machine).listen(
-      { host: '', port: 1, backlog: 1, noDelay: true, keepAlive: false },
+      { host: '', port: 1, backlog: 1, keepAlive: false },
       () => (outcome = name),
       () => {},
     )
