@@ -5,6 +5,7 @@
 // the callback's result. So these errors start without frames, and a rejection handler of the public method captures them.
 
 import { framelessErrors, isZooKeeperError, stackApi, type ZooKeeperError } from './errors.ts'
+import { runInMicrotask } from './runtime/microtask.ts'
 
 /** True within `expectingErrors`. */
 export let isExpectingErrors = false
@@ -41,6 +42,11 @@ export function rejectWithCallerFrames(
 export function resolveInOrder<T>(resolve: (result: T) => void, result: T): void {
   if (delayedCount === 0) resolve(result)
   else resolveLater(resolve, result)
+}
+
+/** Calls a listener or a watch in a microtask, behind the handlers of all earlier results and errors. */
+export function notifyInOrder(callback: () => void): void {
+  resolveInOrder(runInMicrotask, callback)
 }
 
 function resolveLater<T>(resolve: (result: T) => void, result: T): void {

@@ -81,8 +81,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   readonly #resolve: (result: Result) => void
   readonly #reject: (error: ZooKeeperError) => void
   xid = 0
-  /** Whether the program itself gets the promise, so that an error needs the caller's stack frames. */
-  showsCaller = false
+  /** Who gets the outcome: the session's own callbacks, or a promise of the library or of the program. See `caller-stack.ts`. */
+  recipient: 'session' | 'library' | 'program' = 'session'
   /** Whether this is a linearizable read, which must be preceded by a `ReadFence`. */
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
@@ -132,7 +132,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
     this.status = RequestStatus.settled
     this.encoded = null
     if (this.onSettled !== null) this.onSettled(null)
-    if (this.showsCaller) resolveInOrder(this.#resolve, result)
+    if (this.recipient !== 'session') resolveInOrder(this.#resolve, result)
     else this.#resolve(result)
   }
 
@@ -140,7 +140,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
     this.status = RequestStatus.settled
     this.encoded = null
     if (this.onSettled !== null) this.onSettled(error)
-    if (this.showsCaller) rejectWithCallerFrames(this.#resolve, this.#reject, error)
+    if (this.recipient === 'program') rejectWithCallerFrames(this.#resolve, this.#reject, error)
+    else if (this.recipient === 'library') resolveInOrder(this.#reject, error)
     else this.#reject(error)
   }
 

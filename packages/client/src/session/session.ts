@@ -235,7 +235,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.deferred.drain()
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
-      request.showsCaller = showsCaller
+      request.recipient = showsCaller ? 'program' : 'library'
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig

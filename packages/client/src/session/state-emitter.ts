@@ -1,6 +1,6 @@
 import { type Logger } from '@tskeeper/protocol/basics'
 import { callAndLogFailure } from '../callback-errors.ts'
-import { runInMicrotask } from '../runtime/microtask.ts'
+import { notifyInOrder } from '../caller-stack.ts'
 import type { StateChange } from '../state.ts'
 import { withJson } from '../to-json.ts'
 
@@ -30,11 +30,11 @@ export class StateEmitter {
   }
 
   emitState(change: StateChange): void {
-    runInMicrotask(() => this.#call(this.#stateListeners, withJson(change)))
+    notifyInOrder(() => this.#call(this.#stateListeners, withJson(change)))
   }
 
   emitSuspect(isSuspect: boolean): void {
-    runInMicrotask(() => this.#call(this.#suspectListeners, isSuspect))
+    notifyInOrder(() => this.#call(this.#suspectListeners, isSuspect))
   }
 
   #call<T>(listeners: ReadonlySet<Listener<T>>, value: T): void {

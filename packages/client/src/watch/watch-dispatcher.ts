@@ -1,8 +1,8 @@
 import { type ByteReader, EventType } from '@tskeeper/protocol'
 import { type Logger } from '@tskeeper/protocol/basics'
 import { callAndLogFailure } from '../callback-errors.ts'
+import { notifyInOrder } from '../caller-stack.ts'
 import type { Chroot } from '../chroot.ts'
-import { runInMicrotask } from '../runtime/microtask.ts'
 import type { LastZxid } from '../session/last-zxid.ts'
 import type { ClientState } from '../state.ts'
 import { withJson } from '../to-json.ts'
@@ -93,7 +93,7 @@ export class WatchDispatcher {
       // Deliver the value even if the previous connection delivered its event. That connection broke before any further reply, so
       // the client cannot have read the value.
       if (value === null && name !== 'deleted') continue
-      runInMicrotask(() => {
+      notifyInOrder(() => {
         for (const watcher of watchers) missedValueCallbacks.get(watcher)?.(value)
       })
     }
@@ -125,7 +125,7 @@ export class WatchDispatcher {
   #notify(watchers: ReadonlySet<WatchFn>, type: WatchEventType, serverPath: string, zxid: bigint | null): void {
     if (watchers.size === 0) return
     const event: WatchEvent = withJson({ type, path: this.#chroot.toClient(serverPath), zxid, state: this.#stateNow() })
-    runInMicrotask(() => {
+    notifyInOrder(() => {
       for (const watcher of watchers)
         callAndLogFailure(this.#logger, `a watch callback failed at an event of ${event.path}`, () => watcher(event))
     })

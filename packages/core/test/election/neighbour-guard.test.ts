@@ -5,7 +5,6 @@ import { FastLeaderElection } from '../../src/election/fast-leader-election.ts'
 import { NeighbourGuard } from '../../src/election/neighbour-guard.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { createNoOpEffects } from '../../src/zab/no-op-effects.ts'
 
 const [OURS, THEIRS] = [11, 22]
 /** Server 3 leads epoch 5. */
@@ -206,7 +205,15 @@ function electionWith(events: string[]) {
   const options = { serverId: 1, lastZxid: 1, currentEpoch: 1, minIntervalMs: 200, maxIntervalMs: 1000, quorumProofMs: 1000 }
   return new FastLeaderElection(
     { ...options, ...configurationOf(OUR_LIST), isMultiAddressEnabled: false, hasOracle: false },
-    createNoOpEffects({ adoptConfiguration: () => events.push('adopts') > 0, leaderReplaced: () => void events.push('resigns') }),
+    {
+      adoptConfiguration: () => events.push('adopts') > 0,
+      leaderReplaced: () => void events.push('resigns'),
+      send() {},
+      connectAll() {},
+      schedule() {},
+      decided() {},
+      voterLooking() {},
+    },
   )
 }
 
