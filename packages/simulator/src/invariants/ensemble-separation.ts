@@ -96,9 +96,11 @@ class MemberChecker {
       own.clusterIds.add(clusterId)
       this.identifiedDisk = disk
     }
-    // A leader chooses the epoch after its learners' highest, so it skips one only if it has counted a stranger.
+    // A leader chooses the epoch after its learners' highest, so it skips one only if it has counted a stranger. But a server that
+    // its oracle lets lead alone may use only every second epoch.
+    const step = own.ensemble.hasOracle ? 2 : 1
     const epoch = durableEpochIn(disk, 'acceptedEpoch')
-    if (this.hasMetStranger && epoch > own.highestEpoch + 1 && epoch <= other.highestEpoch + 1)
+    if (this.hasMetStranger && epoch > own.highestEpoch + step && epoch <= other.highestEpoch + step)
       this.fail(`skips from epoch ${own.highestEpoch} to ${epoch}, for an epoch`)
     if (epoch > own.highestEpoch) own.highestEpoch = epoch
   }

@@ -95,6 +95,10 @@ export class Ensemble {
     return this.scenario.neighbour?.areEnsemblesNamed === true ? this.name : null
   }
 
+  get hasOracle(): boolean {
+    return this.scenario.settings?.favouredServer !== undefined
+  }
+
   hostOf(id: number): string {
     return memberHost(this.scenario, this.name, id)
   }
