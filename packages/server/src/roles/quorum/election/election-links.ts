@@ -98,8 +98,10 @@ interface Peer {
   hasAnswered: boolean
   /** The last link led to another server. New links are then not logged, because a looking server dials every second. */
   isRefused: boolean
-  /** The IP address of the peer's last link or call. */
+  /** The IP address of the peer's last link. */
   address: string | null
+  /** When an attempt was first and last cancelled since that link, because the peer had moved. */
+  cancelled: { readonly firstMs: number; readonly lastMs: number } | null
   /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
   /** The connection errors logged since the peer was last connected. Retries run every second, but each distinct error is logged once. */
@@ -289,12 +291,7 @@ export class ElectionLinks {
       return
     }
     if (serverId < this.options.serverId) {
-      // The peer has moved. An attempt on its old address would block the call back until it times out.
-      if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) {
-        peer.attempt?.cancel()
-        peer.attempt = null
-      }
-      peer.address = connection.remoteAddress
+      if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) this.cancelStaleAttempt(peer)
       this.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
@@ -307,6 +304,19 @@ export class ElectionLinks {
     this.unlink(peer)
     const link = this.newLink(peer, connection, { serverId, address: connection.remoteAddress, isDialled: false })
     handOn(rest, link)
+  }
+
+  /**
+   * The peer calls from a new address. An attempt on its old one would block the call back until it times out, and DNS may give that
+   * address for a while. The attempt may also be right but slow, so each gets half as long as all earlier ones together.
+   */
+  private cancelStaleAttempt(peer: Peer): void {
+    const nowMs = this.runtime.clock.monotonicMs()
+    const { firstMs, lastMs } = peer.cancelled ?? { firstMs: nowMs, lastMs: nowMs }
+    if (2 * (nowMs - lastMs) < lastMs - firstMs) return
+    peer.cancelled = { firstMs, lastMs: nowMs }
+    peer.attempt?.cancel()
+    peer.attempt = null
   }
 
   /** Tries the addresses one after the other until a server answers. */
@@ -432,6 +442,7 @@ export class ElectionLinks {
     })
     peer.link = link
     peer.address = origin.address
+    peer.cancelled = null
     peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
     this.options.linked?.(peer.serverId)
@@ -501,6 +512,7 @@ export class ElectionLinks {
       hasAnswered: false,
       isRefused: false,
       address: null,
+      cancelled: null,
       awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),
       waiting: null,
