@@ -1,11 +1,10 @@
 // One connection between two servers for their votes. Both sides send length-prefixed frames, which are not acknowledged. Only
 // the newest vote matters, so at most one frame waits for the connection to become writable.
 
-import { ByteReader, ByteWriter, ELECTION_PAYLOAD_MAX } from '@tskeeper/protocol/server'
-import { type ConnectionHandler, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
-import type { Timers } from '../../../runtime/runtime.ts'
+import { ByteReader, ELECTION_PAYLOAD_MAX } from '@tskeeper/protocol/server'
+import type { ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
 
-const LENGTH_SIZE = 4
+export const LENGTH_SIZE = 4
 
 /** The events of a link. `ended` is the last one. */
 export interface ElectionLinkEvents {
@@ -106,45 +105,4 @@ export class ElectionLink implements ConnectionHandler {
     this.close()
     this.events.ended(this, reason)
   }
-}
-
-/** The start of a connection's frames. */
-export interface FirstFrame {
-  /** Null if no whole frame has arrived in time. */
-  readonly payload: ByteReader | null
-  /** All bytes so far, including that frame. */
-  readonly rest: Uint8Array
-  readonly isEnded: boolean
-}
-
-/** Reads ahead until a frame is complete, the connection ends, or `waitMs` pass. May call `done` at once, which must set a new handler. */
-export function peekFirstFrame(
-  connection: NetworkConnection,
-  read: Omit<FirstFrame, 'payload'>,
-  timers: Timers,
-  waitMs: number,
-  done: (first: FirstFrame) => void,
-): void {
-  const buffer = new ByteWriter(512)
-  const timer = timers.after(waitMs, () => conclude(null, false))
-  const conclude = (payload: ByteReader | null, isEnded: boolean): void => {
-    timer.cancel()
-    connection.handler = noopConnectionHandler
-    done({ payload, rest: buffer.toBytes(), isEnded })
-  }
-  const take = (bytes: Uint8Array, isEnded: boolean): void => {
-    buffer.writeBytes(bytes)
-    const length = buffer.position < LENGTH_SIZE ? 1 : buffer.view.getInt32(0)
-    const isValid = length > 0 && length <= ELECTION_PAYLOAD_MAX
-    if (isValid && buffer.position >= LENGTH_SIZE + length)
-      conclude(new ByteReader(buffer.bytes.subarray(LENGTH_SIZE, LENGTH_SIZE + length)), isEnded)
-    else if (isEnded || !isValid) conclude(null, isEnded)
-  }
-  connection.handler = {
-    onData: (bytes, _view, length) => take(bytes.subarray(0, length), false),
-    onDrain(): void {},
-    onEnd: () => conclude(null, true),
-    onClose: () => conclude(null, true),
-  }
-  take(read.rest, read.isEnded)
 }

@@ -6,9 +6,6 @@
 //     1 -> 2   "I am 1, at host:port"   closed
 //     2 -> 1   "I am 2, at host:port"   votes both ways from here on
 //
-// The dialling server follows its handshake with an introduction, which names its cluster. The other one judges that before it touches an
-// existing link. If it does not keep the connection, it answers with its own introduction, so the caller learns who has the address.
-//
 // A broken link does not come back by itself: the next vote for that server opens a new one. Links are idle while there is a leader, so a
 // firewall may forget one without telling either side. A link that stays silent when the server needs an answer is replaced.
 
@@ -19,26 +16,21 @@ import {
   ByteWriter,
   type ElectionAddress,
   type ElectionHandshake,
-  INTRODUCTION_STATE,
   writeElectionHandshake,
 } from '@tskeeper/protocol/server'
 import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerAuthResult } from '../../../security/sasl/peer-authentication.ts'
-import { ElectionHandshakeReader } from './election-handshake-reader.ts'
-import { ElectionLink, peekFirstFrame } from './election-link.ts'
+import { ElectionHandshakes, isIntroduction, type LinkScreening } from './election-handshakes.ts'
+import { ElectionLink } from './election-link.ts'
 import type { PeerOrigin } from './peer-screening.ts'
 
-/** The maximum number of concurrent handshakes. Further connections are refused, because anyone can connect to this port. */
-const HANDSHAKES_MAX = 256
 /** A broken link counts as lost if no new link replaces it within this time. */
 const REPLACEMENT_MS = 10
 /**
  * A link is replaced if no answer arrives within this time. By default, a looking server resends its vote more often than that.
  */
 const SILENCE_MS = 1200
-/** How long to wait for the introduction of a server with a larger id. Apache's servers and earlier releases may send nothing. */
-const INTRODUCTION_MS = 100
 /** How long a server may take to connect back, as a multiple of the time that the connection to it took. */
 const CALL_BACK_CONNECTS = 4
 /** The most peers outside the configuration that the server keeps track of. */
@@ -63,13 +55,6 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly unreachable: (serverId: number) => void
   /** Called when a link broke and was not replaced. The last vote sent over it may be lost. */
   readonly lost: (serverId: number) => void
-}
-
-/** See `PeerScreening`. */
-interface LinkScreening {
-  introduction(): Uint8Array
-  sign(frame: Uint8Array, recipientId: number): Uint8Array
-  admits(origin: PeerOrigin, payload: ByteReader): boolean
 }
 
 export interface ElectionLinkSettings {
@@ -117,11 +102,7 @@ export class ElectionLinks {
   private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
-  private readonly handshakes = new Set<ElectionHandshakeReader>()
-  /** Connections that carry no votes, kept open only until the peer closes them. */
-  private readonly leaving = new Set<NetworkConnection>()
-  /** Connections whose remote side has sent its server id, but has not authenticated or introduced itself yet. */
-  private readonly unproven = new Set<NetworkConnection>()
+  private readonly handshakes: ElectionHandshakes
   /** The reasons for which members were refused. Such a server keeps trying, but each reason is logged once. */
   private readonly refusals = new Set<string>()
   private nextAnonymousId = -1
@@ -131,6 +112,7 @@ export class ElectionLinks {
     this.options = options
     this.runtime = runtime
     this.logger = logger
+    this.handshakes = new ElectionHandshakes(options, runtime, logger, (...accepted) => this.welcome(...accepted))
   }
 
   /** True if the send queue of at least one peer is empty. */
@@ -187,83 +169,18 @@ export class ElectionLinks {
 
   /** Takes a connection that another server has opened. */
   accept(connection: NetworkConnection): void {
-    if (this.isClosed || this.handshakes.size + this.unproven.size >= HANDSHAKES_MAX) {
-      connection.destroy()
-      return
-    }
-    const reader = new ElectionHandshakeReader(connection, this.runtime.timers, this.options.handshakeTimeoutMs, {
-      done: (done, handshake, rest) => {
-        this.handshakes.delete(done)
-        this.verify(connection, handshake, rest)
-      },
-      failed: (failed, reason) => {
-        this.handshakes.delete(failed)
-        this.logger.warn(`An election connection from ${connection.remoteAddress} was closed: ${reason}`)
-      },
-    })
-    this.handshakes.add(reader)
+    this.handshakes.accept(connection)
   }
 
   close(): void {
     this.isClosed = true
-    for (const reader of this.handshakes) reader.close()
-    this.handshakes.clear()
-    for (const connection of [...this.leaving, ...this.unproven]) connection.destroy()
+    this.handshakes.close()
     for (const peer of this.peers.values()) {
       peer.attempt?.cancel()
       peer.replacement?.cancel()
       this.unlink(peer)
     }
     this.peers.clear()
-  }
-
-  /** Authenticates the remote side after its handshake, if authentication is required. */
-  private verify(connection: NetworkConnection, handshake: ElectionHandshake, bytes: Uint8Array): void {
-    const { authentication, handshakeTimeoutMs } = this.options
-    if (authentication === null) {
-      this.screen(connection, handshake, { failure: null, rest: bytes, isEnded: false })
-      return
-    }
-    this.unproven.add(connection)
-    authentication.accepted(connection, bytes, handshakeTimeoutMs, (outcome) => {
-      this.unproven.delete(connection)
-      if (this.isClosed) connection.destroy()
-      else if (outcome.failure === null) this.screen(connection, handshake, outcome)
-      else
-        this.logger[outcome.isRepeat === true ? 'debug' : 'warn'](
-          `An election connection from ${connection.remoteAddress} (server ${handshake.serverId}) was closed: ${outcome.failure}`,
-        )
-    })
-  }
-
-  private screen(connection: NetworkConnection, handshake: ElectionHandshake, read: PeerAuthResult): void {
-    const { screening, serverId: localId } = this.options
-    const { serverId } = handshake
-    if (screening === undefined) return this.welcome(connection, handshake, read)
-    this.unproven.add(connection)
-    // A server with a smaller id either introduces itself or closes, so the longer wait delays nobody.
-    peekFirstFrame(connection, read, this.runtime.timers, serverId < localId ? SILENCE_MS : INTRODUCTION_MS, (first) => {
-      this.unproven.delete(connection)
-      const origin = { serverId, address: connection.remoteAddress, isDialled: false }
-      if (this.isClosed) connection.destroy()
-      else if (first.payload !== null && !screening.admits(origin, first.payload))
-        this.dismiss(connection, serverId, first.isEnded)
-      else this.welcome(connection, handshake, first)
-    })
-  }
-
-  /** Closes an accepted connection. Tells the caller which server it has reached, unless it has hung up. */
-  private dismiss(connection: NetworkConnection, serverId: number, isEnded: boolean): void {
-    if (isEnded || this.options.screening === undefined || this.leaving.size >= HANDSHAKES_MAX) return connection.destroy()
-    this.introduce(connection, serverId)
-    this.closeGracefully(connection)
-  }
-
-  /** Returns false if the write is buffered. */
-  private introduce(connection: NetworkConnection, serverId: number): boolean {
-    const { screening } = this.options
-    const frame = screening?.sign(screening.introduction(), serverId)
-    return frame === undefined || connection.write(frame, frame.length)
   }
 
   private welcome(
@@ -292,7 +209,7 @@ export class ElectionLinks {
     }
     if (serverId < this.options.serverId) {
       if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) this.cancelStaleAttempt(peer)
-      this.dismiss(connection, serverId, isEnded)
+      this.handshakes.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
       return
@@ -335,7 +252,7 @@ export class ElectionLinks {
       peer.attempt = null
       if (connection !== null) {
         // Keep the old link, which was only slow. A new one would be no faster, and the votes in flight would be lost.
-        if (link !== null && peer.link !== null && peer.hasAnswered) return this.closeGracefully(connection)
+        if (link !== null && peer.link !== null && peer.hasAnswered) return this.handshakes.closeGracefully(connection)
         // Cap the wait for the peer to connect back, because a process pause or a partition may have inflated the connect time.
         const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
         // Wait for the peer only on a slow network. On a fast one, a retry is cheap and shows at once whether the peer has crashed.
@@ -390,39 +307,10 @@ export class ElectionLinks {
 
   /** Keeps an outgoing connection only if this server has the larger id. */
   private stay(peer: Peer, connection: NetworkConnection, origin: PeerOrigin, isFree: boolean, rest: Uint8Array): void {
-    const isTaken = this.introduce(connection, peer.serverId)
-    if (peer.serverId > this.options.serverId) return this.awaitIntroduction(connection, origin, rest)
+    const isTaken = this.handshakes.introduce(connection, peer.serverId)
+    if (peer.serverId > this.options.serverId) return this.handshakes.awaitIntroduction(connection, origin, rest)
     this.unlink(peer)
     handOn(rest, this.newLink(peer, connection, origin, isFree && isTaken))
-  }
-
-  /** Reads the answer of a server with a larger id. Servers of every release close the connection themselves. */
-  private awaitIntroduction(connection: NetworkConnection, origin: PeerOrigin, rest: Uint8Array): void {
-    const { screening, handshakeTimeoutMs, unreachable } = this.options
-    if (screening === undefined) return this.closeGracefully(connection)
-    this.leaving.add(connection)
-    peekFirstFrame(connection, { rest, isEnded: false }, this.runtime.timers, handshakeTimeoutMs, ({ payload }) => {
-      this.leaving.delete(connection)
-      connection.destroy()
-      if (this.isClosed || payload === null || !isIntroduction(payload)) return
-      if (!screening.admits(origin, payload)) unreachable(origin.serverId)
-    })
-  }
-
-  /** Closes the connection gracefully, so that the peer can still read a handshake. */
-  private closeGracefully(connection: NetworkConnection): void {
-    const timer = this.runtime.timers.after(this.options.handshakeTimeoutMs, () => connection.destroy())
-    this.leaving.add(connection)
-    connection.handler = {
-      onData(): void {},
-      onDrain(): void {},
-      onEnd: () => connection.destroy(),
-      onClose: () => {
-        timer.cancel()
-        this.leaving.delete(connection)
-      },
-    }
-    connection.end()
   }
 
   private newLink(peer: Peer, connection: NetworkConnection, origin: PeerOrigin, isFree = true): ElectionLink {
@@ -459,7 +347,7 @@ export class ElectionLinks {
     peer.link?.detach()
     peer.isRefused = true
     this.unlink(peer)
-    this.dismiss(connection, peer.serverId, isDialled)
+    this.handshakes.dismiss(connection, peer.serverId, isDialled)
     if (this.isStranger(peer)) this.peers.delete(peer.serverId)
     else if (isDialled) this.options.unreachable(peer.serverId)
   }
@@ -534,10 +422,6 @@ export class ElectionLinks {
   private isStranger(peer: Peer): boolean {
     return this.options.addressesOf(peer.serverId).length === 0
   }
-}
-
-function isIntroduction(payload: ByteReader): boolean {
-  return payload.remaining() >= 4 && payload.view.getInt32(payload.position) === INTRODUCTION_STATE
 }
 
 function stopWaiting(peer: Peer): void {
