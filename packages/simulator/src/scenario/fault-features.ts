@@ -186,8 +186,9 @@ export const LASTING_FAULT_FEATURES: ScenarioFeatures = {
     0.35,
     (d) => {
       const mayLast = ({ kind }: Fault): boolean =>
-        // With a quorum oracle, port faults cannot be permanent: the affected server still votes, so the other may not lead alone.
-        !(kind.endsWith('-port') && d.settings.favouredServer !== undefined)
+        // With a quorum oracle, port faults and stale names cannot be permanent: the affected server still votes, so the other may not
+        // lead alone. Nor may one that starts and finds a stranger at its partner's address.
+        !((kind.endsWith('-port') || kind === 'relocate') && d.settings.favouredServer !== undefined)
       for (const [index, one] of d.faults.entries())
         if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
       d.scenario.calmMs = d.endMs + d.duration()
