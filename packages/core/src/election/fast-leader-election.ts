@@ -23,7 +23,7 @@
 // leader needs their quorum only to establish its epoch. Requiring it in the election could block: servers that know the proposed
 // configuration would keep waiting for more votes, while the other servers have already decided.
 
-import { assert, Ring } from '@tskeeper/protocol/basics'
+import { assert, epochOf, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
 import { otherVoterOf } from '../membership/two-voter-oracle.ts'
 import { BallotBox } from './ballot-box.ts'
@@ -360,6 +360,10 @@ export class FastLeaderElection {
     }
     if (!isPeerState(notification.state)) return
     this.peers.hear(from)
+    // A leader that serves announces its new epoch, but the zxid with which it was elected.
+    const mayBeStranger = isSuspect || (relation === 'unknown' && epochOf(notification.zxid) < notification.peerEpoch)
+    if (mayBeStranger && notification.identity === undefined) this.peers.unidentified.add(from)
+    else this.peers.unidentified.delete(from)
     if (notification.state === PeerState.looking && notification.leader === from) this.recordSelfVote(notification, nowMs)
     this.peers.wonRounds.delete(from)
     if (notification.state === PeerState.leading && notification.leader === from) {
@@ -723,6 +727,8 @@ export class FastLeaderElection {
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
+    // Even a connection harms a stranger that checks no IDs: it drops its own follower with this server's id.
+    if (this.peers.unidentified.has(vote.leader) && this.initialVote.zxid > 0) return null
     if (this.disk.mayLackAcceptedEpoch || this.mayHaveAcceptedEpochAfter(vote)) return null
     const { committed } = this.electorate
     const mayFollow = (id: number): boolean => {

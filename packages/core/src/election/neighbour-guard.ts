@@ -236,10 +236,13 @@ export class NeighbourGuard {
     if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
       return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
     // Without IDs, demand as much as Apache's server: a leader that has served before the election needs a quorum of the other voters.
-    if (elected === null || epoch > elected.peerEpoch || elected.leader === server.election().partner()) return null
+    // So does any leader of an earlier release with another ID.
+    const hasOtherId = server.clusterId() !== 0 && (leader?.historyId ?? 0) !== 0
+    if (elected === null) return hasOtherId ? 'the designated leader has another cluster ID' : null
+    if (!hasOtherId && (epoch > elected.peerEpoch || elected.leader === server.election().partner())) return null
     const sinceMs = (this.reports.get(elected.leader)?.atMs ?? 0) - ANSWER_LIFETIME_MS
     if (this.quorumUnder(elected.leader, elected.peerEpoch, ({ atMs }) => atMs >= sinceMs) !== null) return null
-    return `server ${elected.leader} already leads, but no quorum of the other voters serves under it, so it may belong to another ensemble`
+    return `no quorum of the other voters serves under server ${elected.leader}, so it may belong to another ensemble`
   }
 }
 

@@ -146,6 +146,7 @@ test('a leader without an identity needs a quorum of the others only if it has s
   const { guard, hear } = setUp()
   hear(3, null)
   expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).not.toBeNull()
+  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 6, ELECTED)).not.toBeNull()
   expect(guard.whyLeaderRefused({ historyId: OURS }, 5, ELECTED)).toBeNull()
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
   hear(2, null)
@@ -211,7 +212,7 @@ function electionWith(events: string[]) {
       send() {},
       connectAll() {},
       schedule() {},
-      decided() {},
+      decided: () => void events.push('decides'),
       voterLooking() {},
     },
   )
@@ -239,5 +240,18 @@ test.each([
     election.synchronised(epoch)
     election.notification(3, voteOf(3, list), 0, 'unknown')
   }
+  expect(events).toEqual(expected)
+})
+
+test.each([
+  ['of our cluster', 'same', 1, OUR_LIST, ['decides']],
+  ['without an ID that has only won', 'unknown', 5 * 2 ** 32 + 1, OUR_LIST, ['decides']],
+  ['without an ID that serves', 'unknown', 1, OUR_LIST, []],
+  ['without an ID or a common address', 'unknown', 5 * 2 ** 32 + 1, OTHER_LIST, []],
+] as const)('whether a member completes the quorum of a leader %s', (_, relation, zxid, list, expected) => {
+  const events: string[] = []
+  const election = electionWith(events)
+  election.lookForLeader(1, 1, 0)
+  election.notification(3, { ...voteOf(3, list), zxid }, 2000, relation)
   expect(events).toEqual(expected)
 })
