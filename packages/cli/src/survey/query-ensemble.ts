@@ -55,7 +55,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
   const identified = await Promise.all(
     start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await query(endpoint), endpoint, start), start)),
   )
-  const membership = (await majorityMembership(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
+  const membership = (await majorityMembership(identified)) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer: reply }) => memberInfo(reply, null, true)), membership }
   const checked = async (reply: MemberProbeResult, endpoint: Endpoint, own: Membership | null): Promise<MemberProbeResult> => {
     const reason = await whyForeign(reply, own, membership)
@@ -165,9 +165,17 @@ function listOf({ diagnosis }: MemberProbeResult): Membership | null {
 }
 
 /** The newest member list of the ensemble to which most named servers belong. */
-async function majorityMembership(lists: readonly Membership[]): Promise<Membership | null> {
-  const rated = lists.map(async (list) => {
-    const matches = await Promise.all(lists.map((other) => isSameEnsemble(list, other, null)))
+async function majorityMembership(named: readonly Awaited<ReturnType<typeof identify>>[]): Promise<Membership | null> {
+  const lists = named.flatMap(({ answer, membership: list }) =>
+    list === null ? [] : { list, clusterId: answer.diagnosis?.cluster_id },
+  )
+  const rated = lists.map(async ({ list, clusterId }) => {
+    // Prefer cluster IDs, because a reused address makes two ensembles' lists overlap.
+    const matches = await Promise.all(
+      lists.map(async (other) =>
+        clusterId && other.clusterId ? clusterId === other.clusterId : isSameEnsemble(list, other.list, null),
+      ),
+    )
     return { list, count: matches.filter(Boolean).length }
   })
   const [best] = (await Promise.all(rated)).toSorted(
