@@ -41,7 +41,7 @@ export class PeerScreening {
   private readonly logger: Logger
   private readonly sightings = new Map<string, { readonly server: ForeignServer; readonly atMs: number }>()
   private readonly comparedAtMs = new Map<string, number>()
-  /** When each warning of a misdirected link was last due. It is logged again only after a break. */
+  /** When each warning was last due. It is logged again only after a break. */
   private readonly warnings = new Map<string, number>()
   private nextCallerComparisonMs = Number.NEGATIVE_INFINITY
   private isComparing = false
@@ -96,19 +96,20 @@ export class PeerScreening {
     const problem = isDialled
       ? `Server ${peer.serverId} answers at ${address}, where server ${serverId} is expected`
       : `Server ${peer.serverId} at ${address} takes this server for server ${peer.recipientId}`
+    this.warn(`${problem}. If this lasts, check DNS, the server.N lines and the myid files`)
+  }
+
+  private warn(text: string): void {
     const nowMs = this.clock.monotonicMs()
-    if (nowMs - (this.warnings.get(problem) ?? Number.NEGATIVE_INFINITY) > CALLER_LIFETIME_MS)
-      this.logger.warn(`${problem}. If this lasts, check DNS, the server.N lines and the myid files`)
-    setBounded(this.warnings, problem, nowMs)
+    if (nowMs - (this.warnings.get(text) ?? Number.NEGATIVE_INFINITY) > CALLER_LIFETIME_MS) this.logger.warn(text)
+    setBounded(this.warnings, text, nowMs)
   }
 
   private sighted(server: ForeignServer): void {
     const key = `${server.serverId} ${server.isDialled ? '' : server.address}`
-    const known = this.sightings.get(key)?.server
-    if (known?.clusterId !== server.clusterId || known.address !== server.address)
-      this.logger.warn(
-        `${foreignServerText(server)}. It gets no vote here. Its address was reused, or one of the two has another cluster's disk`,
-      )
+    this.warn(
+      `${foreignServerText(server)}. It gets no vote here. Its address was reused, or one of the two has another cluster's disk`,
+    )
     setBounded(this.sightings, key, { server, atMs: this.clock.monotonicMs() })
   }
 
