@@ -79,7 +79,7 @@ export class Database implements DatabaseState {
   readonly tree: DataTree
   readonly changes: TreeMutator
   readonly recent: RecentChanges
-  readonly outcomes: WriteOutcomes = new WriteOutcomes(this)
+  readonly outcomes: WriteOutcomes
   readonly acls: AclTable = new AclTable()
   readonly watches: WatchTable
   readonly options: DatabaseOptions
@@ -142,6 +142,7 @@ export class Database implements DatabaseState {
       isShared: options.isShared ?? false,
     })
     this.recent = new RecentChanges(this.tree, options.recentBytesMax ?? 0)
+    this.outcomes = new WriteOutcomes(this)
     this.changes = new TreeMutator(this.tree, this.watches, this.recent)
     this.applier = new ChangeApplier(this.reader, this.changes, this.acls, options.areExtendedTypesEnabled)
     this.multi = new MultiApplier(this.applier, this.tree.nodes)

@@ -50,6 +50,7 @@ export class RecentChangesPage {
     this.records.position = 0
     this.acls.clear()
     this.aclBytes = 0
+    this.lastOutcomeZxid = 0
     this.filter = null
     this.filteredEnd = 0
   }

@@ -5,7 +5,7 @@
 // Recording adds a tenth to the cost of a small write. A standalone server knows all watches, so it records nothing while no
 // session has a persistent watch.
 //
-// `WriteOutcomes` keeps its records in the same pages.
+// `WriteOutcomes` keeps its records in the same pages, and moves them out of a page that is about to be reused.
 
 import { EventType } from '@tskeeper/protocol/server'
 import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
@@ -23,8 +23,14 @@ export class RecentChanges {
   /** The pages of records, oldest first. */
   readonly pages: RecentChangesPage[] = []
   readonly pageCountMax: number
-  /** The pages contain the result of every tracked write after this zxid. Infinity while `completeAfter` is Infinity. */
+  /** The result of every tracked write after this zxid is kept. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
+  /** Receives a page with outcomes before it is reused. */
+  onEvict: ((page: RecentChangesPage) => void) | null = null
+  /** The zxid of each open session's last outcome that was dropped for lack of space. */
+  readonly droppedOutcomes: Map<bigint, number> = new Map()
+  /** Up to this zxid, the outcomes of any session may be missing. */
+  private forgottenUpTo = 0
   /** If not null, `record` collects here the ACL of each created node's parent, except for the open ACL. */
   parentAcls: Map<number, AclList> | null = null
   /** The pages contain every change after this zxid. Infinity while the tree may be ahead of its zxid by an unknown amount. */
@@ -67,10 +73,18 @@ export class RecentChanges {
     return this.pageCountMax > 0 && zxid >= this.completeAfter && zxid >= (this.sessionStarts.get(sessionId) ?? 0)
   }
 
+  /** Like `outcomesAfter`, but ignores the dropped outcomes of other sessions. */
+  outcomesOfSessionAfter(sessionId: bigint): number {
+    // Before its start the session may have been local, and `droppedOutcomes` omits those.
+    const whileLocal = Math.min(this.outcomesAfter, this.sessionStarts.get(sessionId) ?? 0)
+    return Math.max(this.forgottenUpTo, whileLocal, this.droppedOutcomes.get(sessionId) ?? 0)
+  }
+
   /** Marks the changes and outcomes up to `zxid` as missing or unreliable. */
   forgetUpTo(zxid: number): void {
     this.forgetChangesUpTo(zxid)
     if (zxid > this.outcomesAfter) this.outcomesAfter = zxid
+    if (zxid > this.forgottenUpTo) this.forgottenUpTo = zxid
   }
 
   /** Marks only the changes up to `zxid` as missing. */
@@ -82,6 +96,7 @@ export class RecentChanges {
   settle(zxid: number): void {
     if (this.completeAfter === Number.POSITIVE_INFINITY) this.completeAfter = zxid
     if (this.outcomesAfter === Number.POSITIVE_INFINITY) this.outcomesAfter = zxid
+    if (this.forgottenUpTo === Number.POSITIVE_INFINITY) this.forgottenUpTo = zxid
   }
 
   sessionBegan(sessionId: bigint, zxid: number): void {
@@ -146,7 +161,7 @@ export class RecentChanges {
     if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
     const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new RecentChangesPage()
     this.forgetChangesUpTo(page.lastZxid)
-    if (page.lastOutcomeZxid > this.outcomesAfter) this.outcomesAfter = page.lastOutcomeZxid
+    if (page.lastOutcomeZxid > 0) this.onEvict?.(page)
     page.clear()
     pages.push(page)
     this.newest = page

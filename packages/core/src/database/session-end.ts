@@ -15,6 +15,7 @@ export function* applyCloseSession(database: DatabaseState, reader: ByteReader, 
   const deletion = database.changes.beginOwnedDeletion(sessionId, appliedZxid)
   while (deletion.advance(changesPerStep)) yield
   database.sessions.delete(sessionId)
+  database.recent.droppedOutcomes.delete(sessionId)
 }
 
 /** Deletes the listed paths that the session does not own. */

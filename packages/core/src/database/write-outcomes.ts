@@ -8,17 +8,14 @@ import { ByteWriter, ErrorCode, isKeptXid, Op, OUTCOMES_END_ALLOWING_PROBES, txn
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import type { DatabaseState } from './database-state.ts'
-import {
-  CHANGE_PAGE_BYTES,
-  ChangeRecordOffset,
-  type RecentChangesPage,
-  WRITE_OUTCOME_RECORD_TYPE,
-} from './recent-changes-page.ts'
+import { CHANGE_PAGE_BYTES, ChangeRecordOffset, RecentChangesPage, WRITE_OUTCOME_RECORD_TYPE } from './recent-changes-page.ts'
 
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
 /** A query searches at most this many pages, so that it cannot keep the server busy. */
 const PAGES_PER_REPLY = 16
+/** The size of the overflow pages, relative to the change buffer. */
+const OVERFLOW_SHARE = 1 / 8
 
 export class WriteOutcomes {
   private readonly database: DatabaseState
@@ -26,9 +23,12 @@ export class WriteOutcomes {
   /** Receives the results of a multi whose client is not connected to this server. */
   private readonly multiResults = new ByteWriter(256)
   private readonly parentAcls = new Map<number, AclList>()
+  /** The outcomes from evicted pages, oldest first. A busy server fills the change buffer faster than a client moves to it. */
+  private readonly overflow: RecentChangesPage[] = []
 
   constructor(database: DatabaseState) {
     this.database = database
+    database.recent.onEvict = (page) => this.moveToOverflow(page)
   }
 
   /** Call it before the transaction at `start` is applied. Returns true if `record` must be called afterwards. */
@@ -84,6 +84,39 @@ export class WriteOutcomes {
     writeSlice(out, body, 0, body.position)
   }
 
+  private moveToOverflow(source: RecentChangesPage): void {
+    const { overflow } = this
+    const { view } = source.records
+    const pageCountMax = Math.floor(this.database.recent.pageCountMax * OVERFLOW_SHARE)
+    if (pageCountMax === 0) return this.drop(source)
+    eachOutcome(source, (at, end) => {
+      let page = overflow.at(-1)
+      if (page === undefined || page.records.position + page.aclBytes + end - at > CHANGE_PAGE_BYTES) {
+        page = (overflow.length === pageCountMax ? overflow.shift() : null) ?? new RecentChangesPage()
+        this.drop(page)
+        page.clear()
+        overflow.push(page)
+      }
+      for (let index = 0; index < view.getInt32(at + OutcomeField.ACL_COUNT); index++) {
+        const id = view.getInt32(at + OutcomeField.ACL_IDS + 4 * index)
+        page.keepAcl(id, source.acls.get(id) as AclList)
+      }
+      writeSlice(page.records, source.records, at, end - at)
+      page.lastOutcomeZxid = Math.max(page.lastOutcomeZxid, view.getFloat64(at + ChangeRecordOffset.ZXID))
+    })
+  }
+
+  /** Notes whose outcomes are lost with this page. All other sessions can still learn that a write was not applied. */
+  private drop(page: RecentChangesPage): void {
+    const { recent, sessions } = this.database
+    const { view } = page.records
+    recent.outcomesAfter = Math.max(recent.outcomesAfter, page.lastOutcomeZxid)
+    eachOutcome(page, (at) => {
+      const sessionId = view.getBigInt64(at + OutcomeField.SESSION)
+      if (sessions.has(sessionId)) recent.droppedOutcomes.set(sessionId, view.getFloat64(at + ChangeRecordOffset.ZXID))
+    })
+  }
+
   /**
    * Writes the reply to a session's query for its write results after `since`. A session's password can be derived from its id, so the
    * caller may be unauthenticated. A created path is therefore included only if `mayKnowChildren` accepts the parent's ACL of that time.
@@ -92,18 +125,26 @@ export class WriteOutcomes {
     const { database } = this
     const { recent } = database
     if (recent.pageCountMax === 0 || !database.sessions.has(sessionId) || since > database.lastZxid) return
-    const retainedAfter = Math.max(recent.outcomesAfter, database.exactAfter)
+    const retainedAfter = Math.max(recent.outcomesOfSessionAfter(sessionId), database.exactAfter)
     out.writeBoolean(since >= retainedAfter)
     const restAt = out.position
     out.writeNumber(OUTCOMES_END_ALLOWING_PROBES)
     const after = Math.max(since, retainedAfter)
-    const pages = recent.pages.filter((page) => page.lastOutcomeZxid > after)
+    const pages = [...this.overflow, ...recent.pages].filter((page) => page.lastOutcomeZxid > after)
     for (const [index, page] of pages.entries()) {
       const isAnyWritten = writeOutcomes(page, sessionId, after, mayKnowChildren, out)
       if (index + 1 === pages.length || (!isAnyWritten && index + 1 < PAGES_PER_REPLY)) continue
       out.view.setBigInt64(restAt, BigInt(page.lastOutcomeZxid))
       return
     }
+  }
+}
+
+function eachOutcome(page: RecentChangesPage, visit: (at: number, end: number) => void): void {
+  const { view, position } = page.records
+  for (let at = 0, end = 0; at < position; at = end) {
+    end = at + view.getInt32(at + ChangeRecordOffset.LENGTH)
+    if (page.isOutcome(at)) visit(at, end)
   }
 }
 
@@ -128,10 +169,9 @@ function writeOutcomes(
     if (!verdicts.has(id)) verdicts.set(id, mayKnow(page.acls.get(id) as AclList))
     return verdicts.get(id) === true
   }
-  for (let at = 0, end = 0; at < records.position; at = end) {
-    end = at + view.getInt32(at + ChangeRecordOffset.LENGTH)
-    if (!page.isOutcome(at) || view.getFloat64(at + ChangeRecordOffset.ZXID) <= since) continue
-    if (view.getBigInt64(at + OutcomeField.SESSION) !== sessionId) continue
+  eachOutcome(page, (at, end) => {
+    if (view.getFloat64(at + ChangeRecordOffset.ZXID) <= since) return
+    if (view.getBigInt64(at + OutcomeField.SESSION) !== sessionId) return
     out.writeInt(view.getInt32(at + OutcomeField.XID))
     out.writeInt(view.getInt32(at + OutcomeField.CODE))
     const bodyAt = at + OutcomeField.ACL_IDS + 4 * view.getInt32(at + OutcomeField.ACL_COUNT)
@@ -140,6 +180,6 @@ function writeOutcomes(
       isDisclosed = mayKnowAcl(view.getInt32(idAt))
     if (isDisclosed) writeSlice(out, records, bodyAt, end - bodyAt)
     else out.writeInt(-1)
-  }
+  })
   return out.position > begin
 }

@@ -147,6 +147,49 @@ test('an answer is incomplete only if outcomes after its zxid were evicted', () 
   expect(ask(database.lastZxid, { session: 3n })).toMatchObject({ isComplete: true, xids: [] })
 })
 
+test('outcomes and their ACLs outlive any number of other changes', () => {
+  const { bench, run, ask, fill } = stage()
+  bench.identities = [{ scheme: 'digest', id: 'owner:hash' }]
+  run(bench.create('/closed', '', 0, 1n, CLOSED))
+  run(bench.create('/closed/secret'))
+  const before = [ask(0), ask(0, { mayKnow: false })]
+  fill(20)
+  expect([ask(0), ask(0, { mayKnow: false })]).toEqual(before)
+  const acls: unknown[] = []
+  bench.database.outcomes.buildReply(1n, 0, (acl) => acls.push(acl) > 0, new ByteWriter())
+  expect(acls).toMatchObject([CLOSED])
+})
+
+test.each([2, 16])('when %i pages overflow, an answer is complete exactly if it has all outcomes of its session', (pageCount) => {
+  const { bench, database, run, ask } = stage(pageCount)
+  run(bench.create('/a'))
+  const writes = Array.from({ length: 100 }, () => {
+    const since = database.lastZxid
+    run(bench.create(`/${since}`, '', 0, 2n))
+    return { since, xid: run(bench.multi(...Array.from({ length: 200 }, () => setPart('/a')))) }
+  })
+  expect(ask(0)?.isComplete).toBe(false)
+  for (const [index, { since }] of writes.entries()) {
+    const answers = [ask(since)]
+    for (let rest = answers[0]?.rest ?? -1; rest >= 0; rest = answers.at(-1)?.rest ?? -1) answers.push(ask(rest))
+    const xids = answers.flatMap((answer) => answer?.xids)
+    expect(xids).toEqual(writes.slice(-xids.length).map(({ xid }) => xid))
+    expect(answers[0]?.isComplete).toBe(xids.length === writes.length - index)
+  }
+})
+
+test("another session's dropped outcomes are no gap, but those from a session's local time are", () => {
+  const { bench, database, run, ask, fill } = stage(2)
+  const since = database.lastZxid
+  run(bench.create('/foreign', '', 0, 2n))
+  run(bench.create('/local', '', 0, 3n))
+  fill(3)
+  run(bench.createSession(3n))
+  expect([1n, 2n, 3n].map((session) => ask(since, { session })?.isComplete)).toEqual([true, false, false])
+  run(bench.closeSession(2n))
+  expect(database.recent.droppedOutcomes.size).toBe(0)
+})
+
 test('outcomes in several pages come in several answers, each once and in order', () => {
   const { bench, run, ask } = stage()
   const xids = Array.from({ length: 1_500 }, (_, index) => run(bench.create(`/${index}`)))

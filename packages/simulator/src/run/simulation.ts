@@ -409,7 +409,7 @@ class Simulation {
     const database = databaseOf(node.machine.name)
     // A local session may have been upgraded since the server answered.
     if (database === null || traits.areSessionsLocal || !this.invariants.nodes.isAlive(sessionId)) return false
-    return zxid >= Math.max(database.recent.outcomesAfter, database.exactAfter)
+    return zxid >= Math.max(database.recent.outcomesOfSessionAfter(sessionId), database.exactAfter)
   }
 
   private diskOf(server: string): ReturnType<typeof this.ensemble.node>['disk']['disk'] {
