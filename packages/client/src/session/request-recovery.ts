@@ -51,6 +51,8 @@ export class RequestRecovery {
   #canFenceLost = false
   /** Whether the last server that answered a query allows probes: see `silent-server-probe.ts`. */
   #wereProbesAllowed = false
+  /** Whether the lost connection's server allowed probes. Only such servers release their clients in a partition. */
+  #mayHaveMovedEarly = false
 
   /**
    * `mayFindOther` says whether another server is listed, and there is still time to reach it. `onRecovered` is called when calls can be
@@ -95,6 +97,7 @@ export class RequestRecovery {
     this.#cause = cause
     this.#serversWithGap = []
     this.#canFenceLost = this.#canFenceCurrent
+    this.#mayHaveMovedEarly = this.#wereProbesAllowed
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
     this.#sinceZxid = BigInt(Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid))
@@ -136,9 +139,11 @@ export class RequestRecovery {
     this.#send(connection, queryWriteOutcomes, since, (outcomes) => {
       this.#isQueryDue = false
       this.#recordSupport(connection, outcomes)
-      if (outcomes === null) return this.#finish(false)
-      if (this.#isFirstDoubtInGap(outcomes) && this.#shouldLeave(connection.server))
+      // An early move must not fail a write that waiting would have completed. Apache's ensembles are spared the search.
+      const mayOtherKnow = outcomes === null ? this.#mayHaveMovedEarly : this.#isFirstDoubtInGap(outcomes)
+      if (mayOtherKnow && this.#shouldLeave(connection.server))
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
+      if (outcomes === null) return this.#finish(false)
       const hasGap = this.#settle(connection, outcomes, hadGap || !outcomes.isComplete)
       if (outcomes.restAfter === null) this.#finish(!hasGap && (this.#canFenceLost || this.#doubts.size === 0))
       else this.#queryOutcomes(connection, outcomes.restAfter, hasGap)
@@ -157,8 +162,8 @@ export class RequestRecovery {
   }
 
   /**
-   * Whether to try another server for missing write outcomes, which a member lacks after loading a snapshot. Only servers that replied
-   * count as tried. The first call always returns true, because one address may stand for several members.
+   * Whether to try another server for missing write outcomes, which a member lacks after loading a snapshot, or never reports. Only
+   * servers that replied count as tried. The first call always returns true, because one address may stand for several members.
    */
   #shouldLeave(server: HostPort): boolean {
     this.#serversWithGap.push(server)

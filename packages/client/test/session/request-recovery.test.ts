@@ -7,6 +7,7 @@ import {
   LINEARIZABLE_SYNC_PATH,
   Op,
   OUTCOMES_BYTES_MAX,
+  OUTCOMES_END_ALLOWING_PROBES,
 } from '@tskeeper/protocol'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
@@ -209,11 +210,11 @@ test('if a server lacks the first outcome, the client asks on another connection
   }
 })
 
-/** A member that has the outcome and breaks this many connections before it answers, one that lacks it, or one that is away. */
-type Member = number | 'gap' | 'refuse' | 'silent'
+/** A member that has the outcome and breaks this many connections before it answers, one that lacks it or reports none, or one that is away. */
+type Member = number | 'gap' | 'apache' | 'refuse' | 'silent'
 
 /** Loses the reply to a write, and lets the members behave as given until the call settles. */
-async function loseReply(members: readonly Member[], seed: number) {
+async function loseReply(members: readonly Member[], seed: number, isFirstApache = false) {
   const world = new VirtualWorld(seed)
   const names = members.map((_, index) => `m${index}:2181`)
   const servers = names.map((name) => Object.assign(world.server(name), { answersSetWatches: false }))
@@ -221,7 +222,11 @@ async function loseReply(members: readonly Member[], seed: number) {
   const call = outcomeOf(zk.set('/a', ''))
   await world.run(10)
   const first = world.server(zk.server as string).last
-  first.reply(first.request(Op.setWatches), 1n, NO_OUTCOMES)
+  first.reply(
+    first.request(Op.setWatches),
+    1n,
+    isFirstApache ? undefined : outcomes([], true, BigInt(OUTCOMES_END_ALLOWING_PROBES)),
+  )
   await world.settle()
   const kept: Kept = [first.request(Op.setData), 0, version(1)]
   for (const [index, server] of servers.entries())
@@ -239,8 +244,8 @@ async function loseReply(members: readonly Member[], seed: number) {
     if (typeof member === 'number' && member > 0) {
       left[index] = member - 1
       connection.breakOff()
-    } else
-      connection.reply(connection.request(Op.setWatches), 5n, member === 'gap' ? outcomes([], false) : outcomes([kept], true))
+    } else if (member === 'apache') connection.reply(connection.request(Op.setWatches), 5n)
+    else connection.reply(connection.request(Op.setWatches), 5n, member === 'gap' ? outcomes([], false) : outcomes([kept], true))
     await world.settle()
   }
   return { result: call.error ?? call.value, waitedMs: world.nowMs - lostMs, state: zk.state }
@@ -249,7 +254,9 @@ async function loseReply(members: readonly Member[], seed: number) {
 test('the client gets an outcome that any member has, whichever others lack it, are down or break connections', async () => {
   for (let seed = 1; seed <= 60; seed++) {
     const random = new SeededRandom(seed)
-    const others = Array.from({ length: random.pick([1, 2, 4]) }, () => random.pick<Member>(['gap', 'gap', 'refuse', 1, 2]))
+    const others = Array.from({ length: random.pick([1, 2, 4]) }, () =>
+      random.pick<Member>(['gap', 'gap', 'apache', 'refuse', 1, 2]),
+    )
     const members = [random.below(3), ...others]
     expect(await loseReply(members, seed), members.join()).toMatchObject({ result: { version: 1 } })
   }
@@ -258,6 +265,7 @@ test('the client gets an outcome that any member has, whichever others lack it, 
 test.each<[Member[], number]>([
   [['gap', 'gap', 'gap'], 200],
   [['gap', 'gap', 'refuse'], 4_000],
+  [['apache', 'apache', 'refuse'], 4_000],
   [['gap', 'gap', 'silent'], 6_000],
   [['gap', 'gap', Number.POSITIVE_INFINITY], 4_000],
 ])('with the members %j, the client gives up within %i ms of its 9 s session, and stays connected', async (members, limitMs) => {
@@ -266,6 +274,12 @@ test.each<[Member[], number]>([
     expect([result, state]).toMatchObject([UNKNOWN, 'connected'])
     expect(waitedMs).toBeLessThan(limitMs)
   }
+})
+
+test('the client does not search if neither the old nor the new server reports outcomes', async () => {
+  const { result, waitedMs } = await loseReply(['apache', 'apache', 'refuse'], 1, true)
+  expect(result).toMatchObject(UNKNOWN)
+  expect(waitedMs).toBeLessThan(200)
 })
 
 test('a gap before the outcome of the first write does not end the connection', async () => {
