@@ -133,6 +133,7 @@ export class Connection implements TransportHandler {
   #probe: SilentServerProbe | null = null
   /** The send times of the unanswered pings, oldest first. All pings have one xid, so only their order identifies them. */
   readonly #pingsSentMs: number[] = []
+  #unansweredAuthCount = 0
   /** The server's zxid in the last reply to a ping. */
   #pingZxid = 0
   /** The zxid of the last successful repeatable write. Unanswered writes can only have higher ones. */
@@ -168,7 +169,7 @@ export class Connection implements TransportHandler {
   }
 
   get isAwaitingReply(): boolean {
-    return this.#pending.size + this.#pingsSentMs.length > 0
+    return this.#pending.size + this.#pingsSentMs.length + this.#unansweredAuthCount > 0
   }
 
   /** False while a write is in flight whose outcome no server keeps: a reconfig or a closeSession. */
@@ -303,6 +304,7 @@ export class Connection implements TransportHandler {
     out.view.setInt32(start + 8, op)
     out.position = start + FRAME_AND_HEADER_SIZE
     writeBody(out)
+    if (xid === Xid.auth) this.#unansweredAuthCount += 1
     out.view.setInt32(start, out.position - start - 4)
     this.#scheduleFlush()
   }
@@ -487,8 +489,10 @@ export class Connection implements TransportHandler {
   #receiveSpecial(view: DataView, start: number, xid: number): void {
     if (xid === Xid.notification) this.#owner.onEvent(this.#input, start + 4)
     else if (xid === Xid.ping) this.#confirmPing(view.getBigInt64(start + 4), view.getInt32(start + 12))
-    else if (xid === Xid.auth) this.#owner.onAuthReply(this, view.getInt32(start + 12))
-    else throw new RangeError(`received a reply with the unknown xid ${xid}`)
+    else if (xid === Xid.auth) {
+      this.#unansweredAuthCount -= 1
+      this.#owner.onAuthReply(this, view.getInt32(start + 12))
+    } else throw new RangeError(`received a reply with the unknown xid ${xid}`)
   }
 
   /** A reply proves that the session was alive when its own request was sent, unless the server rejects the session. */

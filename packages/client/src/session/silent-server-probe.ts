@@ -17,8 +17,10 @@ import type { HostList } from './host-list.ts'
 import { shuffled } from './shuffled.ts'
 
 const SILENCE_MS = 500
-/** The shortest time between two checks. Each takes a place in a paused server's accept queue. */
+/** The time between two checks of a server that stays silent. Each takes a place in a paused server's accept queue. */
 const CHECK_INTERVAL_MS = 3_000
+/** Replaces that wait when a byte arrives: short enough for a move within 4 s, but not a probe for every slow reply. */
+const RECHECK_MS = 1_500
 const WITNESS_DELAY_MS = 250
 const WITNESS_COUNT = 2
 /** If another server needs longer to open, the client's link is too slow or lossy for a verdict. */
@@ -74,6 +76,7 @@ export class SilentServerProbe {
   /** When the last byte arrived, or the wait for a reply began if that was later. */
   #silentSinceMs = 0
   #isWaiting = false
+  #isSilenceChecked = false
   #timer: TimerHandle | null = null
   #check: Check | null = null
 
@@ -93,6 +96,8 @@ export class SilentServerProbe {
   heard(nowMs: number): void {
     this.#silentSinceMs = nowMs
     this.#isWaiting = false
+    if (this.#isSilenceChecked) this.#watch(RECHECK_MS)
+    this.#isSilenceChecked = false
     this.#endCheck()
   }
 
@@ -110,6 +115,7 @@ export class SilentServerProbe {
       const leftMs = this.#silentSinceMs + SILENCE_MS - this.#runtime.clock.monotonicMs()
       if (leftMs > 1) return this.#watch(leftMs)
       this.#watch(CHECK_INTERVAL_MS)
+      this.#isSilenceChecked = true
       if (this.#connection.canMove) this.#checkUnlessAnswered()
     })
   }

@@ -108,3 +108,19 @@ test('the clients of a process share the answers to probes, and all leave when t
   await world.run(2500)
   expect(connections.map(({ isClosed }) => isClosed)).toEqual([true, true])
 })
+
+test.each([0, 650, 1500, 3600])('after a reply that took %i ms, the next call still leaves within 3 s', async (replyMs) => {
+  for (const call of ['set', 'addAuth']) {
+    const { world, zk, own, connection } = await stage()
+    own.mode = 'stall'
+    await world.run(replyMs)
+    connection.refuse(connection.request(Op.setData), -101)
+    await world.settle()
+    own.mode = 'silent'
+    connection.reply = () => undefined
+    const outcome = outcomeOf<unknown>(call === 'set' ? zk.set('/a', 'y') : zk.addAuth('digest', 'a:b'))
+    await world.run(3050)
+    expect(connection.isClosed, call).toBe(true)
+    expect(outcome.error).toBeFalsy()
+  }
+})
