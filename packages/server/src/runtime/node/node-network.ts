@@ -68,15 +68,17 @@ export class NodeNetwork implements Network {
   }
 }
 
-/**
- * Closes a newly accepted socket whose descriptor is reserved, and returns whether it did. This looks at the undocumented handle on
- * every runtime, because it only reads a number: without one, the socket stays open.
- */
+/** Closes a newly accepted socket whose descriptor is reserved, and returns whether it did. */
 export function closeIfDescriptorReserved(ceiling: DescriptorCeiling | undefined, socket: Socket): boolean {
-  const { _handle: handle } = socket as unknown as { _handle?: Partial<TcpHandle> | null }
-  if (!isRefused(ceiling, handle?.fd ?? -1)) return false
+  if (!isRefused(ceiling, descriptorOf(socket))) return false
   socket.destroy()
   return true
+}
+
+/** -1 if unknown. This looks at the undocumented handle on every runtime, because it only reads a number. */
+export function descriptorOf(socket: Socket): number {
+  const { _handle: handle } = socket as unknown as { _handle?: Partial<TcpHandle> | null }
+  return handle?.fd ?? -1
 }
 
 function isRefused(ceiling: DescriptorCeiling | undefined, descriptor: number): boolean {

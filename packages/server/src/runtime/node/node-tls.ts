@@ -23,7 +23,7 @@ import { ActionQueue, TaskPriority } from '../scheduler.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../tls.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
 import { preresolvedLookupOption } from './node-dns.ts'
-import { closeIfDescriptorReserved, wrapAcceptedSocket } from './node-network.ts'
+import { closeIfDescriptorReserved, descriptorOf, wrapAcceptedSocket } from './node-network.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { verifyPeerHostname } from './peer-hostname.ts'
 import { PeerCertificateVerifier, secureContextOptions, TlsAcceptor } from './tls-acceptor.ts'
@@ -97,7 +97,8 @@ class SecureListener implements Listener {
     const { keepAlive, ceiling } = options
     this.acceptors = new MultiAddressServer(() =>
       createServer({ noDelay: true, keepAlive, pauseOnConnect: true }, (socket) => {
-        if (!closeIfDescriptorReserved(ceiling, socket)) acceptor.take(socket)
+        if (!closeIfDescriptorReserved(ceiling, socket))
+          acceptor.take(socket, descriptorOf(socket) / (ceiling?.descriptor ?? Number.POSITIVE_INFINITY))
       }),
     )
     this.acceptors.listen(options, (error) => ready(error, this.port))

@@ -21,6 +21,8 @@ const HANDSHAKE_RECORD = 0x16
 
 /** The most sockets that get `PROBE_GRACE_MS` at a time: a full accept queue on Linux. */
 const SILENT_MAX = 4096
+/** No limit per address applies to those sockets, so they must leave descriptors for other clients. */
+const SILENT_DESCRIPTOR_SHARE = 0.75
 
 /** The most intermediate CAs that are cached. Real deployments have fewer. */
 const REMEMBERED_MAX = 8
@@ -84,14 +86,15 @@ export class TlsAcceptor {
     this.isClosed = true
   }
 
-  /** Takes an accepted socket, which must be paused. */
-  take(socket: Socket): void {
+  /** Takes an accepted socket, which must be paused. At least `usedShare` of the descriptors for clients are in use. */
+  take(socket: Socket, usedShare = 0): void {
     this.queue.accepted()
     // A half-close during the handshake counts as a disconnect. Half-open connections are allowed again after the handshake.
     socket.allowHalfOpen = false
     const { acceptPlain, options } = this.deps
     if (acceptPlain !== null) this.detect(socket, options.detectionTimeoutMs)
-    else if (this.silentCount < SILENT_MAX) this.detect(socket, Math.min(PROBE_GRACE_MS, options.handshakeTimeoutMs))
+    else if (this.silentCount < SILENT_MAX && usedShare < SILENT_DESCRIPTOR_SHARE)
+      this.detect(socket, Math.min(PROBE_GRACE_MS, options.handshakeTimeoutMs))
     else void this.encrypt(socket)
   }
 

@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import { connect as connectPlain } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { ConnectionHandler, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
+import type { ConnectionHandler, DescriptorCeiling, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeSecureNetwork } from '../../../src/runtime/node/node-tls.ts'
 import type { HandshakeGate, TlsOptions } from '../../../src/runtime/tls.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
@@ -104,12 +104,12 @@ interface Accepted {
   next(): Promise<{ connection: NetworkConnection; receiver: Receiver }>
 }
 
-async function listen(network: Network): Promise<Accepted> {
+async function listen(network: Network, ceiling?: DescriptorCeiling): Promise<Accepted> {
   const accepted: { connection: NetworkConnection; receiver: Receiver }[] = []
   let heard = (): void => {}
   const port = await new Promise<number>((resolve, reject) => {
     const listener = network.listen(
-      { host: LOOPBACK, port: 0, backlog: -1, keepAlive: true },
+      { host: LOOPBACK, port: 0, backlog: -1, keepAlive: true, ceiling },
       (connection) => {
         const receiver = new Receiver()
         connection.handler = receiver
@@ -304,6 +304,19 @@ test('a client that the gate refuses gets no handshake, and plain input counts a
   open.push(connectPlain(server.port, LOOPBACK).end(Uint8Array.of(0x16)))
   expect(await gate.next()).not.toBeNull()
   expect(gate.outcomes).toEqual([])
+})
+
+test('a silent client must pass the gate at once when descriptors are scarce', async () => {
+  const files = Array.from({ length: 200 }, () => openSync(golden('server.pem'), 'r'))
+  onTestFinished(() => {
+    for (const file of files) closeSync(file)
+  })
+  const gate = new Gate()
+  const begin = vi.spyOn(gate, 'begin').mockReturnValue(false)
+  const ceiling = { descriptor: Math.max(...files) + 30, refused: new Int32Array(1) }
+  const server = await listen(new NodeSecureNetwork(options('server'), gate), ceiling)
+  await new Promise((resolve) => connectPlain(server.port, LOOPBACK).end().once('close', resolve))
+  expect(begin).toHaveBeenCalledOnce()
 })
 
 test('a unified port serves TLS clients, plain clients, and clients that are silent at first', async () => {
