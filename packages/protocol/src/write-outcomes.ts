@@ -11,6 +11,9 @@
 //   outcome: int xid | int error code | buffer body of the lost reply, or null if the server does not have it or may not show it
 //
 // `isComplete` is false if the server no longer has some results from before the first outcome.
+//
+// Since 0.9.0 a byte follows the query, which other servers ignore: the client accepts that a partitioned member releases it. Earlier
+// clients fail a write if their next server reports no outcomes, so they are better off waiting.
 
 /** The reserved xids. Other clients count up from 1, or from the Unix time in seconds, which is above this range. */
 export const KEPT_XID_MIN = 0x20000000

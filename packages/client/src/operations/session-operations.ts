@@ -120,6 +120,8 @@ export const queryWriteOutcomes: Operation<bigint, WriteOutcomesReply | null> = 
   encode: (out, { body }) => {
     out.writeLong(encodeResumePoint(body))
     for (let list = 0; list < 3; list++) writePaths(out, [])
+    // Accepts early moves: see the protocol's `write-outcomes.ts`.
+    out.writeBoolean(true)
   },
   decode: (input) => {
     if (input.remaining() === 0) return null

@@ -18,7 +18,7 @@ export function partitionLimitMs(leaderSilenceLimitMs: number): number {
 
 export interface WaitingConnection extends Pick<RetainedConnection, 'session' | 'isCloseRequested'> {
   readonly isWaitingForServer: boolean
-  /** Whether this server has answered the client's query for write outcomes, which only clients with `retryWrites` send. */
+  /** Whether this server has answered the client's query for write outcomes, and the client has accepted early moves with it. */
   readonly canRecoverWrites: boolean
 }
 

@@ -50,7 +50,7 @@ export class WatchResumption {
       isAllowedByAcl(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
     const start = out.position
     this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
-    connection.canRecoverWrites = out.position > start
+    connection.canRecoverWrites = out.position > start && input.remaining() > 0 && input.readBoolean()
   }
 
   /** Writes the missed events for the valid setWatches2 record at `input`. Its watches were just set, so no event is lost. */
