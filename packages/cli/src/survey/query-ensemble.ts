@@ -167,13 +167,15 @@ function listOf({ diagnosis }: MemberProbeResult): Membership | null {
 /** The newest member list of the ensemble to which most named servers belong. */
 async function majorityMembership(named: readonly Awaited<ReturnType<typeof identify>>[]): Promise<Membership | null> {
   const lists = named.flatMap(({ answer, membership: list }) =>
-    list === null ? [] : { list, clusterId: answer.diagnosis?.cluster_id },
+    list === null ? [] : { list, id: idOf(answer), clusterId: answer.diagnosis?.cluster_id },
   )
-  const rated = lists.map(async ({ list, clusterId }) => {
-    // Prefer cluster IDs, because a reused address makes two ensembles' lists overlap.
+  const rated = lists.map(async ({ list, id, clusterId }) => {
+    // A reused address makes two ensembles' lists overlap. So prefer cluster IDs, and ignore the lines of the two servers themselves.
     const matches = await Promise.all(
       lists.map(async (other) =>
-        clusterId && other.clusterId ? clusterId === other.clusterId : isSameEnsemble(list, other.list, null),
+        clusterId && other.clusterId
+          ? clusterId === other.clusterId
+          : (await isSameEnsemble(list, other.list, id)) && isSameEnsemble(list, other.list, other.id),
       ),
     )
     return { list, count: matches.filter(Boolean).length }
