@@ -20,6 +20,7 @@ export class FakeServer {
   /**
    * How connection attempts end. `refuse`: they fail. `silent`: they hang. `stall`: they succeed, but the server sends nothing.
    */
+  refusal: Error = new Error('connection refused')
   mode: 'accept' | 'refuse' | 'silent' | 'stall' = 'accept'
   grant = { timeoutMs: 9_000, sessionId: 0x1234n, isReadOnly: false }
   /** Whether the server refuses to resume existing sessions. */
@@ -53,7 +54,7 @@ export class FakeServer {
     if (this.attempts.length >= ATTEMPTS_MAX) throw new Error('a client that connects again and again without a pause')
     const connection = new FakeConnection(this, handler, this.#timers)
     this.attempts.push(connection)
-    if (this.mode === 'refuse') this.#timers.soon(() => connection.breakOff(new Error('connection refused')))
+    if (this.mode === 'refuse') this.#timers.soon(() => connection.breakOff(this.refusal))
     else if (this.mode !== 'silent') this.#timers.soon(() => connection.open())
     return connection
   }

@@ -62,6 +62,11 @@ export function nameNotAcceptedError(cause: Error): ZooKeeperError {
   return new ZooKeeperError('CONNECTION_LOSS', message, { wireCode: -4, cause })
 }
 
+/** Whether the host has answered that no server listens. */
+export function isRefusedByHost(error: Error): boolean {
+  return inspected(() => codeOf(error), null) === 'ECONNREFUSED'
+}
+
 function describe(server: string, error: Error): string {
   const advice = ADVICE[inspected(() => codeOf(error), null) ?? '']
   const text = error.message.startsWith(server) ? error.message : `${server}: ${error.message}`

@@ -12,7 +12,7 @@
 // the server of the lost connection had answered with a body.
 
 import { ByteReader, ErrorCode } from '@tskeeper/protocol'
-import type { HostPort } from '../connect-string.ts'
+import { formatHost, type HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
 import { noOpWriteOperation, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
@@ -53,6 +53,8 @@ export class RequestRecovery {
   #wereProbesAllowed = false
   /** Whether the lost connection's server allowed probes. Only such servers release their clients in a partition. */
   #mayHaveMovedEarly = false
+  /** The servers that have refused a connection since the loss, by address. */
+  readonly #stoppedServers = new Map<string, HostPort>()
 
   /**
    * `mayFindOther` says whether another server is listed, and there is still time to reach it. `onRecovered` is called when calls can be
@@ -97,6 +99,7 @@ export class RequestRecovery {
     this.#cause = cause
     this.#serversWithGap = []
     this.#canFenceLost = this.#canFenceCurrent
+    this.#stoppedServers.clear()
     this.#mayHaveMovedEarly = this.#wereProbesAllowed
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
@@ -115,6 +118,11 @@ export class RequestRecovery {
       this.#send(connection, noOpWriteOperation, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
     // Even an idle client asks then, or it would not notice early that its new server has failed, too.
     else if (this.#lost.length > 0 || this.#wereProbesAllowed) this.#probe(connection, null)
+  }
+
+  /** A partition may end soon, but waiting for a stopped server would only delay a client whose other servers report no outcomes. */
+  onServerStopped(server: HostPort): void {
+    if (this.#doubts.size > 0) this.#stoppedServers.set(formatHost(server), server)
   }
 
   /** Rejects all requests as a client without `retryWrites` does. */
@@ -141,7 +149,7 @@ export class RequestRecovery {
       this.#recordSupport(connection, outcomes)
       // An early move must not fail a write that waiting would have completed. Apache's ensembles are spared the search.
       const mayOtherKnow = outcomes === null ? this.#mayHaveMovedEarly : this.#isFirstDoubtInGap(outcomes)
-      if (mayOtherKnow && this.#shouldLeave(connection.server))
+      if (mayOtherKnow && this.#shouldLeave(connection.server, outcomes === null ? this.#stoppedServers.values() : []))
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
       if (outcomes === null) return this.#finish(false)
       const hasGap = this.#settle(connection, outcomes, hadGap || !outcomes.isComplete)
@@ -165,9 +173,9 @@ export class RequestRecovery {
    * Whether to try another server for missing write outcomes, which a member lacks after loading a snapshot, or never reports. Only
    * servers that replied count as tried. The first call always returns true, because one address may stand for several members.
    */
-  #shouldLeave(server: HostPort): boolean {
+  #shouldLeave(server: HostPort, skipped: Iterable<HostPort>): boolean {
     this.#serversWithGap.push(server)
-    return this.#serversWithGap.length === 1 || this.#mayFindOther(this.#serversWithGap)
+    return this.#serversWithGap.length === 1 || this.#mayFindOther([...this.#serversWithGap, ...skipped])
   }
 
   /** Settles the writes that have outcomes. Returns whether the server may lack records after the last settled write. */

@@ -217,7 +217,8 @@ type Member = number | 'gap' | 'apache' | 'refuse' | 'silent'
 async function loseReply(members: readonly Member[], seed: number, isFirstApache = false) {
   const world = new VirtualWorld(seed)
   const names = members.map((_, index) => `m${index}:2181`)
-  const servers = names.map((name) => Object.assign(world.server(name), { answersSetWatches: false }))
+  const refusal = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' })
+  const servers = names.map((name) => Object.assign(world.server(name), { answersSetWatches: false, refusal }))
   const zk = world.client(names.join(), { retryWrites: true })
   const call = outcomeOf(zk.set('/a', ''))
   await world.run(10)
@@ -265,7 +266,7 @@ test('the client gets an outcome that any member has, whichever others lack it, 
 test.each<[Member[], number]>([
   [['gap', 'gap', 'gap'], 200],
   [['gap', 'gap', 'refuse'], 4_000],
-  [['apache', 'apache', 'refuse'], 4_000],
+  [['apache', 'apache', 'refuse'], 500],
   [['gap', 'gap', 'silent'], 6_000],
   [['gap', 'gap', Number.POSITIVE_INFINITY], 4_000],
 ])('with the members %j, the client gives up within %i ms of its 9 s session, and stays connected', async (members, limitMs) => {
