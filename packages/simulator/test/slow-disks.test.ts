@@ -165,7 +165,7 @@ test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }, planO
 // tell that follower from a hung one, so it resigns for the server that is ahead.
 test('a former leader that returns while a follower syncs for 2 s costs a second election, as the manual says', async () => {
   const { electionCount, writeCount, log } = await run({
-    seed: 920_003,
+    seed: 920_053,
     voterCount: 3,
     observerCount: 1,
     syncMs: 2000,

@@ -11,6 +11,8 @@ import { randomReplacedDiskSettings, randomSettings } from './settings.ts'
 export interface ScheduleOptions {
   /** By default the seed decides. */
   readonly voterCount?: number | undefined
+  /** Each number gives the network other delays. It can bring back a stored schedule's race after the protocol's messages have changed. */
+  readonly timing?: number | undefined
   /** Receives the lines of a transcript. */
   readonly print?: ((line: string) => void) | undefined
 }
@@ -21,7 +23,7 @@ export interface ScheduleOutcome {
 }
 
 /** Runs the schedule of a seed. Every tenth seed targets replaced disks. */
-export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions = {}): ScheduleOutcome {
+export function runSchedule(seed: number, { voterCount, timing = 0, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
   const ensemble = new ConsensusEnsemble(
@@ -29,6 +31,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
     random,
     print,
   )
+  for (let skipped = 0; skipped < timing; skipped++) ensemble.network.random.next32()
   const { stackTraceLimit } = Error
   // Disable stack traces, because creating them for refused connections would take much of the run time.
   if (print === undefined) Error.stackTraceLimit = 0

@@ -41,7 +41,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
     outageMs: 23_000,
     apache: 'over 40 s, against our 19.6 s',
     manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
-    example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
+    example: { cell: 'blocked-port@leader+kill@follower', seed: 8 },
   },
 ]
 

@@ -39,7 +39,7 @@ test('the healthy quorum of a schedule is not replaced by a reconfiguration that
 
 test('an operator can accept a loss although each search ends within a second', () => {
   const lines: string[] = []
-  const { failure } = runSchedule(1798710002070, { voterCount: 4, print: (line) => lines.push(line) })
+  const { failure } = runSchedule(1798710002070, { voterCount: 4, timing: 45, print: (line) => lines.push(line) })
 
   expect(failure).toBeNull()
   expect(lines.join()).toMatch(/OPERATOR accepts the losses.*establishes/)
@@ -53,8 +53,8 @@ test('a schedule goes on after the only voter has used zxids again with an older
 
 test('an interrupted reconfiguration ends with a leader although voters without weight are ahead', () => {
   const lines: string[] = []
-  expect(runSchedule(221807, { print: (line) => lines.push(line) }).failure).toBeNull()
-  expect(lines.join()).toMatch(/the next voters are 1,2,3,7.*FAULT crash of 4.*HEALTHY.*establishes/)
+  expect(runSchedule(221807, { timing: 157, print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(/the next voters are 1,2,3,4,5,6,7.*FAULT power-cut of 4.*HEALTHY.*establishes/)
 })
 
 test('a follower that decided in an earlier round rejoins its leader while the third voter is partitioned', () => {
@@ -84,18 +84,19 @@ test.each([
   ['no-flush-at-newleader', 3],
 ])('the schedules find the bug %s with %i voters', (name, voterCount) => expectFound(name, voterCount, seeds(500)))
 
-test.each([3410, 5562, 6816])(
-  'only the rule commit-before-sync keeps a replaced disk from a replaced leader in schedule %i',
-  (seed) => {
-    expect(runSchedule(seed).failure).toBeNull()
-    const remove = PLANTED_BUGS['sync-before-commit']?.plant()
-    try {
-      expect(runSchedule(seed).failure?.message).toMatch(/^(I6|sync):/)
-    } finally {
-      remove?.()
-    }
-  },
-)
+test.each([
+  [3410, 15],
+  [3410, 37],
+  [5562, 15],
+])('only the rule commit-before-sync keeps a replaced disk from a replaced leader in schedule %i, timing %i', (seed, timing) => {
+  expect(runSchedule(seed, { timing }).failure).toBeNull()
+  const remove = PLANTED_BUGS['sync-before-commit']?.plant()
+  try {
+    expect(runSchedule(seed, { timing }).failure?.message).toMatch(/^(I6|sync):/)
+  } finally {
+    remove?.()
+  }
+})
 
 test.each([
   ['fence-needs-serving-leader', 3],
@@ -107,18 +108,24 @@ test.each([
   return expectFound(name, voterCount, forReplacedDisks)
 })
 
-test.each([121730, 132315])('a winner reaches the former leader although their election link is dead (schedule %i)', (seed) => {
+test.each([
+  [121730, 34],
+  [132315, 0],
+])('a winner reaches the former leader although their election link is dead (schedule %i)', (seed, timing) => {
   const lines: string[] = []
-  const { ensemble, failure } = runSchedule(seed, { print: (line) => lines.push(line) })
+  const { ensemble, failure } = runSchedule(seed, { timing, print: (line) => lines.push(line) })
   expect(ensemble.settings.features).toContain('forgotten-links')
   expect(lines.join('\n')).toContain('PAIR isolateLeaderOfCopiedDisk')
   expect(failure).toBeNull()
 })
 
-test.each([123838, 126747])('a member that a replaced leader has refused takes part in later elections (schedule %i)', (seed) => {
+test.each([
+  [123838, 26],
+  [126747, 16],
+])('a member that a replaced leader has refused takes part in later elections (schedule %i)', (seed, timing) => {
   const lines: string[] = []
-  expect(runSchedule(seed, { print: (line) => lines.push(line) }).failure).toBeNull()
-  expect(lines.join()).toMatch(/1 {3}This server stays outside.*1 establishes/)
+  expect(runSchedule(seed, { timing, print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(/(\d) {3}This server stays outside.*\1 establishes/)
 })
 
 /** Few schedules replace a machine, so this runs only those. */

@@ -217,7 +217,8 @@ test('while the tree is being changed the main thread answers', () => {
 })
 
 test('a client that does not read its replies is paused, and later continues where it stopped', () => {
-  const stage = new Stage()
+  // The thread reads one largest request ahead.
+  const stage = new Stage(1024)
   const { client } = stage
   client.isReading = false
   client.ask(...Array.from({ length: 20_000 }, (_, index) => get(index + 1)))
