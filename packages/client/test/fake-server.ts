@@ -20,8 +20,8 @@ export class FakeServer {
   /**
    * How connection attempts end. `refuse`: they fail. `silent`: they hang. `stall`: they succeed, but the server sends nothing.
    */
-  refusal: Error = new Error('connection refused')
   mode: 'accept' | 'refuse' | 'silent' | 'stall' = 'accept'
+  refusal: Error = new Error('connection refused')
   grant = { timeoutMs: 9_000, sessionId: 0x1234n, isReadOnly: false }
   /** Whether the server refuses to resume existing sessions. */
   isForgetful = false
