@@ -1,10 +1,14 @@
-// Members of one list whose disks have different cluster IDs.
+// Servers whose disks have different cluster IDs, or none.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
+import { silentLogger } from '@tskeeper/server'
 import { expect, test } from 'vitest'
 import { writeClusterId } from '../../storage/src/directory/cluster-id.ts'
-import { create, exists } from './raw-client.ts'
+import { ServerNode, serverAddress } from '../src/world/server-node.ts'
+import { World } from '../src/world/world.ts'
+import { create, exists, RawClient } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const DATA = '/data/version-2'
 
@@ -71,4 +75,70 @@ test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until a quorum o
   for (const stopped of absent) trio.node(stopped).start()
   await trio.until(() => serves(trio, id))
   expect([await has(trio, id, '/ours1'), await has(trio, id, '/theirs1')]).toEqual([true, false])
+})
+
+/** Servers on the machines 1, 2 and so on. Each list names the machines of the servers 1, 2 and so on, and 0 for the wildcard. */
+function placeServers(...servers: { id: number; list: number[] }[]) {
+  const world = new World(1)
+  const { network, clientMachine } = createVirtualServers(world, 0)
+  const nodes = servers.map(({ id, list }, index) => {
+    const properties = new Map(
+      Object.entries({ tickTime: '2000', initLimit: '10', syncLimit: '5', 'admin.enableServer': 'false' }),
+    )
+    properties.set('preAllocSize', '16')
+    for (const [at, machine] of list.entries())
+      properties.set(`server.${at + 1}`, `${machine === 0 ? '0.0.0.0' : serverAddress(machine)}:2888:3888`)
+    const options = { systemProperties: new Map(), hasConfigFile: false, hasId: true, logger: silentLogger }
+    return { id, node: new ServerNode(world, network, { ...options, properties, id: index + 1 }) }
+  })
+  const node = (machine: number) => nodes[machine - 1]?.node ?? expect.unreachable()
+  const writeMyid = (machine: number) => {
+    node(machine).disk.disk.remove('/data/myid')
+    node(machine).putFile('/data', '/data/myid', `${nodes[machine - 1]?.id}\n`)
+  }
+  for (const index of nodes.keys()) writeMyid(index + 1)
+  const start = (...machines: number[]) => {
+    for (const machine of machines) node(machine).start()
+  }
+  const serveWithin = (limitMs: number, ...machines: number[]) =>
+    world.runUntil(world.nowMs + limitMs, () => machines.every((machine) => typeof node(machine).server?.mode === 'string'))
+  /** Starts the servers, lets them commit a write, and kills them. */
+  const runOnce = async (...machines: number[]) => {
+    start(...machines)
+    expect(await serveWithin(10_000, ...machines)).toBe(true)
+    const client = new RawClient(network, clientMachine, machines[0] ?? 0, 0n, [create(1, `/at-${Math.round(world.nowMs)}`)])
+    await world.runUntil(world.nowMs + 200)
+    expect(client.replies[0]?.err).toBe(ErrorCode.OK)
+    for (const machine of machines) node(machine).killProcess()
+  }
+  const dropId = (machine: number) => {
+    const disk = node(machine).disk.disk.clone()
+    for (const file of ['diskRecord', 'historyId']) disk.remove(`${DATA}/${file}`)
+    node(machine).replaceDisk(disk)
+    writeMyid(machine)
+  }
+  const epochOf = (machine: number) => Number(Buffer.from(node(machine).disk.disk.readFile(`${DATA}/acceptedEpoch`)))
+  return { start, serveWithin, runOnce, dropId, epochOf }
+}
+
+test('a neighbour does not elect a member that has data but no ID yet, as after a migration', async () => {
+  const neighbours = [1, 2].map((id) => ({ id, list: [1, 2, 3] }))
+  const members = [3, 1, 2].map((id) => ({ id, list: [4, 5, id === 3 ? 0 : 3] }))
+  const { start, serveWithin, runOnce, dropId, epochOf } = placeServers(...neighbours, ...members)
+  await runOnce(1, 2)
+  for (let epoch = 1; epoch <= 3; epoch++) await runOnce(3, 4, 5)
+  for (const machine of [3, 4, 5]) dropId(machine)
+  start(3, 1, 2)
+  expect(await serveWithin(5000, 1, 2)).toBe(true)
+  start(4)
+  expect(await serveWithin(5000, 3, 4)).toBe(true)
+  expect([1, 2, 3, 4].map(epochOf)).toEqual([2, 2, 4, 4])
+})
+
+test.each([1, 2])('server %i of two has no ID, and joins its partner although their lists share no address', async (id) => {
+  const { start, serveWithin, runOnce, dropId } = placeServers({ id: 1, list: [0, 2] }, { id: 2, list: [1, 0] })
+  await runOnce(1, 2)
+  dropId(id)
+  start(1, 2)
+  expect(await serveWithin(3000, 1, 2)).toBe(true)
 })

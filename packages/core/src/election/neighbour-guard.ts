@@ -154,12 +154,13 @@ export class NeighbourGuard {
   }
 
   /**
-   * Whether this server is empty, and a cluster with entirely other addresses calls it. Its votes would make a new ensemble wait for data.
+   * Whether this server has no cluster ID, and a cluster with entirely other addresses calls it. Its votes would make a new ensemble wait for
+   * data, and could elect a restored or migrated member.
    * Members may spell their addresses differently, so that cluster is accepted once this server has reached it by its own list.
    */
   private isUninvited({ identity, config }: ElectionNotification): boolean {
     const { server } = this
-    if (identity === undefined || identity.clusterId === 0 || !this.isEmpty) return false
+    if (identity === undefined || identity.clusterId === 0 || server.clusterId() !== 0) return false
     return ![...this.dialledIds.values()].includes(identity.clusterId) && server.election().electorate.isDisjointFrom(config)
   }
 

@@ -136,11 +136,14 @@ test('members that have swapped addresses do not count for each other', () => {
   expect(hear(2, { clusterId: OURS, recipientId: 3 })).toBe('misdirected')
 })
 
-test('an empty server accepts a caller with other addresses only after it has reached that cluster itself', () => {
-  const { hear } = setUp({ clusterId: 0, hasTransactions: false })
-  const call = () => hear(3, {}, { isDialled: false, config: OTHER_LIST })
-  expect([call(), hear(2, {}, { config: OTHER_LIST }), call()]).toEqual(['foreign', 'unknown', 'unknown'])
-})
+test.each([false, true])(
+  'without an ID, a caller with other addresses counts only once dialled (data: %s)',
+  (hasTransactions) => {
+    const { hear } = setUp({ clusterId: 0, hasTransactions })
+    const call = () => hear(3, {}, { isDialled: false, config: OTHER_LIST })
+    expect([call(), hear(2, {}, { config: OTHER_LIST }), call()]).toEqual(['foreign', 'unknown', 'unknown'])
+  },
+)
 
 test('a leader without an identity needs a quorum of the others only if it has served before the election', () => {
   const { guard, hear } = setUp()
