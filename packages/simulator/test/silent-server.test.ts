@@ -8,8 +8,8 @@ import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const OBSERVER = 4
 
-async function stage() {
-  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000' }, 1)
+async function stage(overrides = {}) {
+  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000' }, 1, 0, overrides)
   const { network, machine, world, nodes, leaderId, followerIds } = ensemble
   await ensemble.pass(2000)
   const timeOf = async (call: () => Promise<unknown>): Promise<number> => {
@@ -110,6 +110,29 @@ test('a client that was idle since it reconnected leaves a dead server as soon',
   await ensemble.pass(1000)
   network.unplug(zk.server?.split(':')[0] ?? expect.unreachable())
   expect(await timeOf(() => zk.set('/', 'y'))).toBeLessThan(4000)
+})
+
+const NO_OUTCOMES = { 'history.resumeSizeInKb': '0' }
+const ONLY_FIRST_HAS_OUTCOMES = { 2: NO_OUTCOMES, 3: NO_OUTCOMES, 4: NO_OUTCOMES }
+
+test.each(['unreachable', 'partitioned'])('a write outlasts 5 s in which the only member with outcomes is %s', async (fault) => {
+  const { ensemble, network, timeOf, clientAt, partition } = await stage(ONLY_FIRST_HAS_OUTCOMES)
+  const zk = await clientAt(1)
+  if (fault === 'partitioned') partition(1)
+  else network.cut(ensemble.machine.address, serverAddress(1))
+  ensemble.world.after(5000, () => network.mendAll())
+  expect(await timeOf(() => zk.set('/', 'y'))).toBeGreaterThan(5000)
+})
+
+test.each(['drops packets', 'is gone'])('a write fails soon if that member has stopped, and its address %s', async (fault) => {
+  const { ensemble, network, timeOf, clientAt } = await stage(ONLY_FIRST_HAS_OUTCOMES)
+  const zk = await clientAt(1)
+  ensemble.node(1).machine.pause()
+  ensemble.world.after(100, () => ensemble.node(1).killProcess())
+  ensemble.world.after(102, () =>
+    fault === 'is gone' ? network.setUnknown(serverAddress(1), true) : network.unplug(serverAddress(1)),
+  )
+  expect(await timeOf(() => expect(zk.set('/', 'y')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' }))).toBeLessThan(2500)
 })
 
 test('open probes leave the places of maxClientCnxns to clients, but only for a second', async () => {

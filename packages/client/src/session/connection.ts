@@ -110,6 +110,8 @@ export class Connection implements TransportHandler {
   target: TransportTarget | null = null
   /** Whether the server accepted the connection but closed it without answering the handshake. */
   wasTurnedAway = false
+  /** Whether the client has left because the server's host did not answer its probes. */
+  isUnreachable = false
   #hasNoReply = true
   /** Whether traffic keeps the session alive. False if a read-only server resumed it, because the quorum never sees that traffic. */
   #extendsSession = true

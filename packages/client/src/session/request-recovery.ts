@@ -15,6 +15,7 @@ import { ByteReader, ErrorCode } from '@tskeeper/protocol'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
 import { noOpWriteOperation, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
+import { isRefusedByHost } from './connect-errors.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
@@ -53,7 +54,9 @@ export class RequestRecovery {
   #wereProbesAllowed = false
   /** Whether the lost connection's server allowed probes. Only such servers release their clients in a partition. */
   #mayHaveMovedEarly = false
-  /** The servers that have refused a connection since the loss, by address. */
+  /** Whether the client itself has left the lost connection, because the host was unreachable. */
+  #hasLeftUnreachable = false
+  /** The servers that seem to have stopped, by address. */
   readonly #stoppedServers = new Map<string, HostPort>()
 
   /**
@@ -101,6 +104,7 @@ export class RequestRecovery {
     this.#canFenceLost = this.#canFenceCurrent
     this.#stoppedServers.clear()
     this.#mayHaveMovedEarly = this.#wereProbesAllowed
+    this.#hasLeftUnreachable = connection.isUnreachable
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
     this.#sinceZxid = BigInt(Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid))
@@ -120,9 +124,13 @@ export class RequestRecovery {
     else if (this.#lost.length > 0 || this.#wereProbesAllowed) this.#probe(connection, null)
   }
 
-  /** A partition may end soon, but waiting for a stopped server would only delay a client whose other servers report no outcomes. */
-  onServerStopped(server: HostPort): void {
-    if (this.#doubts.size > 0) this.#stoppedServers.set(formatHost(server), server)
+  /**
+   * Waiting for a stopped server would only delay a client whose other servers report no outcomes. But the cause of an early move may end
+   * soon: a partition, during which the member turns clients away, or the host's silence.
+   */
+  onAttemptFailed({ server, wasTurnedAway }: Connection, error: Error): void {
+    const isStopped = this.#hasLeftUnreachable ? isRefusedByHost(error) : !wasTurnedAway
+    if (isStopped && this.#doubts.size > 0) this.#stoppedServers.set(formatHost(server), server)
   }
 
   /** Rejects all requests as a client without `retryWrites` does. */

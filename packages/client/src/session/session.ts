@@ -23,7 +23,7 @@ import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runti
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from './connect-errors.ts'
+import { ConnectErrorReporter, nameNotAcceptedError } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
@@ -373,7 +373,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (this.#closing !== null) return this.#finish('closed', error)
     if (this.#grantStage !== 'adopted') {
       this.#lossDetector.onAttemptFailed(connection)
-      if (isRefusedByHost(error)) this.#lost.onServerStopped(connection.server)
+      this.#lost.onAttemptFailed(connection, error)
       // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
       if (this.#selector.tryNextAddress(connection)) return
     }

@@ -45,6 +45,7 @@ export interface ProbedConnection {
   readonly isAwaitingReply: boolean
   /** Whether all requests in flight could continue on another server. */
   readonly canMove: boolean
+  isUnreachable: boolean
   fail(reason: string, cause: unknown): void
 }
 
@@ -169,6 +170,7 @@ export class SilentServerProbe {
     const leave = (): void => {
       if (!this.#connection.canMove) return
       this.#servers.prefer(witness)
+      this.#connection.isUnreachable = true
       this.#connection.fail(`the server is unreachable, but ${formatHost(witness)} accepts connections`, null)
     }
     check.push(afterDeadline(this.#runtime, VERDICT_MS, leave))

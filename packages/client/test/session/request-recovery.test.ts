@@ -267,6 +267,7 @@ test.each<[Member[], number]>([
   [['gap', 'gap', 'gap'], 200],
   [['gap', 'gap', 'refuse'], 4_000],
   [['apache', 'apache', 'refuse'], 500],
+  [['apache', 'apache', 'silent'], 2_500],
   [['gap', 'gap', 'silent'], 6_000],
   [['gap', 'gap', Number.POSITIVE_INFINITY], 4_000],
 ])('with the members %j, the client gives up within %i ms of its 9 s session, and stays connected', async (members, limitMs) => {
