@@ -247,6 +247,22 @@ const HARMLESS_CHANGES = [
   { size: 5, leaving: [1] },
 ].flatMap((row) => [0, -1].map((asked) => ({ ...row, asked })))
 
+test('a member that was away while all others were replaced votes in their next election', async () => {
+  const { at, pass, remove, observedClient } = await ensemble(5)
+  remove(0, [3, 4])
+  await pass(2000)
+  at(2).killProcess()
+  const { client } = await observedClient(0)
+  await Promise.all([client.reconfig({ joining: [3, 4].map((rank) => memberLine(at(rank).id, 'participant')) }), pass(5000)])
+  client.reconfig({ leaving: [at(0).id, at(1).id] }).catch(() => {})
+  await pass(5000)
+  for (const rank of [0, 1, 3]) at(rank).killProcess()
+  at(2).start()
+  const modes = () => [2, 4].map((rank) => at(rank).server?.mode)
+  await pass(10_000)
+  expect(modes()).toEqual(['follower', 'leader'])
+})
+
 /** Runs until the reply. Returns its delay, and whether the member that was asked has stored the list. */
 async function reconfigure({ size, asked, ...change }: (typeof HARMLESS_CHANGES)[number], syncMs: number) {
   const scene = await ensemble(size)
