@@ -11,6 +11,9 @@
 import { FAST_HEARTBEAT_INTERVAL_MS } from './leader-liveness.ts'
 import { LEADERLESS_TIMEOUT_MS, type RetainedConnection } from './retained-connections.ts'
 
+/** The most that one late timer adds to the silence, so that a pause of this process is not mistaken for it. */
+const INTERVAL_MS_MAX = 3 * FAST_HEARTBEAT_INTERVAL_MS
+
 /** The silence after which a member counts as partitioned: 2 s for the default of 900 ms, which leaves time for an ordinary failover. */
 export function partitionLimitMs(leaderSilenceLimitMs: number): number {
   return (Math.max(leaderSilenceLimitMs, 2 * FAST_HEARTBEAT_INTERVAL_MS) * 20) / 9
@@ -46,7 +49,6 @@ export class PartitionDetector {
   private readonly effects: PartitionEffects
   /** `watching`: the member serves, and gets fast heartbeats. `searching`: that role has ended, and no leader was heard since. */
   private state: 'off' | 'watching' | 'searching' = 'off'
-  /** Counted in timer intervals, so that a pause of this process is not mistaken for silence. */
   private silentMs = 0
   private isLeaderPartitioned = false
   /** While `searching`: the `silentMs` at which all connections close. */
@@ -102,11 +104,12 @@ export class PartitionDetector {
     this.effects.cancelTimer()
   }
 
-  intervalPassed(): void {
+  /** `elapsedMs` is the time since `startTimer`, which is longer than its delay on a busy server. */
+  intervalPassed(elapsedMs: number): void {
     const { effects, settings } = this
     effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
     if (!effects.isListening()) return
-    this.silentMs += FAST_HEARTBEAT_INTERVAL_MS
+    this.silentMs += Math.min(Math.round(elapsedMs), INTERVAL_MS_MAX)
     if (this.isPartitioned) effects.releaseClients()
     if (!this.isLeaderSilent) return
     if (this.state === 'watching') {

@@ -21,10 +21,10 @@ function serving(leaderSilenceLimitMs = 900) {
     },
   )
   detector.heartbeat(true, false)
-  const pass = (durationMs: number) => {
+  const pass = (durationMs: number, intervalMs = 100) => {
     for (const endMs = nowMs + durationMs; nowMs < endMs; ) {
-      nowMs += 100
-      if (hasTimer) detector.intervalPassed()
+      nowMs += intervalMs
+      if (hasTimer) detector.intervalPassed(intervalMs)
     }
     return times
   }
@@ -37,6 +37,11 @@ test.each([
   [0, {}],
 ])('the steps of a partition scale with a silence limit of %i ms', (limitMs, times) => {
   expect(serving(limitMs).pass(20_000)).toEqual(times)
+})
+
+test('the late timers of a busy server delay no step, and a pause is no silence', () => {
+  expect(serving().pass(20_000, 125)).toEqual({ release: 2000, leave: 9125, close: 10_125 })
+  expect(serving().pass(5000, 5000)).toEqual({})
 })
 
 test('silence counts only while the leader allows early failover, and the member reads its link', () => {

@@ -156,7 +156,8 @@ export class ClientFrontend {
     let timer: TimerHandle | null = null
     return new PartitionDetector(settings, {
       startTimer: (delayMs) => {
-        timer = runtime.timers.after(delayMs, () => this.partition.intervalPassed())
+        const startMs = runtime.clock.monotonicMs()
+        timer = runtime.timers.after(delayMs, () => this.partition.intervalPassed(runtime.clock.monotonicMs() - startMs))
       },
       cancelTimer: () => timer?.cancel(),
       isListening: () => this.leader?.link?.isListening() ?? true,
