@@ -2,8 +2,10 @@
 
 import { ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
+import { Machine } from '../src/world/machine.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
+import { RawClient } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const OBSERVER = 4
@@ -158,4 +160,28 @@ test('a server at its limit of connections tolerates a probe from each client at
   for (const _ of clients) transport.connect(target, { onOpen() {}, onData() {}, onDrain() {}, onClose() {} })
   await ensemble.pass(500)
   expect(ensemble.warnings).toEqual([])
+})
+
+test('silent connections from one address leave file descriptors for the clients of others', async () => {
+  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000' })
+  const { world, network } = ensemble
+  ensemble.node(1).killProcess()
+  ensemble.node(1).runtimeExtras = { openFiles: () => ({ count: 30, limit: 1024 }) }
+  ensemble.node(1).start()
+  await ensemble.pass(2000)
+  const clientsOn = (host: number, length: number) => {
+    const machine = new Machine(world, `client ${host}`, `10.0.2.${host}`)
+    machine.boot()
+    network.addMachine(machine)
+    return Array.from({ length }, () => new RawClient(network, machine, 1, 0n, [], 40_000))
+  }
+  const clients = [1, 2, 3, 4, 5, 6, 7, 8].flatMap((host) => clientsOn(host, 50))
+  await ensemble.until(() => clients.every(({ sessionId }) => sessionId !== null))
+  const { transport } = machineClientRuntime(ensemble.machine, network)
+  const target = { address: serverAddress(1), host: '', port: CLIENT_PORT, tls: null }
+  for (let i = 0; i < 500; i++) transport.connect(target, { onOpen() {}, onData() {}, onDrain() {}, onClose() {} })
+  await ensemble.pass(100)
+  const newcomers = clientsOn(9, 40)
+  await ensemble.pass(200)
+  expect(newcomers.filter(({ sessionId }) => sessionId !== null)).toHaveLength(40)
 })

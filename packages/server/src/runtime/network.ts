@@ -91,6 +91,8 @@ export interface DescriptorCeiling {
  * byte, or after this time.
  */
 export const PROBE_GRACE_MS = 1000
+/** No limit per address applies meanwhile, so the grace ends when this share of the clients' descriptors is in use. */
+export const PROBE_DESCRIPTOR_SHARE = 0.75
 
 export interface Listener {
   readonly port: number

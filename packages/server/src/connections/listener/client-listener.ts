@@ -7,6 +7,7 @@ import {
   type Listener,
   type Network,
   type NetworkConnection,
+  PROBE_DESCRIPTOR_SHARE,
   PROBE_GRACE_MS,
 } from '../../runtime/network.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
@@ -208,7 +209,8 @@ export class ClientListener {
   take(socket: NetworkConnection, identities: readonly Identity[] | null): void {
     const { runtime, authentication, memory, descriptors, surplusService } = this.deps
     const address = socket.remoteAddress
-    const mayBeProbe = identities === null && socket.encryption === undefined && this.connections.size < descriptors.clientsMax
+    const hasRoom = this.connections.size < PROBE_DESCRIPTOR_SHARE * descriptors.clientsMax
+    const mayBeProbe = identities === null && socket.encryption === undefined && hasRoom
     if (!mayBeProbe && !this.admits(address, 0)) {
       socket.destroy()
       return

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
-import { type MemberHosts, PROBE_GRACE_MS, peerAddress } from '../network.ts'
+import { type MemberHosts, PROBE_DESCRIPTOR_SHARE, PROBE_GRACE_MS, peerAddress } from '../network.ts'
 import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultCaCertificates } from './default-ca-certificates.ts'
@@ -21,8 +21,6 @@ const HANDSHAKE_RECORD = 0x16
 
 /** The most sockets that get `PROBE_GRACE_MS` at a time: a full accept queue on Linux. */
 const SILENT_MAX = 4096
-/** No limit per address applies to those sockets, so they must leave descriptors for other clients. */
-const SILENT_DESCRIPTOR_SHARE = 0.75
 
 /** The most intermediate CAs that are cached. Real deployments have fewer. */
 const REMEMBERED_MAX = 8
@@ -93,7 +91,7 @@ export class TlsAcceptor {
     socket.allowHalfOpen = false
     const { acceptPlain, options } = this.deps
     if (acceptPlain !== null) this.detect(socket, options.detectionTimeoutMs)
-    else if (this.silentCount < SILENT_MAX && usedShare < SILENT_DESCRIPTOR_SHARE)
+    else if (this.silentCount < SILENT_MAX && usedShare < PROBE_DESCRIPTOR_SHARE)
       this.detect(socket, Math.min(PROBE_GRACE_MS, options.handshakeTimeoutMs))
     else void this.encrypt(socket)
   }
