@@ -26,6 +26,9 @@ import { ReplyEventSequencer } from './reply-event-sequencer.ts'
 import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
 import { canProbeThrough, type ServerList, SilentServerProbe } from './silent-server-probe.ts'
 
+/** Servers keep a result of up to 128 KiB, which holds this many operations of a transaction with a Stat and a short path each. */
+const KEPT_RESULTS_MAX = 1_000
+
 /** The events that a connection reports to its session. */
 export interface ConnectionOwner {
   /** The server answered the handshake. */
@@ -174,11 +177,12 @@ export class Connection implements TransportHandler {
     return this.#pending.size + this.#pingsSentMs.length + this.#unansweredAuthCount > 0
   }
 
-  /** False while a write is in flight whose outcome no server keeps: a reconfig or a closeSession. */
+  /** False while a write is in flight whose outcome no server keeps: a reconfig, a closeSession or a very large transaction. */
   get canMove(): boolean {
     for (let index = 0; index < this.#pending.size; index++) {
-      const { operation, isRepeatable } = this.#pending.at(index)
+      const { operation, isRepeatable, body } = this.#pending.at(index)
       if (operation.isWrite && !isRepeatable) return false
+      if (operation.op === Op.multi && Array.isArray(body) && body.length > KEPT_RESULTS_MAX) return false
     }
     return true
   }

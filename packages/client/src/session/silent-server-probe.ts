@@ -4,6 +4,7 @@
 //   0 s      a reply is owed, and no byte arrives
 //   0.5 s    probe the server
 //   0.75 s   probe two other servers; when one opens, the client's own link works, so probe the server once more
+//   1 s      if neither has opened, probe the rest: a whole site may be dark
 //   2 s      leave
 //
 // Any byte from the server, and any answer of its kernel, ends the check.
@@ -22,7 +23,7 @@ const CHECK_INTERVAL_MS = 3_000
 /** Replaces that wait when a byte arrives: short enough for a move within 4 s, but not a probe for every slow reply. */
 const RECHECK_MS = 1_500
 const WITNESS_DELAY_MS = 250
-const WITNESS_COUNT = 2
+const FIRST_WITNESS_COUNT = 2
 /** If another server needs longer to open, the client's link is too slow or lossy for a verdict. */
 const WITNESS_OPEN_MS_MAX = 500
 /** Long enough for TCP to repeat a lost SYN, which it does after a second. */
@@ -138,7 +139,7 @@ export class SilentServerProbe {
 
   #beginCheck(check: Check): void {
     const { server } = this.#connection
-    const others = shuffled(this.#servers.others(server), this.#runtime.random).slice(0, WITNESS_COUNT)
+    const others = shuffled(this.#servers.others(server), this.#runtime.random)
     const begin = (witnesses: readonly HostPort[]): void => {
       this.#probeServer(check)
       check.push(afterDeadline(this.#runtime, WITNESS_DELAY_MS, () => this.#probeWitnesses(check, witnesses)))
@@ -151,15 +152,21 @@ export class SilentServerProbe {
   #probeWitnesses(check: Check, witnesses: readonly HostPort[]): void {
     const { clock } = this.#runtime
     let isLinkUp = false
+    let count = 0
+    const dial = (witness: HostPort, target: TransportTarget): void => {
+      const dialledMs = clock.monotonicMs()
+      this.#probe(check, target, (isOpen) => {
+        if (!isOpen || isLinkUp || clock.monotonicMs() - dialledMs > WITNESS_OPEN_MS_MAX) return
+        isLinkUp = true
+        this.#awaitVerdict(check, witness)
+      })
+    }
     for (const witness of witnesses)
       this.#findOtherAddresses(check, witness, (targets) => {
-        const dialledMs = clock.monotonicMs()
-        const onAnswer = (isOpen: boolean): void => {
-          if (!isOpen || isLinkUp || clock.monotonicMs() - dialledMs > WITNESS_OPEN_MS_MAX) return
-          isLinkUp = true
-          this.#awaitVerdict(check, witness)
+        for (const target of targets) {
+          if (count++ < FIRST_WITNESS_COUNT) dial(witness, target)
+          else check.push(afterDeadline(this.#runtime, WITNESS_DELAY_MS, () => isLinkUp || dial(witness, target)))
         }
-        for (const target of targets.slice(0, WITNESS_COUNT)) this.#probe(check, target, onAnswer)
       })
   }
 

@@ -45,6 +45,30 @@ test.each(['a:1,b:1', 'both:1'])('a client of %s leaves an unreachable server af
   expect(probes().every(({ isClosed }) => isClosed)).toBe(true)
 })
 
+test('a client finds the one live server beside a dark site', async () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const world = new VirtualWorld(seed)
+    const dark = ['c:1', 'd:1', 'e:1', 'f:1'].map((name) => world.server(name))
+    for (const server of dark) server.mode = 'refuse'
+    const { other, connection } = await stage({ world, hosts: 'a:1,b:1,c:1,d:1,e:1,f:1' })
+    for (const server of dark) server.mode = 'silent'
+    await world.run(3500)
+    expect([connection.isClosed, other.last.handshake?.sessionId]).toEqual([true, 0x1234n])
+  }
+})
+
+test.each([
+  [1000, true],
+  [2000, false],
+])('with a transaction of %i operations in flight, the client moves early: %s', async (count, moves) => {
+  const { world, zk, connection } = await stage()
+  const transaction = zk.transaction()
+  for (let index = 0; index < count; index++) transaction.set('/a', '')
+  outcomeOf(transaction.commit())
+  await world.run(6000)
+  expect(connection.isClosed).toBe(moves)
+})
+
 test.each([{ hosts: 'a:1' }, { end: -1 }, { isDirect: false }, { retryWrites: false }])(
   'a client never probes with %j',
   async (options) => {
