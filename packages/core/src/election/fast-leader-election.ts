@@ -341,6 +341,11 @@ export class FastLeaderElection {
     this.schedule(Number.POSITIVE_INFINITY)
   }
 
+  /** Takes only the list from a member that has answered for another id: it may have replaced that server while this one was away. */
+  misdirected(notification: ElectionNotification): void {
+    if (!this.isStopped && this.peerState === PeerState.looking) this.isReplacedBy(notification)
+  }
+
   /** A notification from a peer has arrived. */
   notification(
     from: number,

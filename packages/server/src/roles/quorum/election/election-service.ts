@@ -299,7 +299,15 @@ export class ElectionService {
         sign: (frame: Uint8Array, serverId: number) => this.screening.sign(frame, serverId),
         admits: (origin: PeerOrigin, payload: ByteReader) => {
           const notification = readElectionNotification(payload)
-          return notification === null || this.screening.admits(origin, notification)
+          if (notification === null || this.screening.admits(origin, notification)) return true
+          const { machine } = this
+          // Later, because a new list replaces these links.
+          if (
+            this.screening.guard.relationTo(notification.identity) === 'same' &&
+            machine.electorate.newerIn(notification.config)
+          )
+            this.runtime.timers.soon(() => machine.misdirected(notification))
+          return false
         },
       },
       receive: (serverId: number, payload: ByteReader) => this.receive(serverId, payload),

@@ -62,6 +62,7 @@ export class PeerScreening {
     return [...this.sightings.values()]
       .flatMap(({ server, atMs }) => (server.isDialled || atMs > sinceMs ? server : []))
       .filter((server) => server.clusterId !== clusterId && !relatedIds.includes(server.clusterId))
+      .toSorted((one, other) => one.serverId - other.serverId)
   }
 
   /** Forgets where other ensembles have answered. Call when the member list changes. */

@@ -56,13 +56,14 @@ class Server implements ElectionEvents {
   zxid = 0
   epoch = 0
 
-  constructor(world: InMemoryRuntime, id: number, membership: Membership, zxid = 0, epoch = 0) {
+  constructor(world: InMemoryRuntime, id: number, membership: Membership, zxid = 0, epoch = 0, clusterId = 0) {
     this.id = id
     this.zxid = zxid
     this.epoch = epoch
     const recovered = { lastZxid: zxid, currentEpoch: epoch }
     const logger = new RecordingLogger()
-    this.service = new ElectionService(id, this.#configuration(membership), recovered, settings, world.runtime, logger, this)
+    const own = { ...settings, history: { ...settings.history, clusterId: () => clusterId } }
+    this.service = new ElectionService(id, this.#configuration(membership), recovered, own, world.runtime, logger, this)
   }
 
   look(): void {
@@ -243,4 +244,20 @@ test('malformed payloads are ignored, and the link stays open', () => {
   one.look()
   world.advance(500)
   expect(one.outcomes).toEqual(['following 2 by 1,2'])
+})
+
+test.each([
+  [3, 11, true],
+  [7, 11, true],
+  [7, 22, false],
+])('server %i of cluster %i finds other ids of cluster 11 at its addresses, and takes their list: %s', (id, clusterId, joins) => {
+  const world = new InMemoryRuntime()
+  const listOf = (ids: number[], version: number) =>
+    membershipOf(Object.fromEntries(ids.map((each, at) => [`server.${each}`, `127.0.0.1:${2881 + at}:${3881 + at}`])), version)
+  for (const successor of [5, 6]) new Server(world, successor, listOf([5, 6, id], 9), 9, 0, 11).look()
+  world.advance(1000)
+  const returning = new Server(world, id, listOf([1, 2, id], 1), 1, 0, clusterId)
+  returning.look()
+  world.advance(2000)
+  expect([returning.adopted.length, returning.outcomes.join().startsWith('following 6')]).toEqual([Number(joins), joins])
 })
