@@ -4,6 +4,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
+import type { MemberInfo } from '../survey/ensemble-info.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import {
   fillUnknownMemberStatuses,
@@ -11,6 +12,7 @@ import {
   queryRestoreStatus,
   type RestoreStatus,
   restoredDigestAt,
+  withoutStrangers,
 } from './restore-status.ts'
 import { pluralize } from './restore-summary.ts'
 
@@ -25,8 +27,7 @@ export interface MemberComparison {
 /** `before` is the state before the restore. The comparison waits for the members that were up then. */
 export async function pollMemberComparison(
   given: RestoreArguments,
-  server: URL,
-  before: RestoreStatus,
+  { server, before, members }: { readonly server: URL; readonly before: RestoreStatus; readonly members: readonly MemberInfo[] },
   environment: Environment,
 ): Promise<MemberComparison> {
   const expectedIds = new Set(before.members.filter(({ state }) => state === 'up').map(({ id }) => id))
@@ -34,11 +35,12 @@ export async function pollMemberComparison(
   let previousZxid = 0
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await fillUnknownMemberStatuses(
+    const reported = await fillUnknownMemberStatuses(
       await queryRestoreStatus(server, given.connector),
       given.servers,
       given.connector,
     )
+    const forecast = withoutStrangers(reported, members)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid

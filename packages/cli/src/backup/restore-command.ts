@@ -22,7 +22,13 @@ import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, tru
 import { pollMemberComparison } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
-import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, skipsEpochsOnRestore } from './restore-status.ts'
+import {
+  fillUnknownMemberStatuses,
+  queryRestoreStatus,
+  type RestoreStatus,
+  skipsEpochsOnRestore,
+  withoutStrangers,
+} from './restore-status.ts'
 import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
 import { predictRestoreSessionImpact } from './session-impact.ts'
 import { uploadBackup } from './upload.ts'
@@ -95,15 +101,16 @@ async function restore(
   for (const path of backup.truncatedLogs ?? []) environment.error(`Warning: ${truncatedLogText(path)}\n`)
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const { server, forecast } = await chooseServer(given, environment)
+  const { server, forecast: reported } = await chooseServer(given, environment)
+  const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
+  const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
+  const forecast = withoutStrangers(reported, members)
   const sessions = predictRestoreSessionImpact(forecast, backup, given.ending)
   environment.out(restoreImpactText(forecast, sessions))
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   if (!skipsEpochsOnRestore(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid))
     environment.error(NO_SKIP)
-  const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
-  const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
     environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
@@ -115,12 +122,14 @@ async function restore(
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
   await uploadBackup(given, backup, { server, forecast }, environment)
   environment.progress?.('Comparing the members')
-  const { text, isEqual } = await pollMemberComparison(given, server, forecast, environment).catch((error: unknown) => {
-    if (!(error instanceof CommandError)) throw error
-    // A failed comparison is only a warning, because the restored root's ACL may deny the caller access.
-    environment.error(`Warning: after the restore, ${error.message}\n`)
-    return { text: 'Restored. The data was replaced, but the members could not be compared.\n', isEqual: true }
-  })
+  const { text, isEqual } = await pollMemberComparison(given, { server, before: forecast, members }, environment).catch(
+    (error: unknown) => {
+      if (!(error instanceof CommandError)) throw error
+      // A failed comparison is only a warning, because the restored root's ACL may deny the caller access.
+      environment.error(`Warning: after the restore, ${error.message}\n`)
+      return { text: 'Restored. The data was replaced, but the members could not be compared.\n', isEqual: true }
+    },
+  )
   environment.out(text)
   return isEqual ? 'restored' : 'members differ'
 }

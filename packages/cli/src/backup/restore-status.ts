@@ -3,6 +3,7 @@
 import { CommandError } from '../command/command-error.ts'
 import { type AdminConnector, sendAdminCommand } from '../connect/admin-client.ts'
 import { PERMISSION_ADVICE } from '../connect/options.ts'
+import type { MemberInfo } from '../survey/ensemble-info.ts'
 
 export interface MemberRestoreStatus {
   readonly id: number | null
@@ -65,6 +66,16 @@ export async function fillUnknownMemberStatuses(
   const replies = await Promise.all(servers.map((server) => queryRestoreStatus(server, caller).catch(() => null)))
   const selfReports = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
   return { ...forecast, members: forecast.members.map((member) => selfReports.find(({ id }) => id === member.id) ?? member) }
+}
+
+/** Counts a member as absent if another ensemble has its address. The queried server cannot tell, because `srvr` names no cluster. */
+export function withoutStrangers(forecast: RestoreStatus, surveyed: readonly MemberInfo[]): RestoreStatus {
+  const members = forecast.members.map((member) => {
+    const stranger = surveyed.find(({ id, isForeign }) => isForeign && id === member.id && id !== forecast.server_id)
+    const absent = { state: 'silent', software: null, mode: null, node_count: null }
+    return stranger === undefined ? member : { ...member, ...absent, problem: stranger.adminProblem }
+  })
+  return { ...forecast, members }
 }
 
 /** Whether the queried server and its leader treat a backup from another cluster as `restore-epoch-rules.ts` describes. */

@@ -41,6 +41,8 @@ export interface MemberInfo {
   readonly diagnosis: ServerDiagnosis | null
   /** Why there is no diagnosis. */
   readonly adminProblem: string | null
+  /** Set if a server of another ensemble has answered in this member's place. */
+  readonly isForeign?: boolean
   /** A lower bound for how far the member's clock is ahead of the local clock: the round-trip time is already subtracted. */
   readonly clockAheadMs: number | null
   /** Election ports that this machine cannot reach. They are probed only for members that are not serving. */

@@ -67,7 +67,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
     const address = isGuess ? reply.endpoint.admin?.host : addressOf(reply.endpoint)
     const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
     const client = isGuess ? reply.client : { kind: 'unasked' as const }
-    return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
+    return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false, isForeign: !isGuess }
   }
   const first = await Promise.all(
     identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.endpoints[index] ?? reply.endpoint, own)),

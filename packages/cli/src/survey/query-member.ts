@@ -16,7 +16,7 @@ const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const NO_REPLY_PROBLEM = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPPED_CONNECTION_PROBLEM = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
-export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdminVerified'> &
+export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdminVerified' | 'isForeign'> &
   Examination & {
     /** The server instance id that the client port has announced. */
     readonly instance?: string

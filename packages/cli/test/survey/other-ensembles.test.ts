@@ -1,5 +1,6 @@
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
+import { type RestoreStatus, withoutStrangers } from '../../src/backup/restore-status.ts'
 import { checkOtherEnsembles } from '../../src/doctor/checks/membership.ts'
 import { withoutOtherEnsembles } from '../../src/survey/other-ensembles.ts'
 import { exampleEnsembleInfo, exampleMember, MEMBER_LINES } from '../doctor/example-info.ts'
@@ -12,6 +13,31 @@ function problemsWith(...clusterIds: number[]) {
 test('a server with the same list is foreign only if a leader and its quorum serve another cluster', () => {
   expect(problemsWith(7, 7, 8)).toEqual(['the server at zk3:2181 belongs to another ensemble: its cluster ID is 8 instead of 7'])
   expect([problemsWith(7, 7, 0), problemsWith(0, 7, 8), problemsWith(7, 8, 8)].flat()).toEqual([])
+})
+
+/** Server 1 is named, has the cluster ID 7 and no quorum. Another cluster serves at the address of server 2. */
+function surveyWithoutQuorum(hasMetIt: boolean) {
+  const seen = hasMetIt ? [{ address: '10.0.0.9', cluster_id: 8, server_id: 2, is_dialled: true }] : []
+  const members = [
+    exampleMember(1, {}, { cluster_id: 7, epoch: null, foreign_servers: seen }),
+    exampleMember(2, {}, { cluster_id: 8, epoch: 1 }),
+  ]
+  return withoutOtherEnsembles(members, parseMembershipText(MEMBER_LINES, true))
+}
+
+test('without a quorum, a server is foreign if the named one has met its ensemble', () => {
+  expect(surveyWithoutQuorum(true).map(({ diagnosis }) => diagnosis?.cluster_id)).toEqual([7, undefined])
+  expect(surveyWithoutQuorum(false).map(({ diagnosis }) => diagnosis?.cluster_id)).toEqual([7, 8])
+})
+
+test('a restore counts the member whose address a stranger has as absent', () => {
+  const members = [1, 2].map((id) => ({ id, state: 'up', node_count: 5 * id }))
+  expect(
+    withoutStrangers({ server_id: 1, members } as unknown as RestoreStatus, surveyWithoutQuorum(true)).members,
+  ).toMatchObject([
+    { state: 'up', node_count: 5 },
+    { state: 'silent', node_count: null, problem: expect.stringContaining('belongs to another ensemble') },
+  ])
 })
 
 test('doctor names each address of another ensemble once', () => {
