@@ -2,12 +2,13 @@
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
-import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
 import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { DEFAULT_CLIENT_ADDRESS, withoutChroot } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
@@ -32,22 +33,29 @@ import {
 } from '../subtree/sequence-counters.ts'
 import { runInterruptibly } from '../subtree/signal-interruption.ts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
-import { forEachConcurrently } from '../subtree/tree-walk.ts'
+import { forEachConcurrently, ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
-import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
+import { type RevertEffect, revertEffects } from './revert-effects.ts'
+import { planRevert, type RevertPlan, type RevertStep, revertStepText } from './revert-plan.ts'
+import { checkException, RevertScope } from './revert-scope.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
 
 const SYNTAX = {
   command: 'tskeeper revert',
   operands: 'PATH',
   description:
-    'Returns a subtree to an earlier state while its clients keep working. It first shows the changes and asks for ' +
-    `confirmation.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
+    'Returns a subtree to an earlier state while its clients keep working. It first shows the changes, says what they ' +
+    `do to queues and schedules, and asks for confirmation.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment to return to' },
+    except: {
+      value: 'PATH',
+      multiple: true,
+      help: 'leave this node and all below it as they are, and delete none of its ancestors. May be repeated',
+    },
     json: { help: 'print the steps and the result as JSON, and all other text to stderr' },
     yes: { help: 'do not ask for confirmation' },
     counters: { value: 'all|none', help: COUNTERS_OPTION_HELP },
@@ -72,6 +80,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
   if (given === null) return 0
   const { values } = given
   const typed = singlePathArgument(given.positionals, SYNTAX)
+  for (const each of values.except ?? []) checkException(each, typed)
   const moment = parsePointInTime('--to', values.to, Date.now())
   const settings = new ConnectSettings(values, environment, 'revert')
   const [servers, session] = [settings.servers, await settings.session()]
@@ -79,14 +88,24 @@ export async function runRevert(args: readonly string[], environment: Environmen
   try {
     const counters = parseCounterPolicy('--counters', values.counters ?? null)
     // The history uses absolute server paths, so resolve the chroot here and connect without it.
-    const path = absolutePathUnder(new ZooKeeper(servers).chroot || '/', typed)
+    const chroot = new ZooKeeper(servers).chroot || '/'
+    const path = absolutePathUnder(chroot, typed)
+    const scope = new RevertScope(
+      path,
+      (values.except ?? []).map((each) => absolutePathUnder(chroot, each)),
+    )
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
     client = await connectTo(settings, await preflightTls(settings, { ...session, servers: withoutChroot(servers) }))
     const forText = values.json ? withTextOnStderr(environment) : environment
-    const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
+    const request = { client, path, scope, moment, isTrusted: values['trust-history'] === true, environment: forText }
     const source = await readRevertSource(await historyLocation(values, servers, environment), request)
-    const { exitCode, ...report } = await revert(request, source, counters, values.yes === true)
+    const commandWithout = (paths: readonly string[]): string => {
+      const except = [...(values.except ?? []), ...paths.map((each) => (chroot === '/' ? each : each.slice(chroot.length)))]
+      // A moment such as `10m` would mean a later state when the command is run again.
+      return commandText(typed, { ...values, to: hexText(source.zxid), except })
+    }
+    const { exitCode, ...report } = await revert(request, source, { counters, isAgreed: values.yes === true, commandWithout })
     if (values.json) environment.out(`${JSON.stringify({ path, zxid: hexText(source.zxid), ...report })}\n`)
     return exitCode
   } catch (error) {
@@ -97,6 +116,19 @@ export async function runRevert(args: readonly string[], environment: Environmen
   } finally {
     await client?.close()
   }
+}
+
+/** The command line for a shell. It omits passwords and keys, because the output may end up in a log. */
+function commandText(path: string, values: ParsedOptionValues<typeof SYNTAX.options>): string {
+  const [words, secret] = [[path], new Set<string>()]
+  for (const [name, given] of Object.entries(values)) {
+    for (const value of [given ?? []].flat()) {
+      if (typeof value === 'boolean') words.push(`--${name}`)
+      else if (name === 'auth' || withoutSecrets(value) !== value) secret.add(`--${name}`)
+      else words.push(`--${name}`, value)
+    }
+  }
+  return `${SYNTAX.command} ${words.map(shellQuote).join(' ')}\n${secret.size === 0 ? '' : `Add your ${[...secret].join(' and ')} to it.\n`}`
 }
 
 /** Chooses the history source. Local data takes precedence over `--server`, because Apache's servers cannot serve history. */
@@ -122,18 +154,22 @@ interface Report {
   readonly skipped: readonly string[]
 }
 
-async function revert(
-  request: RevertRequest,
-  source: RevertSource,
-  counters: CounterCopyPolicy,
-  isAgreed: boolean,
-): Promise<Report> {
-  const { client, path, environment } = request
+interface RevertOptions {
+  readonly counters: CounterCopyPolicy
+  readonly isAgreed: boolean
+  /** Returns the user's command with more paths for `--except`. */
+  readonly commandWithout: (paths: readonly string[]) => string
+}
+
+async function revert(request: RevertRequest, source: RevertSource, options: RevertOptions): Promise<Report> {
+  const { client, path, scope, environment } = request
+  const { counters, isAgreed } = options
   environment.progress?.('Reading the present nodes')
   await client.sync()
-  const now = await readLiveSubtree(client, path, {})
+  const now = await readLiveSubtree(client, path, {}, scope.exceptions)
+  await warnOfUnknownExceptions(request, source)
   warnOfFastClock(request, now)
-  const plan = planRevert(source.nodes, now)
+  const plan = planRevert(source.nodes, now, (each) => scope.isAboveException(each))
   await checkRevertSteps(client, plan, await withParent(request, now, plan))
   const wanted = counters === 'none' ? [] : await requiredSequenceCounters(source, now, plan, request)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
@@ -141,18 +177,19 @@ async function revert(
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
   const raises = await planCounterRaises({ client, operation: {}, counters, warn, freesQuota }, wanted, firstNew, '--counters')
   const skipped = [...plan.blocked, ...plan.locked]
+  const subject = shownText(path) + (scope.exceptions.size === 0 ? '' : `, except ${truncatedPathList([...scope.exceptions])},`)
   const isComplete = skipped.length === 0
   const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }
   if (plan.steps.length === 0 && raises.size === 0) {
     show(plan, raises, environment)
     const state = now.size === 0 && source.nodes.size === 0 ? 'does not exist now, and did not exist' : 'is what it was'
-    environment.out(
-      isComplete ? `${shownText(path)} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n',
-    )
+    environment.out(isComplete ? `${subject} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n')
     return { ...undone, exitCode: isComplete ? 0 : 1 }
   }
-  environment.out(`Reverting ${shownText(path)} to what it was after ${source.momentText}:\n`)
+  environment.out(`Reverting ${subject} to what it was after ${source.momentText}:\n`)
   show(plan, raises, environment)
+  const effects = revertEffects(plan.steps, { past: source.nodes, now, includes: (each) => scope.includes(each) }, Date.now())
+  if (effects.length > 0) environment.out(effectsText(effects, request, plan, options))
   if (!isAgreed) {
     if (!(await askConfirmation('Go on?', environment))) {
       environment.out('Nothing was changed.\n')
@@ -167,6 +204,14 @@ async function revert(
   environment.out(outcomeText(outcome))
   const exitCode = isComplete && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
   return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }
+}
+
+/** Warns of a likely typo. It is no error, because the servers delete the nodes of an empty queue. */
+async function warnOfUnknownExceptions({ client, environment }: RevertRequest, source: RevertSource): Promise<void> {
+  for (const path of source.absentExceptions) {
+    if ((await client.exists(path).catch(ignoreErrorCodes('NO_AUTH'))) === null)
+      environment.error(`Warning: --except ${shownText(path)} names no node, now or at that moment. Check its spelling\n`)
+  }
 }
 
 /**
@@ -231,6 +276,22 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
   ] as const
   for (const [note, paths] of notes) if (paths.length > 0) output.write(`${note}: ${truncatedPathList(paths)}\n`)
   output.flush()
+}
+
+function effectsText(
+  effects: readonly RevertEffect[],
+  { path, scope }: RevertRequest,
+  { steps }: RevertPlan,
+  { commandWithout }: RevertOptions,
+): string {
+  const sentences = effects.map(({ text }) => `This revert ${text}.\n`).join('')
+  const paths = [...new Set(effects.flatMap((effect) => effect.paths))]
+  const rest = new RevertScope(path, [...scope.exceptions, ...paths])
+  const isLeft = (step: RevertStep): boolean =>
+    rest.includes(step.path) && (step.type !== 'delete' || !rest.isAboveException(step.path))
+  // If the user reverts a queue or a part of one, nothing else is left to revert.
+  if (paths.some((each) => !scope.includes(each)) || !steps.some(isLeft)) return sentences
+  return `${sentences}To leave that out, run instead:\n  ${commandWithout(paths)}`
 }
 
 function outcomeText({ doneCount, changed, overwritten }: PlanOutcome): string {

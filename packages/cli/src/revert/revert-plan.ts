@@ -44,10 +44,15 @@ const SYSTEM_PATH = '/zookeeper'
 /** The nodes in which the servers count the usage of a quota. */
 const QUOTA_USAGE = /^\/zookeeper\/quota\/.*\/zookeeper_stats$/
 
-/** Yields the nodes of the past subtree at `root`, parents first. */
-export function* walkPastSubtree(tree: Pick<PastTreeView, 'node'>, root: string): Generator<[path: string, node: PastNode]> {
+/** Yields the nodes of the past subtree at `root`, parents first, without the subtrees at `omitted`. */
+export function* walkPastSubtree(
+  tree: Pick<PastTreeView, 'node'>,
+  root: string,
+  omitted: ReadonlySet<string> = new Set(),
+): Generator<[path: string, node: PastNode]> {
   const waiting = [root]
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
+    if (omitted.has(path)) continue
     const node = path === SYSTEM_PATH ? null : tree.node(path)
     if (node === null && path !== root && path !== SYSTEM_PATH) throw truncatedResponseError(path)
     if (node === null) continue
@@ -79,7 +84,12 @@ export function addContainerPins(then: Map<string, PastNode>, reapablePaths: rea
   }
 }
 
-export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap<string, LiveNode>): RevertPlan {
+/** `mustStay` selects nodes that are not deleted, although they are newer than the target moment. */
+export function planRevert(
+  then: ReadonlyMap<string, PastNode>,
+  now: ReadonlyMap<string, LiveNode>,
+  mustStay: (path: string) => boolean = () => false,
+): RevertPlan {
   const [creations, changes, deletions]: [RevertStep[], RevertStep[], RevertStep[]] = [[], [], []]
   const [gone, locked, pins]: [string[], string[], string[]] = [[], [], []]
   const blocked = new Set<string>()
@@ -110,7 +120,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
       if (!then.has(path) || node.stat.ephemeralOwner === 0n) kept.add(path)
       kept.add(parentPath(path))
     } else if (baseName(path) === PIN_NAME && node.stat.numChildren === 0 && wasLasting(parentPath(path))) pins.push(path)
-    else deletions.push({ type: 'delete', path, now: node })
+    else if (!mustStay(path)) deletions.push({ type: 'delete', path, now: node })
   }
   return {
     steps: [...creations, ...changes, ...deletions],

@@ -16,10 +16,12 @@ import { dryRun } from '../subtree/dry-run.ts'
 import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import { forEachConcurrently, ignoreErrorCodes, walkTree } from '../subtree/tree-walk.ts'
 import { addContainerPins, unreadableNodeError, walkPastSubtree } from './revert-plan.ts'
+import type { RevertScope } from './revert-scope.ts'
 
 export interface RevertRequest {
   readonly client: ZooKeeper
   readonly path: string
+  readonly scope: RevertScope
   readonly moment: Moment
   /** `--trust-history` was given, which skips the validation. */
   readonly isTrusted: boolean
@@ -29,6 +31,8 @@ export interface RevertRequest {
 export interface RevertSource {
   readonly location: HistoryLocation
   readonly nodes: ReadonlyMap<string, PastNode>
+  /** The paths of `--except` that did not exist at the target moment. */
+  readonly absentExceptions: readonly string[]
   readonly zxid: number
   /** The target moment's zxid and time, for messages. */
   readonly momentText: string
@@ -86,13 +90,13 @@ export async function readRevertSource(location: HistoryLocation, request: Rever
 }
 
 async function readOne(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
-  const { path, moment, isTrusted, environment } = request
+  const { path, scope, moment, isTrusted, environment } = request
   const owner = ownerOf(location, environment)
   // Compare with the servers before building the tree. If the history is up to date now, the tree that is built afterwards is
   // sure to include the target moment.
   const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
   const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutHistoryWarnings(environment))
-  const nodes = new Map(walkPastSubtree(tree, path))
+  const nodes = new Map(walkPastSubtree(tree, path, scope.exceptions))
   addContainerPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : historyPointText(tree.moment)
   const isReached = 'zxid' in moment || tree.moment?.missing === null || (end?.isLevel === true && owner === null)
@@ -111,7 +115,18 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   const parentCounter = await readParentCounter(location, tree, request)
   const reapablePaths = end === null ? null : new Set(end.reapablePaths)
   const isBehind = end?.isLevel === false
-  return { location, nodes, zxid: tree.zxid, momentText, successor: owner, isBehind, parentCounter, reapablePaths }
+  const absentExceptions = [...scope.exceptions].filter((each) => tree.node(each) === null)
+  return {
+    location,
+    nodes,
+    absentExceptions,
+    zxid: tree.zxid,
+    momentText,
+    successor: owner,
+    isBehind,
+    parentCounter,
+    reapablePaths,
+  }
 }
 
 async function readParentCounter(

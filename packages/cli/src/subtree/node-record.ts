@@ -110,10 +110,12 @@ export async function readLiveSubtree(
   client: ReadOnlyTreeClient,
   root: string,
   operation: OperationOptions,
+  omitted: ReadonlySet<string> = new Set(),
 ): Promise<Map<string, LiveNode>> {
   const nodes = new Map<string, LiveNode>()
   try {
-    for await (const node of readNodes(client, root, operation, true, (path) => path === SYSTEM_PATH)) nodes.set(node.path, node)
+    for await (const node of readNodes(client, root, operation, true, (path) => path === SYSTEM_PATH || omitted.has(path)))
+      nodes.set(node.path, node)
   } catch (error) {
     ignoreErrorCodes('NO_NODE')(error)
   }

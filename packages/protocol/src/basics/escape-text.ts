@@ -15,6 +15,21 @@ export function escapeControls(text: string): string {
   return text.replace(INVISIBLE, (character) => SHORT_ESCAPES[character] ?? unicodeEscape(character))
 }
 
+/**
+ * Quotes a word for a POSIX shell, if necessary. `printf` writes its invisible characters, so that the command is safe to show and
+ * still has the same word. A shell would drop a line feed from that output, so line feeds stay.
+ */
+export function shellQuote(word: string): string {
+  if (/^[\w./:,@-]+$/.test(word)) return word
+  const printed = (character: string): string => {
+    const bytes = encodeURIComponent(character.replace(/\p{Cs}/u, '\ufffd'))
+      .split('%')
+      .slice(1)
+    return `'"$(printf '${bytes.map((byte) => `\\${Number.parseInt(byte, 16).toString(8)}`).join('')}')"'`
+  }
+  return `'${word.replaceAll("'", "'\\''").replace(INVISIBLE, (character) => (character === '\n' ? character : printed(character)))}'`
+}
+
 /** Like `shownText`, for multi-line text: keeps tabs, LF and CRLF. */
 export function shownLines(text: string): string {
   return text.replace(INVISIBLE, (character, at: number) =>
