@@ -79,6 +79,17 @@ testSection('BullMQ', async (run, zk) => {
   for (const data of ['keyed', 'duplicate']) await run('deduplication', { queue, data, deduplicationKey: 'key' })
   const path = await run('delay', { queue, data: 'later', delayMs: 3_600_000 })
   expect(await counts()).toMatchObject({ waiting: 2, delayed: 1 })
+  const listed: recipes.ListedJob<string>[] = []
+  for await (const job of await run<AsyncIterable<recipes.ListedJob<string>>>('getWaiting', {
+    queue,
+    limit: 1,
+    after: undefined,
+  }))
+    listed.push(job)
+  expect(listed.map((job) => [job.decode(), job.id])).toEqual([['plain', await run('job.id', { path: listed[0]?.path })]])
+  await run('queue.pause', { queue })
+  expect([await run('queue.isPaused', { queue }), await queue.poll()]).toEqual([true, null])
+  await run('queue.resume', { queue })
   expect(await run('job.remove', { queue, path })).toBe(true)
 
   const failing = vi.fn(() => Promise.reject(new Error('no luck')))

@@ -11,8 +11,8 @@ import type { WatchFn } from './watch/watch-event.ts'
 export interface ClientOptions {
   /**
    * Tells people which program this is, such as `billing-7f9c`. It is the default data of the client's nodes in locks, semaphores and
-   * elections, so `tskeeper locks`, the console and `LeaderObserver` show it. It identifies nothing, and replicas may share it. At
-   * most 200 characters. None by default.
+   * elections, so `tskeeper locks`, the console and `LeaderObserver` show it. A queue shows it as the worker of a running job. It
+   * identifies nothing, and replicas may share it. At most 200 characters. None by default.
    */
   readonly name?: string
   /**

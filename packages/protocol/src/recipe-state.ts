@@ -447,10 +447,7 @@ export class RecipeStateReader {
   }
 }
 
-/** A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their name is used. */
-export function jobIdOf(path: string): string {
-  return /_c_([\da-f-]{36})-/.exec(nameOf(path))?.[1] ?? nameOf(path)
-}
+export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
 
 function isOurLease(name: string): boolean {
   return UNIQUE_PREFIX.test(name) && layouts.parseSequence(name, layouts.LEASE_MARKER) !== null

@@ -118,7 +118,7 @@ test('timeoutMs limits the wait for a lock, with a warning', async () => {
 })
 
 test('each constructor refuses a missing client', () => {
-  const classes = Object.entries(R).filter(([name]) => /^[A-Z]/.test(name) && name !== 'TakenEntry')
+  const classes = Object.entries(R).filter(([name]) => /^[A-Z]/.test(name) && !['GiveBackError', 'TakenEntry'].includes(name))
   expect(classes.length).toBeGreaterThan(20)
   for (const [name] of classes) expect(() => new R[name](connect, '/a')).toThrow(new RegExp(`^new ${name}.*: zk is a function`))
 })

@@ -17,6 +17,8 @@ export const WAITING_DIRECTORY = 'waiting'
 export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */
 export const DEAD_LETTER_DIRECTORY = 'failed'
+/** While this persistent child exists, consumers claim no entries. kazoo and releases up to 0.8.0 ignore it. */
+export const PAUSE_NODE = 'paused'
 
 /** The parts of an entry's name. */
 export interface EntryName {
@@ -55,6 +57,26 @@ export function keyPrefixOf(name: string): string | null {
 /** The `firstName` that an entry of a dead-letter queue had in its own queue. Null if it was put there directly. */
 export function nameBeforeFailure({ firstName }: EntryName): string | null {
   return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
+}
+
+/** A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their first name is used. */
+export function jobIdOf(path: string): string {
+  const name = path.slice(path.lastIndexOf('/') + 1)
+  const uuid = /_c_([\da-f-]{36})-/.exec(name)?.[1]
+  if (uuid !== undefined) return uuid
+  const entry = parseEntryName(name)
+  return entry === null ? name : (nameBeforeFailure(entry) ?? entry.firstName)
+}
+
+/** The data of a claim: its unique mark, and the worker's name after a space. A claim without a mark stays empty. */
+export function claimText(mark: string, workerName: string): string {
+  return mark === '' || workerName === '' ? mark : `${mark} ${workerName}`
+}
+
+/** The parts of a claim's data. Claims of kazoo and of releases up to 0.8.0 have only a mark. */
+export function parseClaimText(text: string): { readonly mark: string; readonly workerName: string } {
+  const space = text.indexOf(' ')
+  return space < 0 ? { mark: text, workerName: '' } : { mark: text.slice(0, space), workerName: text.slice(space + 1) }
 }
 
 /** Matches the rank in an entry's name. Three-digit ranks come from kazoo's LockingQueue, which uses the same directories. */

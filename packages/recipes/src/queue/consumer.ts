@@ -24,6 +24,32 @@ export interface JobContext extends Pick<TakenEntry, 'path' | 'attempt' | 'fenci
 /** Does a job. The job is done if the handler returns before its signal is aborted, and has failed if it throws. */
 export type JobHandler<T> = (job: T, context: JobContext) => unknown
 
+/**
+ * A handler throws this error to give its job back unfinished. During a shutdown of `process`, the job returns to its position at once, and
+ * the attempt does not count. At any other time it is an ordinary failure, so that a job cannot run forever.
+ *
+ * ```ts
+ * await new FifoQueue(zk, '/reports').process(async () => {
+ *   for (let step = 0; step < 100; step++) {
+ *     if (shutdown.aborted) throw new GiveBackError()
+ *     await computeStep()
+ *   }
+ * }, { signal: shutdown })
+ * ```
+ */
+export class GiveBackError extends Error {
+  override readonly name = 'GiveBackError'
+
+  constructor(message = 'the handler gave its job back', options?: { readonly cause?: unknown }) {
+    super(message, options)
+  }
+}
+
+/** Compares the name, because a program may load two copies of this package. */
+function isGiveBackError(error: unknown): boolean {
+  return checks.inspected(() => Object(error).name === 'GiveBackError', false)
+}
+
 /** Options of `process`. */
 export interface ProcessOptions {
   /**
@@ -53,7 +79,7 @@ export interface ProcessOptions {
    * delays a shutdown, and may overlap with the next attempt.
    */
   readonly timeoutMs?: number
-  /** Shuts the consumer down. Running jobs finish, and an entry that was claimed but not started keeps its attempts. */
+  /** Shuts the consumer down. Running jobs finish or throw `GiveBackError`. A job that was claimed but not started keeps its attempts. */
   readonly signal?: AbortSignal
 }
 
@@ -258,6 +284,8 @@ export class Consumer<T> implements ConsumerSlots {
       if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue')
       return entry.release()
     }
+    const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
+    if (isShuttingDown && isGiveBackError(error)) return this.#withinSession(this.#source.giveBack(entry))
     const { delayMs, reportFault } = this.#backoff(entry, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
     report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)

@@ -1,7 +1,7 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 
 import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
+import { checks, expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
 import { NodeLease, untilDoneOrAborted } from '../lock/lease.ts'
 import { childPath, ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { handlerBackoffMs } from '../session/background-loop.ts'
@@ -210,9 +210,10 @@ export class EntryClaimer {
 
   async #claimOnce(claim: Claim, isAmbiguous: boolean): Promise<TakenEntry | null> {
     const { path, claimPath, mark } = claim
+    const text = layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? '')
     for (;;) {
       try {
-        const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#queue.acl })
+        const transaction = this.#zk.transaction().create(claimPath, text, { mode: 'ephemeral', acl: this.#queue.acl })
         if (claim.isCounted) transaction.create(childPath(path, ATTEMPT_NODE_NAME)).delete(childPath(path, ATTEMPT_NODE_NAME))
         else transaction.check(path, -1)
         const committing = expectingErrors(() => transaction.commit({ retry: retries.none }))
@@ -261,7 +262,7 @@ export class EntryClaimer {
     const watched = await watching.catch((error: unknown) => (isSessionExpiredError(error) ? null : Promise.reject(error)))
     if (watched === null) return null
     const { data, stat } = watched.value
-    if (decodeText(data) !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
+    if (layouts.parseClaimText(decodeText(data)).mark !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
     const options = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: this.#queue.acl }
     const contender = {
       zk: this.#zk,

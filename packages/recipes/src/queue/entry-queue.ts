@@ -25,6 +25,7 @@ import { EntryClaimer } from './entry-claimer.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
 import { EntryPicker, type PickedEntries, type QueueListing } from './entry-picker.ts'
 import { EntryWriter } from './entry-writer.ts'
+import { QueuePause } from './queue-pause.ts'
 import { claimsSharingQuota, isQuotaNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -42,8 +43,8 @@ const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
 /** The claimed entries. Empty if `CrashIsolation` defers the jobs; the consumer must then wait outside the wait queue. */
 type Batch = readonly TakenEntry[]
 
-/** The result of one attempt to claim entries: the claimed batch, the next entry's due time, or null to try again. */
-type Outcome = Batch | number | null
+/** The result of one attempt to claim entries: the claimed batch, the next entry's due time, a pause, or null to try again. */
+type Outcome = Batch | number | 'paused' | null
 
 /** Options of a queue. */
 export interface QueueOptions<T = never> extends AccessOptions {
@@ -76,6 +77,7 @@ export class EntryQueue<T = never> {
   readonly zk: ZooKeeper
   /** The key for sharing reads. It is equal for all queue objects that read the same entries in the same order. */
   readonly key: string
+  readonly pause: QueuePause
   readonly #picker: EntryPicker
   readonly #attemptsMax: number
   readonly #entries: string
@@ -100,6 +102,7 @@ export class EntryQueue<T = never> {
     this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#acl = aclFromOptions(options)
     this.#codec = options.codec
+    this.pause = new QueuePause(zk, path, this.#acl)
     this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING_DIRECTORY}`)
     this.#claimer = new EntryClaimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
@@ -155,7 +158,7 @@ export class EntryQueue<T = never> {
     return withRecipeTimeout(this.zk, what, options, async (signal) => {
       for (;;) {
         const outcome = await this.#tryNow(ONE_SLOT, signal)
-        if (outcome !== null) return typeof outcome === 'number' ? null : (outcome[0] as TakenEntry)
+        if (outcome !== null) return typeof outcome === 'object' ? (outcome[0] as TakenEntry) : null
       }
     })
   }
@@ -202,7 +205,8 @@ export class EntryQueue<T = never> {
       let hasPolled = false
       try {
         const outcome = isContended ? 0 : await this.#tryNow(slots, signal)
-        if (outcome === null) continue
+        if (outcome === 'paused') await this.pause.untilOver(signal)
+        if (outcome === null || outcome === 'paused') continue
         if (typeof outcome !== 'number') return outcome
         hasPolled = true
         await untilConnected(this.zk, signal)
@@ -272,6 +276,8 @@ export class EntryQueue<T = never> {
       const outcome = await (turn === 'first'
         ? this.#claimOrWatch(slots, waiter, signal)
         : this.#claimDue(await this.readListing(signal), slots, waiter, signal))
+      // Leave the wait queue during a pause. Otherwise the waiters behind would keep finding unclaimed entries.
+      if (outcome === 'paused') return null
       if (typeof outcome !== 'number') return outcome
       this.#waitQueue.isContended = false
     }
@@ -361,7 +367,11 @@ export class EntryQueue<T = never> {
     isolation: ConsumerSlots['isolation'],
     waiter: Waiter | null,
     signal: AbortSignal,
-  ): Promise<Batch | null> {
+  ): Promise<Outcome> {
+    if (await this.pause.isInEffect(signal)) {
+      this.#waitQueue.isContended = false
+      return 'paused'
+    }
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
     const names = isolation === null ? due : isolation.admit(due, await interruptions())
     if (names.length === 0) return null

@@ -10,6 +10,7 @@ import { readBacklog } from './backlog-cache.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failure-reasons.ts'
+import { PAGE } from './job-listing.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** The jobs of a queue, by state. */
@@ -46,8 +47,6 @@ type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
 
 /** The most jobs that `failures` returns, because it reads their data. */
 const FAILURES_MAX = 1_000
-/** How many jobs `allFailures` reads at a time. */
-const PAGE = 32
 
 export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
   const { zk, path } = queue

@@ -5,6 +5,7 @@ import {
   checkRecipeArguments,
   checks,
   countRule,
+  NO_DEADLINE_OPTION_HINTS,
   NON_BLOCKING_METHOD_SIGNATURE,
   OPTIONS_ITERATOR_SIGNATURE,
   type Rule,
@@ -18,6 +19,7 @@ import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './c
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
 import { allFailures, countJobs, type JobCounts, readOldestFailedJobs, type TypedFailedJob } from './job-inspection.ts'
+import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -40,14 +42,14 @@ export interface TakeSide {
 }
 
 const ATTEMPTS = 'maxAttempts attempts maxRetries retries retryLimit maxTries'
-const ATTEMPTS_MAX = rules.rule(
+const COUNT_MAX = rules.rule(
   'a whole number above 0',
   (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
 )
 
 const OPTIONS = rules.options<QueueOptions>(
   {
-    attemptsMax: rules.lenient('attemptsMax', rules.numeric(ATTEMPTS_MAX)),
+    attemptsMax: rules.lenient('attemptsMax', rules.numeric(COUNT_MAX)),
     // Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
     codec: rules.rule(
       'a codec such as textCodec or schemaCodec(schema)',
@@ -76,6 +78,13 @@ const JOBS: Rule = {
     return BY_KEY.check(value, warn)
   },
 }
+const STATE = rules.rule("'waiting', 'delayed' or 'running'; allFailures lists the failed jobs", (value) =>
+  ['waiting', 'delayed', 'running'].includes(value as string),
+)
+const LIST_OPTIONS = rules.options<JobListOptions>(
+  { limit: rules.numeric(COUNT_MAX), after: rules.text, signal: checks.signal },
+  NO_DEADLINE_OPTION_HINTS,
+)
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: waitOptionsRule({}, { ...NO_ATTEMPTS, ...BLOCKING_OPTION_HINTS }) } },
@@ -85,6 +94,10 @@ const TAKE_METHODS = {
   failures: NON_BLOCKING_METHOD_SIGNATURE,
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: NON_BLOCKING_METHOD_SIGNATURE,
+  jobs: { throws: { state: STATE, options: LIST_OPTIONS } },
+  pause: NON_BLOCKING_METHOD_SIGNATURE,
+  resume: NON_BLOCKING_METHOD_SIGNATURE,
+  isPaused: NON_BLOCKING_METHOD_SIGNATURE,
 }
 
 /** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
@@ -192,6 +205,42 @@ abstract class Queue<T> implements TakeSide {
     )
   }
 
+  /**
+   * Iterates over the jobs that are in a state when the iteration begins, without taking them. Delayed jobs come in the order of their due
+   * times, and others in the queue's order. Jobs that end meanwhile are left out.
+   *
+   * It reads all names, as `jobCounts` does, and then 32 payloads at a time. For pages, pass `limit` and `after`.
+   */
+  jobs(state: JobState, options: JobListOptions = {}): AsyncIterable<ListedJob<Job<T, Uint8Array>>> {
+    return listJobs(this.#entries, state, options)
+  }
+
+  /**
+   * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
+   * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
+   *
+   * The pause is the node `<path>/paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
+   * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
+   * not read the node warns and continues. kazoo and releases up to 0.8.0 ignore it.
+   *
+   * At a hard count quota, it uses a node that producers leave free. If there is none for about a second, it rejects with `QUOTA_EXCEEDED`.
+   */
+  pause(options?: PollOptions): Promise<void> {
+    return withRecipeTimeout(clientOf(this), `pausing ${this.path}`, options, (signal) => this.#entries.pause.begin(signal))
+  }
+
+  /** Ends the pause, if there is one. Needs the permission `delete` on `<path>`. */
+  resume(options?: PollOptions): Promise<void> {
+    return withRecipeTimeout(clientOf(this), `resuming ${this.path}`, options, (signal) => this.#entries.pause.end(signal))
+  }
+
+  /** Whether the queue is paused. Rejects with `NO_AUTH` if this client may not read the pause. */
+  isPaused(options?: PollOptions): Promise<boolean> {
+    return withRecipeTimeout(clientOf(this), `reading the pause of ${this.path}`, options, (signal) =>
+      this.#entries.pause.read(signal),
+    )
+  }
+
   take(options?: WaitOptions): Promise<TakenEntry> {
     return this.#entries.take(options)
   }
@@ -264,7 +313,8 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
  * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
  * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
- * deduplication key stands before `entry-` in the name, as `key=<key>=`.
+ * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
+ * `<path>/paused`, persistent, exists during a pause.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')

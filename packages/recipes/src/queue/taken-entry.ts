@@ -11,6 +11,7 @@ import {
 } from '../argument-rules.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../session/retry.ts'
@@ -370,8 +371,7 @@ export class TakenEntry implements AsyncDisposable {
   /** Returns the ACL to pass when creating `targets`, so that they end up with the ACL of `path`. */
   async #copyAcl(path: string, ...targets: readonly (string | undefined)[]): Promise<readonly Acl[]> {
     const acl = await lastingAcl(this.#zk, path)
-    // Servers hide the hashes of passwords from clients without the permission `admin`.
-    if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return acl
+    if (!hasHiddenPasswords(acl)) return acl
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
     // Detect ACL inheritance (`acl.inherit`): we created the claim node with the open ACL, so any other initial ACL was inherited.
     const inherited = await Promise.all([
@@ -410,20 +410,6 @@ export class TakenEntry implements AsyncDisposable {
     const stat = await retryInSession(this.#zk, null, () => this.#zk.exists(this.path))
     // A node created after our claim is the same job, recreated by `requeue`. The original entry is then gone.
     return stat === null || stat.czxid > this.fencingToken
-  }
-}
-
-async function lastingAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
-  return checks.withoutTemporaryEntries((await zk.getAcl(path)).acl)
-}
-
-/** The ACL of a node, or of its nearest existing ancestor. */
-async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
-  try {
-    return await lastingAcl(zk, path || '/')
-  } catch (error) {
-    if (path === '' || !isZooKeeperError(error, 'NO_NODE')) throw error
-    return await nearestAcl(zk, parentPathOf(path))
   }
 }
 

@@ -50,7 +50,7 @@ test.each([
   expect([latch.id, selector.id]).toEqual([data ?? '', data ?? ''])
 })
 
-test('replicas with one name stay apart: it is in no node name, id or claim', async () => {
+test('replicas with one name stay apart: it is in no node name or id, and follows the unique mark of a claim', async () => {
   await using world = await World.start()
   const replicas = [await world.client({ name: 'replica' }), await world.client({ name: 'replica' })] as const
   const stop = new AbortController()
@@ -69,7 +69,9 @@ test('replicas with one name stay apart: it is in no node name, id or claim', as
   await vi.waitFor(async () => expect(await replicas[0].children('/app/queue/waiting')).toHaveLength(1), PATIENT)
   const nodes = await vi.waitFor(() => nodesBelow(replicas[0], '/app'), PATIENT)
   expect(nodes.filter(([path]) => /\/(members|api|taken)\/./.test(path))).toHaveLength(6)
-  expect(nodes.flat().filter((text) => text.includes('replica'))).toEqual([])
+  const named = nodes.filter((node) => node.some((text) => text.includes('replica')))
+  const claim = [expect.stringMatching(/\/taken\/(?!.*replica)/), expect.stringMatching(/^[\da-f-]{36} replica$/)]
+  expect([named, new Set(named.map(([, text]) => text)).size]).toEqual([[claim, claim], 2])
   stop.abort()
   await Promise.all([...runs, idle])
 })

@@ -80,7 +80,15 @@ const uses: Readonly<Record<string, Use>> = {
 }
 
 /** These classes create no nodes. */
-const READERS = new Set(['ChildrenCache', 'NodeCache', 'ProgressBoard', 'ServiceProvider', 'TakenEntry', 'TreeCache'])
+const READERS = new Set([
+  'ChildrenCache',
+  'GiveBackError',
+  'NodeCache',
+  'ProgressBoard',
+  'ServiceProvider',
+  'TakenEntry',
+  'TreeCache',
+])
 
 test('this file covers every recipe that creates nodes', () => {
   const classes = Object.entries(recipes).filter(([, value]) => typeof value === 'function' && /^class\b/.test(String(value)))

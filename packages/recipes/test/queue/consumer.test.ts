@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
 import { expect, expectTypeOf, test, vi } from 'vitest'
 import { z } from 'zod'
-import { FifoQueue, type JobContext, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
+import { FifoQueue, GiveBackError, type JobContext, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
@@ -372,4 +372,21 @@ test.each([1, 2])("the suspects of a client's queues run one at a time, with a c
   }
   await Promise.all(queues.map((queue) => drain(queue, handler, { concurrency })))
   expect(steps).toEqual(['start', 'end', 'start', 'end'])
+})
+
+test.each([true, false])('GiveBackError spares the attempt only during a shutdown: %s', async (isShutdown) => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const queue = new FifoQueue(await world.client(collect(errors)), PATH, { attemptsMax: 1 })
+  await queue.put('job')
+  const stop = new AbortController()
+  const handler = (): never => {
+    if (isShutdown) stop.abort()
+    throw new GiveBackError()
+  }
+  await (isShutdown ? queue.process(handler, { signal: stop.signal }) : drain(queue, handler))
+  const reasons = (await queue.failures()).map(({ reason }) => reason)
+  expect([(await queue.poll())?.attempt, reasons, errors.length]).toEqual(
+    isShutdown ? [1, [], 0] : [undefined, ['GiveBackError: the handler gave its job back'], 1],
+  )
 })

@@ -171,3 +171,27 @@ test('idle consumers of another queue leave the reserve free', async () => {
   await expect(new FifoQueue(zk, '/app/idle').take({ deadlineMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   expect(await zk.exists('/app/idle')).toBeNull()
 })
+
+test.each([
+  ['nodes', 20, -1],
+  ['bytes', -1, 200],
+])('a queue at its quota of %s can be paused, and drains after the pause', async (_, count, bytes) => {
+  await using world = await limitedWorld(count, bytes)
+  const zk = await world.client({ ...QUIET, name: 'worker' })
+  const [queue, added] = [new FifoQueue(zk, PATH), await fill(zk)]
+  await queue.pause()
+  expect(await queue.poll()).toBeNull()
+  await queue.resume()
+  expect(await drain(zk)).toBe(added)
+})
+
+test('without a free node, pause deletes a receipt or names the remedy', async () => {
+  await using world = await limitedWorld(5)
+  const zk = await world.client(QUIET)
+  for (const path of [PATH, '/app/other', `${PATH}/receipts`]) await zk.create(path)
+  await zk.create(`${PATH}/receipts/producer`, '', { mode: 'ephemeral' })
+  await new FifoQueue(zk, PATH).pause()
+  await zk.create('/app/last').catch(() => undefined)
+  await expect(new FifoQueue(zk, '/app/other').pause()).rejects.toMatchObject(REFUSAL)
+  expect([await new FifoQueue(zk, PATH).isPaused(), await new FifoQueue(zk, '/app/other').isPaused()]).toEqual([true, false])
+})

@@ -1,0 +1,147 @@
+// Lists the waiting, delayed and running jobs of a queue without taking them.
+
+import { decodeText, isZooKeeperError, type NodeValue, ZooKeeperError } from '@tskeeper/client'
+import { checks, layouts } from '../argument-rules.ts'
+import { nodeNameOf, readNode } from '../nodes/directory.ts'
+import { withRecipeTimeout } from '../session/cancellation.ts'
+import { claimCountOf } from './attempts.ts'
+import { compareEntries, type EntryName, isDelayed, parseEntryName } from './entry-name.ts'
+import type { EntryQueue, Job } from './entry-queue.ts'
+
+/** The states of the jobs in a queue, as `jobCounts` counts them. Failed jobs are in a queue of their own. */
+export type JobState = 'waiting' | 'delayed' | 'running'
+
+/** Options of `jobs`. */
+export interface JobListOptions {
+  /** The most jobs to list. No limit by default. */
+  readonly limit?: number
+  /** Continues after this job: the `path` of the previous page's last job, which need not exist any more. */
+  readonly after?: string | undefined
+  /** Ends the iteration with `ABORTED`. */
+  readonly signal?: AbortSignal
+}
+
+/** A job that waits, is delayed or runs. */
+export interface ListedJob<T = Uint8Array> {
+  /** The result of `jobIdOf`. */
+  readonly id: string
+  /** The job's present path, which `cancel` accepts. */
+  readonly path: string
+  /** The payload. Null if the job's ACL hides it from this client. */
+  readonly data: Uint8Array | null
+  /** When the job was put, or last put back by a retry, in milliseconds since 1970. Null if the job is hidden. */
+  readonly queuedAtMs: number | null
+  /** When the job is or was due, in milliseconds since 1970. Null for a job without a delay. */
+  readonly dueMs: number | null
+  /** The attempts so far, including a running one. For a hidden job, only those up to its last retry. */
+  readonly attempts: number
+  /** The worker of a running job. Null for other jobs, and if the claim's ACL hides it. */
+  readonly worker: JobWorker | null
+  /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, or `NO_AUTH` if the job is hidden. */
+  decode(): T
+}
+
+/** The client that has claimed a job. */
+export interface JobWorker {
+  /** The client's option `name`. Empty without one, at a full quota or memory, and for kazoo and releases up to 0.8.0. */
+  readonly name: string
+  /** The session id in hex, such as `0x100004f2a6b0001`. */
+  readonly session: string
+  /** When it claimed the job, in milliseconds since 1970. */
+  readonly startedAtMs: number
+}
+
+/** How many payloads a listing reads at a time. */
+export const PAGE = 32
+
+/**
+ * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
+ * `failed`. Pass the result of `put`, or the `path` of a handler's context, an entry or a failed job. Null gives null.
+ */
+export function jobIdOf(path: string): string
+export function jobIdOf(path: string | null): string | null
+export function jobIdOf(path: string | null): string | null {
+  if (path === null) return null
+  checks.checkArguments('jobIdOf', { path: checks.path }, [path])
+  return layouts.jobIdOf(path)
+}
+
+export async function* listJobs<T>(
+  queue: EntryQueue<T>,
+  state: JobState,
+  { limit = Number.POSITIVE_INFINITY, after, signal }: JobListOptions,
+): AsyncGenerator<ListedJob<Job<T, Uint8Array>>> {
+  const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
+    withRecipeTimeout(queue.zk, `listing the jobs of ${queue.path}`, signal === undefined ? {} : { signal }, task)
+  const names = await step((signal) => namesOf(queue, state, after, signal))
+  // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
+  for (let start = 0, wanted = limit; start < names.length && wanted > 0; ) {
+    const page = names.slice(start, start + Math.min(PAGE, wanted))
+    const read = await step((signal) => Promise.all(page.map((name) => readJob(queue, state, name, signal))))
+    const jobs = read.filter((job) => job !== null)
+    start += page.length
+    wanted -= jobs.length
+    yield* jobs
+  }
+}
+
+async function namesOf<T>(
+  queue: EntryQueue<T>,
+  state: JobState,
+  after: string | undefined,
+  signal: AbortSignal,
+): Promise<EntryName[]> {
+  const last = after === undefined ? undefined : parseEntryName(nodeNameOf(after))
+  if (last === null)
+    throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
+  const [backlog, claims] = await queue.readListing(signal)
+  const [claimed, nowMs] = [new Set(claims), queue.zk.runtime.clock.nowMs()]
+  const stateOf = (entry: EntryName): JobState =>
+    claimed.has(entry.name) ? 'running' : queue.dueMs(entry) <= nowMs ? 'waiting' : 'delayed'
+  const compare = (left: EntryName, right: EntryName): number =>
+    (state === 'delayed' ? queue.dueMs(left) - queue.dueMs(right) : 0) || compareEntries(left, right)
+  return [...backlog.all()].filter((entry) => stateOf(entry) === state && (!last || compare(last, entry) < 0)).sort(compare)
+}
+
+/** Returns null if the job has ended since it was listed. */
+async function readJob<T>(
+  queue: EntryQueue<T>,
+  state: JobState,
+  entry: EntryName,
+  signal: AbortSignal,
+): Promise<ListedJob<Job<T, Uint8Array>> | null> {
+  const path = `${queue.path}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`
+  /** Undefined if the node's ACL hides it. */
+  const read = (path: string): Promise<NodeValue | null | undefined> =>
+    readNode(queue.zk, path, signal).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? undefined : Promise.reject(error),
+    )
+  const [node, claim] = await Promise.all([
+    read(path),
+    state === 'running' ? read(`${queue.path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`) : undefined,
+  ])
+  if (node === null || claim === null) return null
+  const dueMs = queue.dueMs(entry)
+  const job = {
+    id: layouts.jobIdOf(path),
+    path,
+    data: node?.data ?? null,
+    queuedAtMs: node?.stat.ctime ?? null,
+    dueMs: isDelayed({ retryAtMs: dueMs }) ? dueMs : null,
+    attempts: entry.attempts + (node === undefined ? 0 : Math.max(0, claimCountOf(node.stat))),
+    worker: claim === undefined ? null : workerOf(claim),
+  }
+  const decode = (): Job<T, Uint8Array> => {
+    if (node === undefined) throw new ZooKeeperError('NO_AUTH', `this client may not read the job ${path}`, { path })
+    return queue.decode(node.data)
+  }
+  return Object.defineProperty(job, 'decode', { value: decode }) as ListedJob<Job<T, Uint8Array>>
+}
+
+function workerOf({ data, stat }: NodeValue): JobWorker {
+  return {
+    name: layouts.parseClaimText(decodeText(data)).workerName,
+    session: `0x${BigInt.asUintN(64, stat.ephemeralOwner).toString(16)}`,
+    startedAtMs: stat.ctime,
+  }
+}
