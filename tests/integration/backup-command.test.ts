@@ -59,6 +59,15 @@ test('followers come first, and another member takes over from one that has just
   )
 })
 
+test('without a quorum, the message says how to copy the data directory', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: UNLIMITED, tellsClientPorts: true })
+  const leader = await ensemble.whenServing()
+  const [follower = 0, other = 0] = ensemble.ids.filter((id) => id !== leader)
+  for (const id of [other, leader]) await ensemble.stopServer(id)
+  await ensemble.eventually('the follower stops serving', async () => (await ensemble.mode(follower)) === null || null)
+  await expectFailure(ensemble.clientPort(follower), 'in this order: diskRecord, snapshot.*, and log.*')
+})
+
 test('--keep removes only older backups and abandoned downloads, and never a newer backup', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   const [future, abandoned, running] = ['backup-29990101T000000.000Z.snap', `.${OLD}.7.part`, `.${OLD}.8.part`]

@@ -40,6 +40,9 @@ import { makeWorkDirectory } from './work-directory.ts'
 /** The timeout for the start of the response. It is long, because the member first writes the whole snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 600_000
 const SILENCE_TIMEOUT_MS = 60_000
+const COPY_ADVICE =
+  "Without a quorum, copy the files in each member's version-2 directory instead, in this order: diskRecord, snapshot.*, and log.* (from " +
+  'its dataLogDir, if it has one). The server may keep running. Check each copy with tskeeper verify.'
 
 const SYNTAX = {
   command: 'tskeeper backup',
@@ -139,6 +142,7 @@ async function takeBackup(
       }
     }
   }
+  if (!ensembleStatus.hasQuorum) failures.push(COPY_ADVICE)
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
