@@ -16,6 +16,7 @@ import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { historyPointText, missingTransactionsText } from '../history/gap-warnings.ts'
+import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
@@ -92,7 +93,7 @@ async function restore(
   backup: Backup,
   environment: Environment,
 ): Promise<'restored' | 'declined' | 'members differ'> {
-  const { connector, isAgreed } = given
+  const { isAgreed } = given
   environment.out(backupSummaryText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${historyPointText(backup.moment)}\n`)
   if (backup.moment?.missing) environment.error(missingTransactionsText(backup.moment))
@@ -101,10 +102,7 @@ async function restore(
   for (const path of backup.truncatedLogs ?? []) environment.error(`Warning: ${truncatedLogText(path)}\n`)
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const { server, forecast: reported } = await chooseServer(given, environment)
-  const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
-  const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
-  const forecast = withoutStrangers(reported, members)
+  const { server, forecast, members } = await chooseServer(given, environment)
   const sessions = predictRestoreSessionImpact(forecast, backup, given.ending)
   environment.out(restoreImpactText(forecast, sessions))
   checkRestorable(forecast)
@@ -138,33 +136,38 @@ async function restore(
 async function chooseServer(
   { servers, connector, isDefault }: RestoreArguments,
   environment: Environment,
-): Promise<{ readonly server: URL; readonly forecast: RestoreStatus }> {
-  const failures: Error[] = []
-  const found: { readonly server: URL; readonly forecast: RestoreStatus }[] = []
+): Promise<{ readonly server: URL; readonly forecast: RestoreStatus; readonly members: readonly MemberInfo[] }> {
+  const failures: string[] = []
+  const serving: { readonly server: URL; readonly forecast: RestoreStatus }[] = []
   for (const server of servers) {
     try {
       if (isDefault) await verifyDefaultAdminPort(server, connector, 'restore BACKUP')
-      found.push({ server, forecast: await queryRestoreStatus(server, connector, true) })
+      serving.push({ server, forecast: await queryRestoreStatus(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
-      failures.push(error)
+      failures.push(error.message)
     }
   }
+  if (serving.length === 0) throw new CommandError(failures.join('\n'))
+  const endpoints = servers.map((admin) => ({ id: null, client: null, admin }))
+  const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
+  const found = serving.filter(({ server }) => {
+    const stranger = members.find(
+      ({ isForeign, isNamed, endpoint }) => isForeign && isNamed && endpoint.admin?.host === server.host,
+    )
+    if (stranger !== undefined) failures.push(`${server.host} is left out: ${stranger.adminProblem}`)
+    return stranger === undefined
+  })
   const waitOf = ({ is_enabled, wait_time = 0 }: RestoreStatus): number =>
     is_enabled === false ? Number.POSITIVE_INFINITY : wait_time
   const waitMs = Math.min(...found.map(({ forecast }) => waitOf(forecast)))
   const soonest = found.filter(({ forecast }) => waitOf(forecast) === waitMs)
   const chosen = soonest.find(({ forecast }) => forecast.server_id === forecast.leader_id) ?? soonest[0]
-  if (chosen === undefined) throw new CommandError(failures.map(({ message }) => message).join('\n'))
-  for (const { message } of failures) environment.error(`${message}\n`)
-  return {
-    ...chosen,
-    forecast: await fillUnknownMemberStatuses(
-      chosen.forecast,
-      found.map(({ server }) => server),
-      connector,
-    ),
-  }
+  if (chosen === undefined) throw new CommandError(failures.join('\n'))
+  for (const message of failures) environment.error(`${message}\n`)
+  const others = found.map(({ server }) => server)
+  const forecast = withoutStrangers(await fillUnknownMemberStatuses(chosen.forecast, others, connector), members)
+  return { server: chosen.server, forecast, members }
 }
 
 function checkRestorable({ has_quorum, members }: RestoreStatus): void {

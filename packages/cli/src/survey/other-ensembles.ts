@@ -13,29 +13,36 @@ export function withoutOtherEnsembles(members: readonly MemberInfo[], membership
       new Set(members.flatMap((member) => (servedClusterOf(member) === clusterId ? (member.id ?? []) : []))),
     )
   const leaders = members.filter(({ diagnosis }) => diagnosis?.server_state === 'leader')
-  const ownId =
-    leaders.map(servedClusterOf).find((clusterId) => clusterId !== 0 && hasQuorum(clusterId)) ?? namedClusterOf(members)
-  return members.map((member) => {
+  const ownId = leaders.map(servedClusterOf).find((clusterId) => clusterId !== 0 && hasQuorum(clusterId))
+  const named = members.filter(({ isNamed }) => isNamed)
+  const whyForeign = (member: MemberInfo): string | null => {
     const clusterId = servedClusterOf(member)
-    if (ownId === undefined || clusterId === 0 || clusterId === ownId) return member
-    const adminProblem = `the server at ${member.address} belongs to another ensemble: its cluster ID is ${clusterId} instead of ${ownId}`
-    return {
-      ...member,
-      client: { kind: 'unasked' },
-      diagnosis: null,
-      adminProblem,
-      clockAheadMs: null,
-      isAdminVerified: false,
-      isForeign: true,
-    }
+    if (clusterId === 0 || clusterId === ownId) return null
+    if (ownId !== undefined) return `belongs to another ensemble: its cluster ID is ${clusterId} instead of ${ownId}`
+    const accuser = accuserOf(member, named)
+    if (accuser === undefined) return null
+    const ids = `has the cluster ID ${clusterId}, but ${accuser.name} has ${accuser.diagnosis?.cluster_id}`
+    return `${ids}. Either its address was reused, or ${accuser.name} has a wrong disk: then leave that server out of this command`
+  }
+  return members.map((member) => {
+    const reason = whyForeign(member)
+    if (reason === null) return member
+    const adminProblem = `the server at ${member.address} ${reason}`
+    const silenced = { client: { kind: 'unasked' }, diagnosis: null, clockAheadMs: null, isAdminVerified: false } as const
+    return { ...member, ...silenced, adminProblem, isForeign: true }
   })
 }
 
-/** The cluster ID of all named servers, if one of them has met another ensemble at a member's address. */
-function namedClusterOf(members: readonly MemberInfo[]): number | undefined {
-  const named = members.flatMap(({ isNamed, diagnosis }) => (isNamed && diagnosis?.cluster_id ? diagnosis : []))
-  const hasMetOther = named.some(({ foreign_servers: servers = [] }) => servers.some((server) => server.is_dialled))
-  return hasMetOther && named.every((each) => each.cluster_id === named[0]?.cluster_id) ? named[0]?.cluster_id : undefined
+/** The one among `others` that has dialled this server as a member, and found another ensemble. */
+export function accuserOf<T extends Pick<MemberInfo, 'diagnosis'>>(
+  { diagnosis }: Pick<MemberInfo, 'diagnosis'>,
+  others: readonly T[],
+): T | undefined {
+  return others.find((other) =>
+    other.diagnosis?.foreign_servers?.some(
+      (seen) => seen.is_dialled && seen.server_id === diagnosis?.server_id && seen.cluster_id === diagnosis.cluster_id,
+    ),
+  )
 }
 
 /** 0 if the server does not serve, or names no cluster. */

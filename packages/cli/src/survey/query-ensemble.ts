@@ -15,7 +15,7 @@ import {
   resolveHostAddresses,
 } from '../connect/member-endpoints.ts'
 import { type EnsembleInfo, isServing, type MemberInfo, type UnreachableElectionPort } from './ensemble-info.ts'
-import { withoutOtherEnsembles } from './other-ensembles.ts'
+import { accuserOf, withoutOtherEnsembles } from './other-ensembles.ts'
 import { type MemberProbeResult, queryAdminPortInfo, queryMember } from './query-member.ts'
 
 export interface DiscoverySeeds {
@@ -57,6 +57,7 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
   )
   const membership = (await majorityMembership(identified)) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer: reply }) => memberInfo(reply, null, true)), membership }
+  const clusterId = identified.find((each) => each.membership === membership)?.answer.diagnosis?.cluster_id
   const checked = async (reply: MemberProbeResult, endpoint: Endpoint, own: Membership | null): Promise<MemberProbeResult> => {
     const reason = await whyForeign(reply, own, membership)
     if (reason === null) return reply
@@ -67,7 +68,9 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
     const address = isGuess ? reply.endpoint.admin?.host : addressOf(reply.endpoint)
     const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
     const client = isGuess ? reply.client : { kind: 'unasked' as const }
-    return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false, isForeign: !isGuess }
+    // With the same cluster ID, its list may only be spelled in a way that this machine cannot resolve.
+    const isForeign = !isGuess && !(clusterId && diagnosis?.cluster_id === clusterId)
+    return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false, isForeign }
   }
   const first = await Promise.all(
     identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.endpoints[index] ?? reply.endpoint, own)),
@@ -164,12 +167,12 @@ function listOf({ diagnosis }: MemberProbeResult): Membership | null {
   return diagnosis?.membership == null ? null : parseMembershipText(diagnosis.membership, true)
 }
 
-/** The newest member list of the ensemble to which most named servers belong. */
+/** The newest member list of the ensemble to which most named servers belong. In a tie, one that has taken another's address loses. */
 async function majorityMembership(named: readonly Awaited<ReturnType<typeof identify>>[]): Promise<Membership | null> {
   const lists = named.flatMap(({ answer, membership: list }) =>
-    list === null ? [] : { list, id: idOf(answer), clusterId: answer.diagnosis?.cluster_id },
+    list === null ? [] : { list, id: idOf(answer), diagnosis: answer.diagnosis, clusterId: answer.diagnosis?.cluster_id },
   )
-  const rated = lists.map(async ({ list, id, clusterId }) => {
+  const rated = lists.map(async ({ list, id, diagnosis, clusterId }) => {
     // A reused address makes two ensembles' lists overlap. So prefer cluster IDs, and ignore the lines of the two servers themselves.
     const matches = await Promise.all(
       lists.map(async (other) =>
@@ -178,10 +181,10 @@ async function majorityMembership(named: readonly Awaited<ReturnType<typeof iden
           : (await isSameEnsemble(list, other.list, id)) && isSameEnsemble(list, other.list, other.id),
       ),
     )
-    return { list, count: matches.filter(Boolean).length }
+    return { list, count: matches.filter(Boolean).length, accusals: accuserOf({ diagnosis }, lists) === undefined ? 0 : 1 }
   })
   const [best] = (await Promise.all(rated)).toSorted(
-    (one, other) => other.count - one.count || other.list.version - one.list.version,
+    (one, other) => other.count - one.count || one.accusals - other.accusals || other.list.version - one.list.version,
   )
   return best?.list ?? null
 }

@@ -36,7 +36,7 @@ test('a restore counts the member whose address a stranger has as absent', () =>
     withoutStrangers({ server_id: 1, members } as unknown as RestoreStatus, surveyWithoutQuorum(true)).members,
   ).toMatchObject([
     { state: 'up', node_count: 5 },
-    { state: 'silent', node_count: null, problem: expect.stringContaining('belongs to another ensemble') },
+    { state: 'silent', node_count: null, problem: expect.stringContaining('has the cluster ID 8, but server 1 has 7') },
   ])
 })
 

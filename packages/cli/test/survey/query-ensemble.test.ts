@@ -20,40 +20,42 @@ test('a member named by its TLS port is queried only on its admin port', async (
   expect(members).toMatchObject([{ id: 1, adminProblem: null, client: { kind: 'unasked' } }])
 })
 
+/** Surveys named servers that give these diagnoses. Their ids count from 1, and `ports` are the quorum ports in their lists. */
+async function survey(
+  ...servers: { ports: number[]; cluster_id: number | undefined; epoch?: number; foreign_servers?: object[] }[]
+) {
+  const endpoints = await Promise.all(
+    servers.map(async ({ ports, ...fields }, index) => {
+      const membership = ports.map((port, at) => `server.${at + 1}=127.0.0.1:${port}:${port + 10}`).join('\n')
+      const common = { error: null, limits: {}, time: 0, serving_state: 'serving' }
+      const diagnosis = { ...common, server_id: index + 1, membership, ...fields }
+      const admin = createServer((_request, response) => response.end(JSON.stringify(diagnosis))).listen(0, '127.0.0.1')
+      onTestFinished(() => admin.close().closeAllConnections())
+      await once(admin, 'listening')
+      return { id: index + 1, client: null, admin: new URL(`http://127.0.0.1:${(admin.address() as AddressInfo).port}/commands`) }
+    }),
+  )
+  const connector = await Connector.open({}, new FakeEnvironment())
+  const found = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
+  return { ...found, areForeign: found.members.map(({ isForeign }) => isForeign === true) }
+}
+
 test.each([8, undefined])(
   'a neighbour (ID %s) at the first named address does not replace the ensemble, although their lists overlap',
   async (otherId) => {
-    const listOf = (...ports: number[]) =>
-      ports.map((port, index) => `server.${index + 1}=127.0.0.1:${port}:${port + 10}`).join('\n')
-    const endpoints = await Promise.all(
-      [otherId, 7, 7].map(async (clusterId, index) => {
-        const membership = clusterId === 7 ? listOf(1, 2, 3) : listOf(1, 5, 6)
-        const diagnosis = {
-          error: null,
-          server_id: index + 1,
-          limits: {},
-          time: 0,
-          client_port: -1,
-          serving_state: 'serving',
-          cluster_id: clusterId,
-          membership,
-        }
-        const admin = createServer((_request, response) => response.end(JSON.stringify(diagnosis))).listen(0, '127.0.0.1')
-        onTestFinished(() => admin.close().closeAllConnections())
-        await once(admin, 'listening')
-        return {
-          id: index + 1,
-          client: null,
-          admin: new URL(`http://127.0.0.1:${(admin.address() as AddressInfo).port}/commands`),
-        }
-      }),
-    )
-    const connector = await Connector.open({}, new FakeEnvironment())
-    const { members, membership } = await queryEnsemble(
-      { endpoints, membership: null, known: [], areAdminsNamed: true },
-      connector,
-    )
+    const member = { ports: [1, 2, 3], cluster_id: 7 }
+    const { members, membership } = await survey({ ports: [1, 5, 6], cluster_id: otherId }, member, member)
     expect(membership?.members.get(2)?.addresses[0]?.quorumPort).toBe(2)
     expect(members.map(({ adminProblem }) => adminProblem)).toEqual([expect.stringContaining('another ensemble'), null, null])
   },
 )
+
+test.each([[[1, 2]], [[5, 6]]])('a member without a quorum outweighs the stranger that it has met (ports %j)', async (ports) => {
+  const seen = [{ address: '127.0.0.1', cluster_id: 8, server_id: 1, is_dialled: true }]
+  const member = { ports: [1, 2], cluster_id: 7, foreign_servers: seen }
+  expect((await survey({ ports, cluster_id: 8, epoch: 1 }, member)).areForeign).toEqual([true, false])
+})
+
+test('a server with the same cluster ID is no stranger, however its list is spelled', async () => {
+  expect((await survey({ ports: [1, 2], cluster_id: 7 }, { ports: [5, 6], cluster_id: 7 })).areForeign).toEqual([false, false])
+})
