@@ -1,5 +1,5 @@
 import { CREATOR_ALL_ACL, decodeText, Perm } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
 import { Opcode, World } from '../support/test-world.ts'
 
@@ -43,6 +43,27 @@ test.each(['reply', 'request'])('a lost %s adds one entry, also if a rival puts 
   const [mine, theirs] = await Promise.all([queue.put('job', KEY), loss.then(() => rival.put('job', KEY))])
   expect([mine, await queue.size()]).toEqual([theirs, 2])
 })
+
+test.each(['sync', 'exists', 'getChildren'] as const)(
+  'a key that a rival puts after the listing is noticed, also if the connection is cut at %s',
+  async (request) => {
+    await using world = await World.start()
+    // The client repeats the requests that failed together in reverse order.
+    const delaysMs = [200, 100]
+    const zk = await world.proxied({ retry: { repeatsAmbiguousWrites: false, nextDelayMs: () => delaysMs.shift() ?? 0 } })
+    const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(await world.client(), PATH)]
+    await queue.put('without a key')
+    const children = zk.children.bind(zk)
+    let theirs: string | null = null
+    vi.spyOn(zk, 'children').mockImplementation(async (path, options) => {
+      const names = await children(path, options)
+      theirs ??= await rival.put('theirs', KEY)
+      return names
+    })
+    const [mine] = await Promise.all([queue.put('mine', KEY), world.proxy.loseRequest(Opcode[request])])
+    expect([mine, await rival.size()]).toEqual([theirs, 2])
+  },
+)
 
 test.each([false, true])('a batch with and without keys keeps its order and its paths; lost reply: %s', async (isLost) => {
   await using world = await World.start()

@@ -131,4 +131,14 @@ export function latch(): { readonly opened: Promise<void>; readonly open: () => 
 }
 
 /** The opcodes that tests pass to the proxy. */
-export const Opcode = { create: 1, delete: 2, exists: 3, getData: 4, setData: 5, multi: 14, create2: 15, getChildren: 8 } as const
+export const Opcode = {
+  create: 1,
+  delete: 2,
+  exists: 3,
+  getData: 4,
+  setData: 5,
+  multi: 14,
+  create2: 15,
+  getChildren: 8,
+  sync: 9,
+} as const
