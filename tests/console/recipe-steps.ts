@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { connect } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
-import { DelayQueue, LeaderLatch, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
+import { DelayQueue, LeaderLatch, Partitioner, ReadWriteLock, ScheduledJob, Semaphore, ServiceRegistry } from '@tskeeper/recipes'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { until } from '../support/waiting.ts'
 import type { Stage } from './stage.ts'
@@ -71,10 +71,55 @@ export async function recipes(stage: Stage): Promise<void> {
   const jobs = await view("Bob's%20mails", 'Queue')
   await jobs.getByText(/Waiting2Running1Delayed1Failed1/).waitFor()
   await jobs.getByRole('row', { name: new RegExp(`${hexText(second.sessionId)}.*127.*server 1`) }).waitFor()
-  await jobs.getByRole('row', { name: /<img src=x.*U\+202E/ }).waitFor()
+  await jobs.getByRole('row', { name: /<img src=x.*U\+202E.*refused/ }).waitFor()
   assert.equal(await jobs.locator('img').count(), 0)
   await jobs.getByText(String.raw`tskeeper queue '/recipes/Bob'\''s mails' --requeue all`).waitFor()
+  await jobs.getByRole('row', { name: /<img src=x.*U\+202E.*server 1/ }).waitFor()
   await stage.checkWidths('queue')
+
+  const payloads = [`${MARKUP}\n</td>`, 'W'.repeat(100_000), new Uint8Array([0, 255]), '', `Z${'\u0351'.repeat(150)}`]
+  for (const payload of payloads) await queue.put(payload, { delayMs: 0 })
+  await Promise.all(Array.from({ length: 45 }, (_, index) => queue.put(`{"to":"user-${index}@example.com"}`, { delayMs: 0 })))
+  await queue.pause()
+  await jobs.getByText('Workers take no jobs').waitFor()
+  await jobs.getByRole('group').getByText('Waiting').click()
+  for (const name of [/<img src=x.*U\+202E.*<\/td>/, /W{200} ?… 98 KiB/, /binary, 2 B/])
+    await jobs.getByRole('row', { name }).waitFor()
+  assert.deepEqual([await jobs.locator('img').count(), await jobs.locator('tbody tr').count()], [0, 50])
+  await stage.checkWidths('queue-waiting')
+  await jobs.getByRole('button', { name: 'Next' }).click()
+  await jobs.getByText('user-44@').waitFor()
+  assert.equal(await jobs.locator('tbody tr').count(), 2)
+  await jobs.getByRole('button', { name: 'Previous' }).click()
+  await jobs.getByText('user-0@').waitFor()
+  await jobs.getByRole('group').getByText('Delayed').click()
+  await jobs.getByRole('row', { name: /job in (59 min|1 h)/ }).waitFor()
+  await jobs.getByRole('group').getByText('Running').click()
+  await jobs.getByRole('row', { name: /job <img src=x.*server 1/ }).waitFor()
+  await stage.checkWidths('queue-running')
+
+  await new DelayQueue(second, '/recipes/eu/invoices').put('job', { delayMs: 0 })
+  await stage.client.sync('/')
+  await stage.open('#/tree/recipes')
+  const queues = page.getByRole('region', { name: 'Queues' })
+  await queues.getByRole('row', { name: /eu\/invoices 1 0 0 0/ }).waitFor()
+  await queues
+    .getByRole('row', { name: /Bob's mails paused 52 1 1 1/ })
+    .getByRole('button')
+    .click()
+  assert.equal(
+    await page.evaluate(() => navigator.clipboard.readText()),
+    String.raw`tskeeper queue '/recipes/Bob'\''s mails' --resume`,
+  )
+  await stage.checkWidths('queues')
+
+  const registry = new ServiceRegistry(second, '/recipes/services')
+  for (const address of ['10.0.0.7', MARKUP]) await registry.register('billing', { address, port: 8080, payload: null })
+  const service = await view('services/billing', 'Service')
+  await service.getByRole('link', { name: '10.0.0.7:8080' }).click()
+  await page.getByRole('treeitem', { name: '10.0.0.7:8080' }).waitFor()
+  await (await view('services/billing', 'Service')).getByRole('row', { name: /<img src=x.*:8080.*server 1/ }).waitFor()
+  await stage.checkWidths('service')
 
   await new ReadWriteLock(first, '/recipes/catalogue').read.acquire()
   const writers = new ReadWriteLock(second, '/recipes/catalogue', { data: 'importer' }).write

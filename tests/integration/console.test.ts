@@ -32,6 +32,7 @@ const READS = [
   'children',
   'node',
   'recipe',
+  'queues',
   'search',
   'deletion',
   'export',

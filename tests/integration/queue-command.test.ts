@@ -1,7 +1,14 @@
 import { CREATOR_ALL_ACL, connect, Perm } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
-import { DelayQueue, FifoQueue, PriorityQueue } from '@tskeeper/recipes'
-import type { QueueState, RecipeReply } from '@tskeeper/server/internal/admin/console/api'
+import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, ServiceRegistry } from '@tskeeper/recipes'
+import type {
+  ChildrenReply,
+  JobView,
+  QueueState,
+  QueuesReply,
+  RecipeReply,
+  RestorationReply,
+} from '@tskeeper/server/internal/admin/console/api'
 import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
@@ -102,6 +109,174 @@ test('the lists of jobs hide protected claims and reasons, and text stays text',
   expect(await inConsole(server, '/mails')).toMatchObject({ runningJobs: [], failures: [] })
 })
 
+test.each(['waiting', 'delayed', 'running'])('queue and the console list the same %s jobs, in pages', async (state) => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { name: 'mailer 1' })
+  const queue = new DelayQueue(zk, '/mails')
+  const numbers = Array.from({ length: 52 }, (_, index) => index)
+  await Promise.all(numbers.map((index) => queue.put(`running ${index}`, { delayMs: 0 })))
+  for (const _ of numbers) await queue.take()
+  await Promise.all(numbers.map((index) => queue.put(`waiting ${index}`, { delayMs: 0 })))
+  await Promise.all(numbers.toReversed().map((index) => queue.put(`delayed ${index}`, { delayMs: 3_600_000 * (index + 1) })))
+  const first = JSON.parse((await queueCommand(server, `/mails --${state} --json`)).out)
+  expect((await queueCommand(server, `/mails --${state}`)).out).toContain(`\nFor the next page: --after ${first.next}\n`)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const pageAfter = async (after: string) =>
+    (await visitor.read<RecipeReply>('recipe', { path: '/mails', jobs: state, after })).jobs?.page
+  const top = await pageAfter('')
+  // A page continues even if the previous page's last job has ended.
+  await zk.delete(first.next)
+  const second = JSON.parse((await queueCommand(server, `/mails --${state} --json --limit 2 --after ${first.next}`)).out)
+  const rest = await pageAfter(top?.next ?? '')
+  const jobs: { id: string; data: string; worker: { name: string } | null }[] = [...first.jobs, ...second.jobs]
+  expect([jobs.map(({ data }) => data), second.next, rest?.next]).toEqual([
+    numbers.map((index) => `${state} ${index}`),
+    null,
+    null,
+  ])
+  const factsOf = ({ id, payload, workerName }: JobView) => [id, atob(payload?.start ?? ''), workerName]
+  expect([...(top?.jobs ?? []), ...(rest?.jobs ?? [])].map(factsOf)).toEqual(
+    jobs.map(({ id, data, worker }) => [id, data, worker?.name]),
+  )
+  expect(jobs[0]?.worker?.name).toBe(state === 'running' ? 'mailer 1' : undefined)
+})
+
+test('payloads and names stay text, long ones are cut, and ACLs hide them', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { name: 'a\u202eb', auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const queue = new FifoQueue(zk, '/mails')
+  expect(JSON.parse((await queueCommand(server, '/mails --waiting --json')).out)).toMatchObject({ jobs: [], next: null })
+  for (const data of ['\u001b[2J\nx', 'é'.repeat(5000), new Uint8Array([255])]) await queue.put(data)
+  await zk.setAcl((await queue.put('secret')) ?? '', CREATOR_ALL_ACL)
+  const { path } = await queue.take()
+  const running = (await queueCommand(server, '/mails --running')).out.replace(/ at .*/, '').split('\n')
+  expect(running).toEqual([
+    `${jobIdOf(path)}  started`,
+    `  worker  a\\u202eb (session ${hexText(zk.sessionId)})`,
+    '  attempt 1',
+    '  data    \\u001b[2J\\nx',
+    '',
+  ])
+  expect((await queueCommand(server, '/mails')).out).toMatch(/SINCE +WORKER\n.*ago\) +a\\u202eb\n$/)
+  expect((await queueCommand(server, '/mails --waiting')).out.match(/(?<=^ {2}data {4}).*/gm)).toEqual([
+    `${'é'.repeat(200)}... (10000 bytes)`,
+    '... (1 bytes)',
+    '(no permission)',
+  ])
+  const { jobs } = JSON.parse((await queueCommand(server, '/mails --waiting --json')).out)
+  expect(jobs).toMatchObject([{ data: 'é'.repeat(5000) }, { data: '/w==', encoding: 'base64' }, { data: null }])
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const pageOf = async () => (await visitor.read<RecipeReply>('recipe', { path: '/mails', jobs: 'waiting' })).jobs?.page
+  expect((await pageOf())?.jobs.map(({ payload }) => payload && [atob(payload.start).length, payload.length])).toEqual([
+    [800, 10_000],
+    [1, 1],
+    null,
+  ])
+  await zk.setAcl('/mails/entries', CREATOR_ALL_ACL)
+  expect(await pageOf()).toBeNull()
+  expect(await queueCommand(server, '/mails --waiting --json')).toMatchObject({ code: 1, out: '' })
+  for (const query of ['jobs=failed', 'jobs=waiting&after=x'])
+    expect((await visitor.ask(`api/recipe?path=/mails&${query}`)).status).toBe(400)
+})
+
+test('queue pauses and resumes, shows the pause, and does not pretend to pause a parent of queues', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/app/mails')
+  await queue.put('job')
+  expect(await queueCommand(server, '/app --pause')).toMatchObject({ code: 1, error: expect.stringContaining('  /app/mails\n') })
+  expect(await queueCommand(server, '/app/mails --pause')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('is paused'),
+    error: '',
+  })
+  expect((await queueCommand(server, '/app/mails --pause')).out).toBe('/app/mails was already paused\n')
+  expect([await zk.children('/app'), await queue.poll()]).toEqual([['mails'], null])
+  expect((await queueCommand(server, '/app/mails')).out).toMatch(/\nfailed {3}0\npaused {3}since 20/)
+  const pause = { isPaused: true, pausedAtMs: (await zk.exists('/app/mails/paused'))?.ctime }
+  expect([
+    JSON.parse((await queueCommand(server, '/app/mails --json')).out),
+    await inConsole(server, '/app/mails'),
+  ]).toMatchObject([pause, pause])
+  expect(JSON.parse((await queueCommand(server, '/app/mails --resume --json')).out)).toEqual({
+    path: '/app/mails',
+    isPaused: false,
+  })
+  expect(await queueCommand(server, '/app/mails --resume')).toEqual({ code: 0, out: '/app/mails was not paused\n', error: '' })
+  expect(await queue.poll()).not.toBeNull()
+  expect(await queueCommand(server, '/app/new --pause')).toMatchObject({ code: 0, error: expect.stringContaining('Check that') })
+  expect(await queueCommand(server, '/app/new')).toMatchObject({ out: expect.stringContaining('paused'), error: '' })
+})
+
+test.each([Perm.all, Perm.all & ~Perm.admin])(
+  'strangers cannot change the pause of a queue with the permissions %i',
+  async (perms) => {
+    await using server = await ServerFixture.start()
+    await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+    await using stranger = await connect(`127.0.0.1:${server.port}`)
+    await new FifoQueue(zk, '/mails', { acl: [{ perms, scheme: 'auth', id: '' }] }).put('job')
+    const refusal = { code: 1, error: expect.stringContaining('No permission for /mails') }
+    expect(await queueCommand(server, '/mails --pause')).toMatchObject(refusal)
+    expect((await queueCommand(server, '/mails --pause', { TSKEEPER_AUTH: `digest ${LOGIN}` })).code).toBe(0)
+    expect(await queueCommand(server, '/mails --resume')).toMatchObject(refusal)
+    await expect(stranger.create('/mails/paused/child')).rejects.toMatchObject({ code: 'NO_AUTH' })
+    await expect(stranger.setAcl('/mails/paused', [{ perms: 0, scheme: 'world', id: 'anyone' }])).rejects.toMatchObject({
+      code: 'NO_AUTH',
+    })
+    expect((await queueCommand(server, '/mails --resume', { TSKEEPER_AUTH: `digest ${LOGIN}` })).out).toBe('/mails is resumed\n')
+  },
+)
+
+test('the console lists the queues below a path that the viewer may read, with their counts and pauses', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  await failJobs(new FifoQueue(zk, '/app/mails'), 1)
+  for (const path of ['/app/mails/eu', '/app/secret/queue']) await new FifoQueue(zk, path).put('job')
+  await new FifoQueue(zk, '/app/empty').pause()
+  await zk.create('/app/blog/entries/first', '', { withParents: true })
+  await zk.create('/app/flags/paused', 'true', { withParents: true })
+  await zk.setAcl('/app/secret', CREATOR_ALL_ACL)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  expect(await visitor.read<QueuesReply>('queues', { path: '/app' })).toMatchObject({
+    queues: [
+      { path: '/app/empty', waiting: 0, isPaused: true },
+      { path: '/app/mails', failed: 1, isPaused: false },
+      { path: '/app/mails/eu', waiting: 1 },
+    ],
+    isIncomplete: true,
+  })
+})
+
+test('the console says that restoring the node of a finished job runs it again', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, '/mails').put('first')
+  const { path } = await new FifoQueue(zk, '/mails').take()
+  const again = path.replace(/\d$/, '7')
+  const { stat } = await zk.createWithStat(again, 'job')
+  await zk.delete(again)
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const { effect } = await visitor.read<RestorationReply>('restoration', { path: again, zxid: String(stat.czxid), part: '0' })
+  expect(effect).toContain('brings back a job of the queue /mails')
+})
+
+test("the console shows the addresses of a service's instances, however large their payloads are", async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const registry = new ServiceRegistry(zk, '/services')
+  await using large = await registry.register('a"b', { address: '10.0.0.7', port: 80, payload: 'x'.repeat(100_000) })
+  await using _named = await registry.register('a"b', { address: '::1', port: 81, payload: null, id: 'named' })
+  await large.update({ isEnabled: false })
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  const { service } = await visitor.read<RecipeReply>('recipe', { path: '/services/a"b' })
+  expect(service?.instances).toMatchObject([
+    { address: '[::1]:81', isEnabled: true },
+    { address: '10.0.0.7:80', isEnabled: false },
+  ])
+  const { children } = await visitor.read<ChildrenReply>('children', { path: '/services/a"b' })
+  expect(children.map(({ facts }) => facts?.address)).toEqual(['10.0.0.7:80', undefined])
+})
+
 test('at a path that is no queue, queue still prints zeros, and names the queues below it on stderr', async () => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
@@ -164,6 +339,10 @@ test.each([
   ['/a /b', 1, 'Expected one path'],
   ['mails', 1, '"mails" is not the path'],
   ['/mails --failed --requeue all', 1, 'only one of'],
+  ['/mails --pause --resume', 1, 'only one of --pause and --resume'],
+  ['/mails --limit 5', 1, 'need one of --waiting'],
+  ['/mails --waiting --limit 0', 1, '--limit is "0"'],
+  ['/mails --waiting --after 17', 1, '--after is "17"'],
   ['/missing', 0, '/missing does not exist'],
 ])('queue %s says what is wrong', async (line, code, message) => {
   await using server = await ServerFixture.start()

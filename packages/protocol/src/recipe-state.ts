@@ -2,13 +2,15 @@
 // reads, so the command uses a session and the console the server's own tree. The reads are not atomic.
 
 import * as layouts from './layouts/index.ts'
-import { childPath, parentPath } from './paths.ts'
+import { childPath, PIN_NAME, parentPath } from './paths.ts'
 
 export interface RecipeNodeSource {
   /** The names of the children; none if the node is missing. Null if they may not be listed, or are too many. */
   list(path: string): Promise<readonly string[] | null>
   /** Reads a node, or returns null if it is missing. `textLengthMax` is passed on to `displayTextOfNodeData`. */
   node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null>
+  /** The name of any one child, which tells what a directory holds that is too large to list. */
+  anyChild?(path: string): string | null
   /** Yields to the event loop, so that other work can run. */
   pause(): Promise<void>
 }
@@ -62,7 +64,13 @@ export interface PartitionerState {
   readonly shards: readonly LineState[]
 }
 
-export interface QueueState {
+export interface PauseState {
+  /** Null if the pause may not be read. */
+  readonly isPaused: boolean | null
+  readonly pausedAtMs: number | null
+}
+
+export interface QueueState extends Partial<PauseState> {
   readonly kind: 'queue'
   readonly path: string
   /** A count is null if it needs a directory that could not be listed. */
@@ -77,12 +85,41 @@ export interface QueueState {
   readonly failures: readonly JobFailure[]
 }
 
+export interface QueueReading {
+  readonly state: QueueState
+  /** Null unless it was requested, and if it needs a directory that could not be listed. */
+  readonly page: JobPage | null
+}
+
+export interface JobPageRequest {
+  readonly state: 'waiting' | 'delayed' | 'running'
+  /** The last job of the previous page, which need not exist any more. */
+  readonly after: layouts.EntryName | null
+}
+
+/** Delayed jobs in the order of their due times, or other jobs in the queue's order. */
+export interface JobPage {
+  readonly state: JobPageRequest['state']
+  readonly jobs: readonly PagedJob[]
+  /** The name of the job after which the next page begins; null on the last page. */
+  readonly next: string | null
+}
+
+/** The fields of the claim are null unless the job runs. */
+export interface PagedJob extends RunningJob {
+  /** When the job was put, or put back by a retry. Null if the job may not be read. */
+  readonly queuedAtMs: number | null
+  readonly dueMs: number
+}
+
 export interface RunningJob {
   readonly id: string
   readonly path: string
   /** The worker's session, and the time of its claim. Null if the claim may not be read. */
   readonly session: string | null
   readonly startedAtMs: number | null
+  /** The `name` of the worker's client, if the claim has one. */
+  readonly workerName?: string
 }
 
 export interface JobFailure {
@@ -115,6 +152,17 @@ const NO_LOCK = /(?<![a-z\d])[bc]lock-+\d+$/i
 const KAZOO_LEASE = /^[\da-f]{32}$/
 /** Curator's default data: the IP address of the client. */
 const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
+/** The length of the UUID and the space that precede the worker's name in a claim. */
+const CLAIM_MARK_LENGTH = 37
+const QUEUE_PARTS = new Set([
+  layouts.ENTRIES_DIRECTORY,
+  layouts.CLAIMS_DIRECTORY,
+  layouts.WAITING_DIRECTORY,
+  layouts.RECEIPTS_DIRECTORY,
+  layouts.DEAD_LETTER_DIRECTORY,
+  layouts.PAUSE_NODE,
+  PIN_NAME,
+])
 const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
 
 /** Extracts the display `text` from a node's data. `read` returns the data, and `decode` is a lenient UTF-8 decoder. */
@@ -136,6 +184,11 @@ export function isRecipeLeafName(name: string): boolean {
   return (
     UNIQUE_PREFIX.test(entry?.firstName ?? name) && (entry !== null || layouts.parseSequentialName(name, LEAF_KINDS) !== null)
   )
+}
+
+/** Whether a queue has children of this name. */
+export function isQueuePartName(name: string): boolean {
+  return QUEUE_PARTS.has(name)
 }
 
 export class RecipeStateReader {
@@ -183,23 +236,27 @@ export class RecipeStateReader {
   }
 
   /** Reads a queue's state; null for other nodes. Like `tskeeper queue`, it treats a priority as a due time in the distant past. */
-  async queue(path: string, names: readonly string[], nowMs: number): Promise<QueueState | null> {
-    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY } = layouts
-    if (![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY].some((name) => names.includes(name))) return null
+  async queue(path: string, names: readonly string[], nowMs: number, request?: JobPageRequest): Promise<QueueReading | null> {
+    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE } = layouts
+    if (![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE].some((name) => names.includes(name)))
+      return null
     // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
     const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
     const [entries, failed] = [
       await this.jobsIn(path, ENTRIES_DIRECTORY),
       await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`),
     ]
-    const hasJobs = [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0)
+    const sample = entries === null ? this.source.anyChild?.(childPath(path, ENTRIES_DIRECTORY)) : null
+    const hasJobs =
+      [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0) || layouts.parseEntryName(sample ?? '') !== null
     const isSetUp =
       names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
-    if (!hasJobs && !isSetUp) return null
+    if (!hasJobs && !isSetUp && !(await this.hasOnlyPause(path, names))) return null
     const claimed = new Set(claims?.map(({ name }) => name))
     const open = claims && entries && (await this.parsed(entries, (entry) => (claimed.has(entry.name) ? null : entry)))
     const waiting = open?.filter((entry) => layouts.dueMs(entry, true) <= nowMs).length ?? null
-    return {
+    const hasLists = this.listedMax > 0 && request === undefined
+    const state: QueueState = {
       kind: 'queue',
       path,
       waiting,
@@ -207,24 +264,66 @@ export class RecipeStateReader {
       delayed: open === null || waiting === null ? null : open.length - waiting,
       failed: failed?.length ?? (await this.childCount(childPath(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`))),
       total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES_DIRECTORY))),
-      runningJobs: this.listedMax === 0 ? [] : await this.runningJobs(path, claims ?? []),
-      failures: await this.failures(childPath(path, DEAD_LETTER_DIRECTORY), failed ?? []),
+      ...(names.includes(PAUSE_NODE) ? await this.pause(path) : { isPaused: false, pausedAtMs: null }),
+      runningJobs: hasLists ? await this.runningJobs(path, claims ?? []) : [],
+      failures: hasLists ? await this.failures(childPath(path, DEAD_LETTER_DIRECTORY), failed ?? []) : [],
     }
+    return { state, page: request ? await this.page(path, request.state === 'running' ? claims : open, nowMs, request) : null }
+  }
+
+  async pause(queue: string): Promise<PauseState> {
+    const node = await this.source.node(childPath(queue, layouts.PAUSE_NODE))
+    if (node === 'unreadable') return { isPaused: null, pausedAtMs: null }
+    return { isPaused: node !== null, pausedAtMs: node?.ctimeMs ?? null }
+  }
+
+  /** Whether the node is a paused queue without jobs, whose directories the servers may have deleted. */
+  private async hasOnlyPause(path: string, names: readonly string[]): Promise<boolean> {
+    if (!names.includes(layouts.PAUSE_NODE) || !names.every(isQueuePartName)) return false
+    const node = await this.facts(childPath(path, layouts.PAUSE_NODE))
+    return node?.text === '' && node.childCount === 0 && node.session === null
+  }
+
+  /** `entries` are the running jobs for a page of those, and otherwise all other jobs. */
+  private async page(
+    queue: string,
+    entries: readonly layouts.EntryName[] | null,
+    nowMs: number,
+    { state, after }: JobPageRequest,
+  ): Promise<JobPage | null> {
+    if (entries === null) return null
+    const dueMs = (entry: layouts.EntryName): number => layouts.dueMs(entry, true)
+    const compare = (left: layouts.EntryName, right: layouts.EntryName): number =>
+      (state === 'delayed' ? dueMs(left) - dueMs(right) : 0) || layouts.compareEntries(left, right)
+    const isListed = (entry: layouts.EntryName): boolean =>
+      (state === 'running' || dueMs(entry) > nowMs === (state === 'delayed')) && (after === null || compare(after, entry) < 0)
+    const rest = await this.parsed(entries, (entry) => (isListed(entry) ? entry : null))
+    const first = await this.firstJobs(rest, this.listedMax, compare)
+    const jobs = await this.inWindows(first, async (entry): Promise<PagedJob[]> => {
+      const job = state === 'running' ? await this.claimedJob(queue, entry.name) : unclaimedJob(queue, entry.name)
+      const node = job && (await this.source.node(job.path))
+      if (job === null || node === null) return []
+      return [{ ...job, queuedAtMs: node === 'unreadable' ? null : node.ctimeMs, dueMs: dueMs(entry) }]
+    })
+    return { state, jobs: jobs.flat(), next: rest.length > first.length ? (first.at(-1)?.name ?? null) : null }
+  }
+
+  /** Null if the job has no claim. */
+  private async claimedJob(queue: string, name: string): Promise<RunningJob | null> {
+    const job = unclaimedJob(queue, name)
+    const path = childPath(queue, `${layouts.CLAIMS_DIRECTORY}/${name}`)
+    const claim = await this.source.node(path, CLAIM_MARK_LENGTH + NAME_LENGTH_MAX)
+    if (claim === null || claim === 'unreadable') return claim && job
+    const { mark, workerName } = layouts.parseClaimText(claim.text)
+    // The text of a very large claim is only its size.
+    const isNamed = workerName !== '' && mark.length + 1 === CLAIM_MARK_LENGTH
+    return { ...job, session: claim.session, startedAtMs: claim.ctimeMs, ...(isNamed && { workerName }) }
   }
 
   /** The jobs of a queue that have been running longest. */
   async runningJobs(queue: string, known?: readonly layouts.EntryName[]): Promise<RunningJob[]> {
     const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS_DIRECTORY)) ?? [], CLAIMS_READ_MAX)
-    const jobs = await this.inWindows(claims, async ({ name }): Promise<RunningJob[]> => {
-      const job = {
-        id: jobIdOf(name),
-        path: childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`),
-        session: null,
-        startedAtMs: null,
-      }
-      const claim = await this.source.node(childPath(queue, `${layouts.CLAIMS_DIRECTORY}/${name}`))
-      return claim === null ? [] : [claim === 'unreadable' ? job : { ...job, session: claim.session, startedAtMs: claim.ctimeMs }]
-    })
+    const jobs = await this.inWindows(claims, async ({ name }) => (await this.claimedJob(queue, name)) ?? [])
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
     const byAge = jobs.flat().sort((left, right) => startOf(left) - startOf(right))
     // Skip claims whose entry an operator has deleted, as the counts do.
@@ -256,11 +355,15 @@ export class RecipeStateReader {
   }
 
   /** Returns the first `count` jobs in queue order. Sorts in slices, because one sort of all jobs would stall the server. */
-  private async firstJobs(jobs: readonly layouts.EntryName[], count: number): Promise<layouts.EntryName[]> {
+  private async firstJobs(
+    jobs: readonly layouts.EntryName[],
+    count: number,
+    compare = layouts.compareEntries,
+  ): Promise<layouts.EntryName[]> {
     let first: layouts.EntryName[] = []
     for (let start = 0; start < jobs.length; start += SLICE_NAMES) {
       if (start > 0) await this.source.pause()
-      first = [...first, ...jobs.slice(start, start + SLICE_NAMES)].sort(layouts.compareEntries).slice(0, count)
+      first = [...first, ...jobs.slice(start, start + SLICE_NAMES)].sort(compare).slice(0, count)
     }
     return first
   }
@@ -448,6 +551,10 @@ export class RecipeStateReader {
 }
 
 export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
+
+function unclaimedJob(queue: string, name: string): RunningJob {
+  return { id: jobIdOf(name), path: childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`), session: null, startedAtMs: null }
+}
 
 function isOurLease(name: string): boolean {
   return UNIQUE_PREFIX.test(name) && layouts.parseSequence(name, layouts.LEASE_MARKER) !== null

@@ -44,7 +44,7 @@ function periodText(nextMs: number | null): string {
   return leftMs > 0 ? `next period in ${durationText(leftMs)}` : `a period was due ${durationText(-leftMs)} ago`
 }
 
-function sinceText(timeMs: number | null): string {
+export function sinceText(timeMs: number | null): string {
   return timeMs === null
     ? '-'
     : `${timeText(timeMs).replace(/\.\d+/, '')} (${durationText(Math.max(0, Date.now() - timeMs))} ago)`
@@ -80,12 +80,13 @@ export function waitQueueText({ path, kind, holders, waiters, holderCount, waiti
 }
 
 export function runningJobsText(jobs: readonly RunningJob[]): string {
-  const rows = jobs.map(({ id, session, startedAtMs }) => [
+  const rows = jobs.map(({ id, session, startedAtMs, workerName = '' }) => [
     id,
     startedAtMs === null ? '(no permission)' : (session ?? 'none (persistent)'),
     sinceText(startedAtMs),
+    workerName,
   ])
-  return tableText([['RUNNING JOB', 'SESSION', 'SINCE'], ...rows])
+  return tableText([['RUNNING JOB', 'SESSION', 'SINCE', jobs.some(({ workerName }) => workerName) ? 'WORKER' : ''], ...rows])
 }
 
 export function skippedSubtreesText(leftOut: readonly SkippedSubtree[], limit: string): string {

@@ -1,8 +1,9 @@
-// `tskeeper queue`: shows a queue of the recipes, and requeues or discards its failed jobs.
+// `tskeeper queue`: shows a queue of the recipes, lists its jobs, pauses and resumes it, and requeues or discards its failed jobs.
 
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { isOpenAcl } from '@tskeeper/protocol'
-import { escapeControls, hexText, shownText } from '@tskeeper/protocol/basics'
+import { baseName, isOpenAcl } from '@tskeeper/protocol'
+import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { ENTRIES_DIRECTORY, parseEntryName } from '@tskeeper/protocol/layouts'
 import { jobIdOf, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
@@ -13,9 +14,10 @@ import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
-import { dataJson } from '../text/json-values.ts'
+import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { durationText } from '../text/time-arguments.ts'
-import { runningJobsText } from './locks-text.ts'
+import { failedJobJson, failedJobText, type JobPageRequest, printJobPage } from './job-list.ts'
+import { runningJobsText, sinceText } from './locks-text.ts'
 import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
 
 /** The maximum number of failed jobs that the overview lists. */
@@ -24,7 +26,9 @@ const RUNNING_MAX = 50
 const QUEUES_MAX = 50
 /** The most nodes to search for other queues. It is low, because the result is only a hint. */
 const SEARCHED_MAX = 10_000
-const DISPLAYED_DATA_MAX = 200
+const PAGE_JOBS = 50
+const STATES = ['waiting', 'delayed', 'running'] as const
+const ACTIONS = [...STATES, 'failed', 'requeue', 'discard', 'pause', 'resume'] as const
 /** How many jobs are requeued or discarded at once. */
 const CONCURRENT_JOBS_MAX = 32
 
@@ -32,13 +36,20 @@ const SYNTAX = {
   command: 'tskeeper queue',
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
-It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers' sessions. If PATH is not a queue, it lists the queues below it.
+It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers, and says if the queue is paused. If PATH is not a queue, it lists the queues below it.
 JOB is the id or the path of a failed job, or the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
+    waiting: { help: "list a page of the waiting jobs with their payloads, in the queue's order" },
+    delayed: { help: 'list a page of the delayed jobs with their payloads, by due time' },
+    running: { help: 'list a page of the running jobs with their payloads and workers' },
+    limit: { value: 'N', help: `the number of jobs on a page (default: ${PAGE_JOBS})` },
+    after: { value: 'JOBPATH', help: 'begin the page after this job. Each page ends with the value for the next one' },
     failed: { help: 'list all failed jobs' },
     requeue: { value: 'JOB', multiple: true, help: 'retry a failed job at its original position, with its attempts reset' },
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
+    pause: { help: 'stop all workers from taking jobs. Running jobs finish, and producers can still add jobs' },
+    resume: { help: 'end the pause' },
     yes: { short: 'y', help: 'do not ask before --discard all' },
     json: { help: 'print one JSON object' },
     ...SESSION_CONNECT_OPTIONS,
@@ -53,8 +64,9 @@ export async function runQueue(args: readonly string[], environment: Environment
   const { values, positionals } = given
   const [path] = positionals
   if (path === undefined || positionals.length > 1) throw new CommandError('Expected one path, as in tskeeper queue /mails')
-  if ([values.failed, values.requeue, values.discard].filter((value) => value !== undefined).length > 1)
-    throw new CommandError('Give only one of --failed, --requeue and --discard')
+  const actions = ACTIONS.filter((name) => values[name] !== undefined).map((name) => `--${name}`)
+  if (actions.length > 1) throw new CommandError(`Give only one of ${actions.slice(0, -1).join(', ')} and ${actions.at(-1)}`)
+  const page = pageRequestOf(values)
   await using client = await openSession(new ConnectSettings(values, environment))
   try {
     // `DelayQueue` throws for the root path, so list the queues below the root first.
@@ -67,7 +79,9 @@ export async function runQueue(args: readonly string[], environment: Environment
       environment.error(`${shownText(path)} does not exist: the path is wrong, or the servers have removed an empty queue\n`)
     if (values.requeue !== undefined) return await requeueOrDiscard(client, path, 'requeue', values, environment)
     if (values.discard !== undefined) return await requeueOrDiscard(client, path, 'discard', values, environment)
-    const hasJobs = await show(client, queue, values, environment)
+    if (values.pause || values.resume) return await pauseOrResume(client, queue, values, environment)
+    const hasJobs =
+      page === null ? await show(client, queue, values, environment) : (await printJobPage(queue, page, environment)) > 0
     if (!hasJobs && !isMissing) environment.error(await otherQueuesText(client, path))
     return 0
   } catch (error) {
@@ -78,22 +92,62 @@ export async function runQueue(args: readonly string[], environment: Environment
   }
 }
 
+/** Null unless the options ask for a page of jobs. */
+function pageRequestOf(values: Options): JobPageRequest | null {
+  const { limit = String(PAGE_JOBS), after } = values
+  const state = STATES.find((name) => values[name])
+  if (state === undefined && (values.limit ?? after) !== undefined)
+    throw new CommandError('--limit and --after need one of --waiting, --delayed and --running')
+  if (!/^[1-9]\d{0,8}$/.test(limit))
+    throw new CommandError(`--limit is "${shownText(limit)}". Give a number of jobs, such as 100`)
+  if (after !== undefined && parseEntryName(baseName(after)) === null)
+    throw new CommandError(`--after is "${shownText(after)}". Give the path of a job, as at the end of the previous page`)
+  return state === undefined ? null : { state, limit: Number(limit), after, isJson: values.json === true }
+}
+
+async function pauseOrResume(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<number> {
+  const { path } = queue
+  const isPaused = values.pause === true
+  // A queue can be paused before its first job. But a wrong path must not look like a stopped queue.
+  const queues =
+    (await client.exists(`${path}/${ENTRIES_DIRECTORY}`).catch(ignoreErrorCodes('NO_AUTH'))) === null
+      ? await searchQueues(new ClientRecipeSource(client, SEARCHED_MAX), path)
+      : [path]
+  const isUnused = !queues.includes(path)
+  const wasPaused = await queue.isPaused().catch(ignoreErrorCodes('NO_AUTH'))
+  if (isUnused && queues.length > 0 && wasPaused === false)
+    throw new CommandError(`${await otherQueuesText(client, path)}Nothing was changed. Name one of these queues`)
+  await (isPaused ? queue.pause() : queue.resume())
+  if (isUnused && isPaused) environment.error(`Warning: ${shownText(path)} has no jobs. Check that it is the path of the queue\n`)
+  const change = isPaused ? 'is paused. Running jobs finish, and --resume ends the pause' : 'is resumed'
+  const text = wasPaused !== isPaused ? change : isPaused ? 'was already paused' : 'was not paused'
+  environment.out(`${shownText(values.json ? JSON.stringify({ path, isPaused }) : `${path} ${text}`)}\n`)
+  return 0
+}
+
 /** Returns whether the queue has any job. */
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<boolean> {
   const counts = await queue.jobCounts()
   // `ClientRecipeSource` needs no limit here, because `jobCounts` has just listed the same claim nodes.
   const reader = new RecipeStateReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
+  const { isPaused, pausedAtMs } = await reader.pause(queue.path)
   const { oldestWaitingMs, ...states } = counts
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
   const lines = Object.entries(states).map(([state, count]) => `${state.padEnd(9)}${count}${state === 'waiting' ? age : ''}\n`)
+  if (pausedAtMs !== null) lines.push(`paused   since ${sinceText(pausedAtMs)}. --resume ends the pause\n`)
+  else if (isPaused === null) lines.push('paused   unknown (no permission)\n')
   // All jobs together may not fit in memory, so the JSON is printed in parts, too.
   environment.out(
-    values.json ? `${shownText(JSON.stringify({ path: queue.path, ...counts })).slice(0, -1)},"failures":[` : lines.join(''),
+    values.json
+      ? `${shownText(JSON.stringify({ path: queue.path, ...counts, isPaused, pausedAtMs })).slice(0, -1)},"failures":[`
+      : lines.join(''),
   )
   let count = 0
   for await (const job of queue.allFailures()) {
-    environment.out(values.json ? `${count === 0 ? '' : ','}${shownText(JSON.stringify(jobJson(job)))}` : jobText(job))
+    environment.out(
+      values.json ? `${count === 0 ? '' : ','}${shownText(JSON.stringify(failedJobJson(job)))}` : failedJobText(job),
+    )
     if (++count === LISTED_MAX && !values.failed) break
   }
   if (values.json) environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
@@ -185,21 +239,4 @@ async function protectClaimsDirectory(client: ZooKeeper, queue: string): Promise
   if (!isNew || acl !== undefined || !isOpenAcl((await client.getAcl(claims)).acl)) return
   await client.delete(claims, { recursive: true })
   throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
-}
-
-function jobJson(job: FailedJob): object {
-  const { path, reason, failedAtMs, data } = job
-  return { id: jobIdOf(job.path), path, failedAtMs, reason, ...dataJson({ data, isNull: false }) }
-}
-
-function jobText(job: FailedJob): string {
-  const { data, encoding } = dataJson({ data: job.data, isNull: false })
-  const isCut = encoding !== 'utf8' || (data ?? '').length > DISPLAYED_DATA_MAX
-  const displayed = `${encoding === 'utf8' ? data?.slice(0, DISPLAYED_DATA_MAX) : ''}${isCut ? `... (${job.data.length} bytes)` : ''}`
-  const lines = [
-    `${jobIdOf(job.path)}  failed at ${new Date(job.failedAtMs).toISOString()}`,
-    `  reason  ${job.reason ?? 'unknown'}`,
-    `  data    ${displayed}`,
-  ]
-  return `\n${lines.map(escapeControls).join('\n')}\n`
 }

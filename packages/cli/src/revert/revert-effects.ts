@@ -2,9 +2,10 @@
 
 import { decodeText } from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { baseName, childPath, PIN_NAME, parentPath } from '@tskeeper/protocol'
+import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import * as layouts from '@tskeeper/protocol/layouts'
+import { isQueuePartName } from '@tskeeper/protocol/recipe-state'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { timeText } from '../text/time-arguments.ts'
 import type { RevertStep } from './revert-plan.ts'
@@ -36,10 +37,8 @@ interface JobNode {
 
 type JobSteps = Record<'create' | 'delete' | 'set', JobNode[]>
 
-const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY } = layouts
-const PAUSE_NODE = 'paused'
+const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, PAUSE_NODE } = layouts
 const QUEUE_DIRECTORIES = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
-const QUEUE_CHILDREN = new Set([...QUEUE_DIRECTORIES, DEAD_LETTER_DIRECTORY, layouts.WAITING_DIRECTORY, PAUSE_NODE, PIN_NAME])
 /** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
 const FLAT_JOB = /^(?:entry-\d{3}-|queue-.*)\d{10}$/s
 /** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
@@ -52,7 +51,7 @@ export function revertEffects(steps: readonly RevertStep[], trees: RevertedTrees
   const [shared, counters] = [new Set<string>(), new Set<string>()]
   for (const nodes of [trees.past, trees.now]) {
     for (const path of nodes.keys()) {
-      if (!QUEUE_CHILDREN.has(baseName(path))) shared.add(parentPath(path))
+      if (!isQueuePartName(baseName(path))) shared.add(parentPath(path))
       if (WRITER_MARKER.test(baseName(path))) counters.add(parentPath(path))
     }
   }

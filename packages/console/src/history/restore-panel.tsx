@@ -42,6 +42,11 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
           <p>
             <EscapedText text={isSame ? 'The node already has this data.' : consequenceText(reply)} />
           </p>
+          {reply.effect !== undefined && !isSame && (
+            <p class="problem-box">
+              <EscapedText text={reply.effect} />
+            </p>
+          )}
           {hasNewReaders && (
             <p class="problem-box" role="alert">
               {reply.warning}

@@ -71,7 +71,7 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       role="treeitem"
       href={routeHash({ page: 'tree', path })}
       class="tree-row"
-      title={`${kind}: ${NODE_KIND_DESCRIPTIONS[kind]}`}
+      title={`${facts?.address === undefined ? '' : `${name}, `}${kind}: ${NODE_KIND_DESCRIPTIONS[kind]}`}
       style={{ '--steps': treeRowIndent(level) }}
       aria-level={level}
       aria-selected={isSelected}
@@ -91,7 +91,7 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       />
       <NodeIcon kind={kind} />
       <span class="tree-name">
-        <EscapedText text={name} />
+        <EscapedText text={facts?.address ?? name} />
       </span>
       {childCount > 0 && <small title="children">{countText(childCount)}</small>}
     </a>

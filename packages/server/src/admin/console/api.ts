@@ -3,6 +3,7 @@
 // Zxids are numbers. Session ids are hex strings such as `0x100000dfeea0010`, because a JSON number cannot hold 64 bits. Times
 // are in milliseconds, and timestamps count from 1970.
 
+export { shellQuote } from '@tskeeper/protocol/basics'
 export { HistoryField } from '../../telemetry/metrics/series-fields.ts'
 export { type ClientLoad, type SubtreeSize, type TopReport, type TopView, TopViewer } from '../../telemetry/top/top-view.ts'
 export type * from './api/edits.ts'

@@ -1,35 +1,105 @@
 // Reads the state of a recipe from the server's tree, with the operator's permissions.
 
 import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
-import { hexText } from '@tskeeper/protocol/basics'
+import { hexText, NO_BYTES } from '@tskeeper/protocol/basics'
 import {
   displayTextOfNodeData,
+  isQueuePartName,
+  isRecipeLeafName,
+  type JobPageRequest,
+  type QueueState,
   type RecipeNodeInfo,
   type RecipeNodeSource,
   RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
-import type { RecipeReply } from './api.ts'
+import { baseName, childPath } from '@tskeeper/protocol/server'
+import type { JobView, QueuesReply, RecipeReply, ServiceView } from './api.ts'
 import { Refused } from './refused-error.ts'
+import { isInstanceEnabled, serviceAddressOf } from './service-address.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
 
-/** The most holders that the page lists. The same limit applies to waiters, running jobs and failed jobs. */
+/** The most holders that the page lists. The same limit applies to waiters, the jobs of each state, and instances. */
 const LISTED_MAX = 50
 const SHARDS_MAX = 500
+const QUEUES_MAX = 200
+/** Enough for the 200 characters that the page shows. */
+const PAYLOAD_BYTES_MAX = 800
 /** The most child names that one request lists. An open page repeats its request, so each must be cheap. */
 const NAMES_MAX = 100_000
+/** The part of `NAMES_MAX` that a search for queues spends on finding them. */
+const SEARCHED_MAX = 10_000
+/** The nodes that a search visits between two pauses. */
+const SLICE_VISITS = 200
 /** The names listed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
 
-export async function describeRecipe(path: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeReply> {
-  const source = new TreeSource(path, deps)
+/** `list` asks for a page of a queue's jobs, in place of its oldest running and failed ones. */
+export async function describeRecipe(
+  path: string,
+  nowMs: number,
+  deps: TreeSearchDeps,
+  list?: JobPageRequest,
+): Promise<RecipeReply> {
+  const source = new TreeSource(path, deps, NAMES_MAX)
   const reader = new RecipeStateReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
-  const recipe =
-    (await reader.line(path, names)) ??
-    (await reader.partitioner(path, names, SHARDS_MAX)) ??
-    (await reader.queue(path, names, nowMs))
+  const other = (await reader.line(path, names)) ?? (await reader.partitioner(path, names, SHARDS_MAX))
+  const queue = other === null ? await reader.queue(path, names, nowMs, list) : null
+  const recipe = other ?? queue?.state ?? null
+  const page = queue?.page && {
+    ...queue.page,
+    jobs: queue.page.jobs.map((job) => ({ ...job, payload: payloadOf(source.data(job.path)) })),
+  }
+  const jobs = list && queue && { state: list.state, after: list.after?.name ?? '', page: page ?? null }
+  const service = recipe === null ? await describeService(path, names, source) : null
   await source.checkAgain()
-  return { recipe, nowMs, isPartlyHidden: source.isPartlyHidden, exceededChildren: source.isTooLarge ? NAMES_MAX : null }
+  return {
+    recipe,
+    ...(jobs && { jobs }),
+    ...(service && { service }),
+    nowMs,
+    isPartlyHidden: source.isPartlyHidden,
+    exceededChildren: source.isTooLarge ? NAMES_MAX : null,
+  }
+}
+
+function payloadOf(data: Uint8Array | null): JobView['payload'] {
+  return data && { start: Buffer.from(data.subarray(0, PAYLOAD_BYTES_MAX)).toString('base64'), length: data.length }
+}
+
+async function describeService(path: string, names: readonly string[], source: TreeSource): Promise<ServiceView | null> {
+  const instances: ServiceView['instances'][number][] = []
+  for (const name of names.slice(0, LISTED_MAX)) {
+    const each = childPath(path, name)
+    const data = source.data(each)
+    const [address, isEnabled] = [serviceAddressOf(data), isInstanceEnabled(data)]
+    const node = address === null ? null : await source.node(each)
+    if (address !== null && node !== null && node !== 'unreadable')
+      instances.push({ path: each, address, isEnabled, session: node.session, registeredAtMs: node.ctimeMs })
+  }
+  instances.sort((left, right) => left.address.localeCompare(right.address, 'en', { numeric: true }))
+  return instances.length === 0 ? null : { instances, unlistedCount: names.length - instances.length }
+}
+
+/** Searches the subtree level by level. Searching and counting have separate limits, so that a long queue hides no other. */
+export async function findQueues(top: string, nowMs: number, deps: TreeSearchDeps): Promise<QueuesReply> {
+  const [searching, counting] = [new TreeSource(top, deps, SEARCHED_MAX), new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)]
+  const reader = new RecipeStateReader(counting, 0)
+  const [paths, queues] = [[top], [] as QueueState[]]
+  // The loop also visits the paths that it appends.
+  for (const [index, path] of paths.entries()) {
+    if (index % SLICE_VISITS === SLICE_VISITS - 1) await searching.pause()
+    const names = (await searching.list(path)) ?? []
+    const queue = await reader.queue(path, names, nowMs)
+    if (queue !== null && queues.push(queue.state) > QUEUES_MAX) break
+    if (queue !== null) await searching.pause()
+    for (const name of names)
+      if (!isRecipeLeafName(name) && (queue === null || !isQueuePartName(name))) paths.push(childPath(path, name))
+  }
+  await searching.checkAgain()
+  await counting.checkAgain()
+  const isIncomplete = queues.length > QUEUES_MAX || searching.isTooLarge || searching.isPartlyHidden
+  return { queues: queues.slice(0, QUEUES_MAX).sort((left, right) => (left.path < right.path ? -1 : 1)), isIncomplete }
 }
 
 function decode(bytes: Uint8Array): string {
@@ -43,9 +113,10 @@ class TreeSource implements RecipeNodeSource {
   private readonly deps: TreeSearchDeps
   /** The paths read so far, whose ACLs `checkAgain` rechecks. */
   private readonly revealed = new Set<string>()
-  private listedCount = 0
+  private namesLeft: number
 
-  constructor(top: string, deps: TreeSearchDeps) {
+  constructor(top: string, deps: TreeSearchDeps, namesMax: number) {
+    this.namesLeft = namesMax
     this.top = top
     this.deps = deps
   }
@@ -56,11 +127,12 @@ class TreeSource implements RecipeNodeSource {
     if (node === 0) return []
     this.isPartlyHidden ||= node === null
     if (node === null) return null
-    if (this.listedCount + reader.countChildren(node) > NAMES_MAX) {
+    if (reader.countChildren(node) === 0) return []
+    if (reader.countChildren(node) > this.namesLeft) {
       this.isTooLarge = true
       return null
     }
-    this.listedCount += reader.countChildren(node)
+    this.namesLeft -= reader.countChildren(node)
     const names: string[] = []
     const start = path === '/' ? 1 : path.length + 1
     const walk = new PointInTimeWalk(
@@ -78,6 +150,26 @@ class TreeSource implements RecipeNodeSource {
     } finally {
       walk.close()
     }
+  }
+
+  anyChild(path: string): string | null {
+    const { tree } = this.deps
+    const node = this.find(path)
+    if (node === 0 || node === null) return null
+    const names: string[] = []
+    const walk = new PointInTimeWalk(tree, nodesBelow(tree, node, false), (child) => void names.push(baseName(tree.path(child))))
+    try {
+      walk.advance()
+      return names[0] ?? null
+    } finally {
+      walk.close()
+    }
+  }
+
+  /** A view of the node's data, valid until the next write. Null if the node is missing or unreadable. */
+  data(path: string): Uint8Array | null {
+    const node = this.find(path)
+    return node === 0 || node === null ? null : (this.deps.tree.data(node) ?? NO_BYTES)
   }
 
   async node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null> {

@@ -1,7 +1,9 @@
 // The API calls that read the current tree.
 
+import { parseEntryName } from '@tskeeper/protocol/layouts'
+import type { JobPageRequest } from '@tskeeper/protocol/recipe-state'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { ChildrenReply, NodeReply, RecipeReply, SearchReply } from './api.ts'
+import type { ChildrenReply, NodeReply, SearchReply } from './api.ts'
 import {
   type ApiCall,
   type ApiHandlers,
@@ -11,13 +13,13 @@ import {
   pathParameter,
   readOnlyCallOf,
 } from './api-call.ts'
-import { describeRecipe } from './recipe-view.ts'
+import { describeRecipe, findQueues } from './recipe-view.ts'
 import { Refused } from './refused-error.ts'
 import { eventStreamResponse, response } from './responses.ts'
 import { streamSubtreeChanges } from './subtree-feed.ts'
 import { noSuchNode, requireLogin, requireReadableNode, treeReaderFor } from './tree-access.ts'
 import { exportTree } from './tree-export.ts'
-import { searchTree } from './tree-search.ts'
+import { searchTree, type TreeSearchDeps } from './tree-search.ts'
 
 /** The default and maximum number of children on a page. */
 const CHILDREN_MAX = 500
@@ -31,7 +33,8 @@ export function treeHandlers(deps: ConsoleDeps): ApiHandlers {
   return {
     'GET children': jsonHandler((call) => readChildren(deps, call)),
     'GET node': jsonHandler((call) => readNode(deps, call)),
-    'GET recipe': jsonHandler((call) => readRecipe(deps, call)),
+    'GET recipe': jsonHandler((call) => describeRecipe(...recipeArguments(deps, call), jobPageParameters(call.query))),
+    'GET queues': jsonHandler((call) => findQueues(...recipeArguments(deps, call))),
     'GET search': jsonHandler((call) => search(deps, call, searches)),
     'GET changes': (call) => openSubtreeFeed(deps, call),
     'GET export': (call) => download(deps, call),
@@ -67,12 +70,22 @@ function readNode(deps: ConsoleDeps, call: ApiCall): NodeReply {
   return tree.node(path, requireReadableNode(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
-function readRecipe(deps: ConsoleDeps, call: ApiCall): Promise<RecipeReply> {
+function recipeArguments(deps: ConsoleDeps, call: ApiCall): [path: string, nowMs: number, TreeSearchDeps] {
   const reader = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(call.query)
   requireReadableNode(reader, path)
   const walking = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended: call.ended }
-  return describeRecipe(path, deps.runtime.clock.nowMs(), walking)
+  return [path, deps.runtime.clock.nowMs(), walking]
+}
+
+function jobPageParameters(query: ApiCall['query']): JobPageRequest | undefined {
+  const [state, name] = [query.get('jobs'), query.get('after') ?? '']
+  if (state === null) return undefined
+  if (state !== 'waiting' && state !== 'delayed' && state !== 'running')
+    throw new Refused('bad request', 'The parameter jobs must be waiting, delayed or running.')
+  const after = parseEntryName(name)
+  if (after === null && name !== '') throw new Refused('bad request', "The parameter after must be the name of a job's node.")
+  return { state, after }
 }
 
 async function search(deps: ConsoleDeps, call: ApiCall, searches: { count: number }): Promise<SearchReply> {

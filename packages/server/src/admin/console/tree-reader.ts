@@ -26,6 +26,7 @@ import type {
 } from './api.ts'
 import { type ChildPage, type ChildPageRequest, pageOfChildren } from './children-pagination.ts'
 import { Refused } from './refused-error.ts'
+import { serviceAddressOf } from './service-address.ts'
 
 export interface TreeReaderDeps {
   readonly database: Database
@@ -66,16 +67,19 @@ export class TreeReader {
 
   /** Returns null if the child does not exist. */
   child(parent: string, name: string): ChildView | null {
-    const { nodes } = this.deps.database.tree
+    const { tree } = this.deps.database
+    const { nodes } = tree
     const node = this.find(childPath(parent, name))
     if (node === 0) return null
     if (!this.mayRead(node)) return { name, facts: null }
+    const address = UUID.test(name) ? serviceAddressOf(tree.data(node)) : null
     return {
       name,
       facts: {
         kind: KINDS[nodes.kind(node)] ?? 'persistent',
         childCount: nodes.getInt(node, NodeField.CHILD_COUNT),
         dataLength: nodes.getInt(node, NodeField.DATA_LENGTH),
+        ...(address !== null && { address }),
       },
     }
   }
@@ -166,6 +170,8 @@ const KINDS: Readonly<Record<number, NodeKind>> = {
   [NodeField.KIND_CONTAINER]: 'container',
   [NodeField.KIND_TTL]: 'ttl',
 }
+
+const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/
 
 /** The number of watches listed. A node can have thousands. */
 const WATCHES_MAX = 100

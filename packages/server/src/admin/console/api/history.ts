@@ -74,6 +74,8 @@ export interface RestorationReply extends VersionReply {
   readonly hasNewReaders?: true
   /** Explains `hasNewReaders`, or warns that a deleted node will not get its last ACL back. The restore reply repeats that ACL warning. */
   readonly warning?: string
+  /** What the restore does to a queue or a schedule, if the node belongs to one. */
+  readonly effect?: string
 }
 
 export interface RestoreRequest extends ChangePlace {

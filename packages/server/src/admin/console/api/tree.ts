@@ -5,7 +5,13 @@ export type NodeKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 export interface ChildView {
   readonly name: string
   /** The child's kind and size; null if its ACL does not let the operator read it. */
-  readonly facts: { readonly kind: NodeKind; readonly childCount: number; readonly dataLength: number } | null
+  readonly facts: {
+    readonly kind: NodeKind
+    readonly childCount: number
+    readonly dataLength: number
+    /** For a service's instance whose name is only a UUID: its `host:port`. */
+    readonly address?: string
+  } | null
 }
 
 export interface ChildrenReply {

@@ -5,7 +5,14 @@ import { maskAcl, NodeField } from '@tskeeper/core'
 import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
-import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
+import {
+  DEAD_LETTER_DIRECTORY,
+  ENTRIES_DIRECTORY,
+  nameBeforeFailure,
+  PAUSE_NODE,
+  parseEntryName,
+} from '@tskeeper/protocol/layouts'
+import { baseName, DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
 import {
   type ApiCall,
@@ -45,10 +52,12 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
       const data = base64Of(version.data)
       const warning = newReadersWarning(deps, call, location, version)
       const readers = warning === null ? {} : ({ warning, hasNewReaders: true } as const)
-      if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null, ...readers }
+      const effect = effectOf(location.path, version.data, node === null)
+      const notes = { ...readers, ...(effect !== null && { effect }) }
+      if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null, ...notes }
       const shape = restorableShape(version, location.path)
       const visible = { kind: shape.kind, acl: aclView(maskAcl(shape.acl)) }
-      return { data, present: null, shape: visible, ...warningOf(deps, call, location.path, shape), ...readers }
+      return { data, present: null, shape: visible, ...warningOf(deps, call, location.path, shape), ...notes }
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
@@ -75,6 +84,21 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
       return reply
     }),
   }
+}
+
+/** Says what restoring the data does to a queue or a schedule; null for other nodes. */
+function effectOf(path: string, data: Uint8Array | null, isDeleted: boolean): string | null {
+  const [name, parent] = [baseName(path), parentPath(path)]
+  if (name === 'record' && /^\{"timeMs":\d+,"nextMs":/.test(Buffer.from(data?.subarray(0, 64) ?? []).toString()))
+    return `This sets the schedule ${parent} back, so the jobs of the periods since then may run again.`
+  if (!isDeleted) return null
+  if (name === PAUSE_NODE && !data?.length) return `If ${parent} is a queue, this pauses it.`
+  const entry = baseName(parent) === ENTRIES_DIRECTORY ? parseEntryName(name) : null
+  if (entry === null) return null
+  const queue = parentPath(parent)
+  if (baseName(queue) === DEAD_LETTER_DIRECTORY && nameBeforeFailure(entry) !== null)
+    return `This brings back a failed job of the queue ${parentPath(queue)}, even if it has been requeued since.`
+  return `This brings back a job of the queue ${queue}. It runs again, even if it has finished, or still exists as a retry or a failed job.`
 }
 
 /** Whether the node has had one ACL since before this version. That saves a search of the logs for the version's ACL. */

@@ -1,0 +1,236 @@
+// Shows a queue with its jobs and commands, and the list of the queues below a node.
+
+import { type JobPageView, type JobState, type JobView, type QueueState, type QueuesReply, shellQuote } from '@tskeeper/server/internal/admin/console/api'
+import type { JSX } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { useQuery } from '../api/use-query.ts'
+import { CopyButton } from '../layout/copy-button.tsx'
+import { RadioGroup } from '../layout/radio-group.tsx'
+import { AbsentMembers } from '../members/absent-members.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
+import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
+import { bytesText, countText, durationText, timeText } from '../text/quantities.ts'
+import { ago, Head, HIDDEN, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
+
+/** Longer than for one queue, because each request searches the subtree. */
+const SEARCH_REFRESH_MS = 5000
+const PAYLOAD_CHARACTERS_MAX = 200
+const LISTS = [
+  [null, 'Overview'],
+  ['waiting', 'Waiting'],
+  ['delayed', 'Delayed'],
+  ['running', 'Running'],
+] as const
+
+/** The list that the user has chosen. Without a state, it is the overview, for which no payloads are read. */
+export interface JobListChoice {
+  readonly state: JobState | null
+  /** For each earlier page, the name of its last job. */
+  readonly cursors: readonly string[]
+}
+
+interface QueueViewProps {
+  readonly queue: QueueState
+  /** Undefined until the chosen page has arrived. */
+  readonly page: JobPageView | null | undefined
+  readonly nowMs: number
+  readonly choice: JobListChoice
+  readonly onChoose: (choice: JobListChoice) => void
+}
+
+export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewProps): JSX.Element {
+  const { path, waiting, running, delayed, failed, total, isPaused, pausedAtMs = null } = queue
+  const { state, cursors } = choice
+  const counts = waiting === null ? { 'In the queue': total, Running: running, Failed: failed } : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
+  const command = (options: string): string => `tskeeper queue ${shellQuote(path)} ${options}`
+  const next = page?.next ?? null
+  return (
+    <>
+      {isPaused === true && (
+        <p class="paused-box">
+          <b>Paused</b> {ago(pausedAtMs, nowMs)}. Workers take no jobs, but producers can still add them.
+        </p>
+      )}
+      {isPaused === null && <p class="paused-box">An ACL hides the pause of this queue. Workers that may not read it keep taking jobs.</p>}
+      <dl class="recipe-counts">
+        {Object.entries(counts).map(([name, count]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{knownCount(count)}</dd>
+          </div>
+        ))}
+      </dl>
+      {isPaused === false ? <Command purpose="pause the queue" text={command('--pause')} /> : <Command purpose="resume the queue" text={command('--resume')} />}
+      {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
+      <div class="job-lists">
+        <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => onChoose({ state: chosen, cursors: [] })} />
+        {(cursors.length > 0 || next !== null) && (
+          <p class="recipe-parts">
+            <button type="button" disabled={cursors.length === 0} onClick={() => onChoose({ state, cursors: cursors.slice(0, -1) })}>
+              Previous
+            </button>
+            Page {cursors.length + 1}
+            <button type="button" disabled={next === null} onClick={() => onChoose({ state, cursors: [...cursors, next ?? ''] })}>
+              Next
+            </button>
+          </p>
+        )}
+      </div>
+      {state === null ? (
+        <Overview queue={queue} nowMs={nowMs} />
+      ) : page === undefined ? (
+        <p class="nothing">Loading…</p>
+      ) : page === null ? (
+        <p class="nothing">These jobs are too many for this view, or an ACL hides them.</p>
+      ) : (
+        <JobList page={page} nowMs={nowMs} isFirst={cursors.length === 0} />
+      )}
+      {state !== null && <Command purpose={`list the ${state} jobs`} text={command(`--${state}`)} />}
+    </>
+  )
+}
+
+function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs: number }): JSX.Element {
+  const { running, failed, runningJobs, failures } = queue
+  const addresses = useAddresses(runningJobs)
+  return (
+    <>
+      <JobTable columns={['Running job', 'Worker', 'Started']} count={running} jobs={runningJobs} cellsOf={(job) => [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]} />
+      {runningJobs.length > 0 && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
+      <JobTable
+        columns={['Failed job', 'Reason', 'Failed']}
+        count={failed}
+        jobs={failures}
+        cellsOf={({ reason, failedAtMs }) => [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]}
+      />
+    </>
+  )
+}
+
+function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: JobPageView; readonly nowMs: number; readonly isFirst: boolean }): JSX.Element {
+  const addresses = useAddresses(jobs)
+  if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${state} jobs.`}</p>
+  const columns = { waiting: ['Waiting job', 'Payload', 'Queued'], delayed: ['Delayed job', 'Payload', 'Due'], running: ['Running job', 'Payload', 'Worker', 'Started'] }
+  const detailsOf = (job: JobView): JSX.Element[] => {
+    if (state === 'running') return [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]
+    return [state === 'waiting' ? ago(job.queuedAtMs, nowMs) : <time title={timeText(job.dueMs)}>in {durationText(Math.max(0, job.dueMs - nowMs))}</time>]
+  }
+  return (
+    <>
+      <JobTable columns={columns[state]} count={null} jobs={jobs} cellsOf={(job) => [<Payload payload={job.payload} />, ...detailsOf(job)]} />
+      {state === 'running' && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
+    </>
+  )
+}
+
+function Payload({ payload }: Pick<JobView, 'payload'>): JSX.Element {
+  if (payload === null) return HIDDEN
+  const bytes = bytesOfBase64(payload.start)
+  const text = textOfBytes(bytes, bytes.length === payload.length)
+  if (text === null || text === '') return <i>{text === null ? `binary, ${bytesText(payload.length)}` : 'empty'}</i>
+  const start = Array.from(text).slice(0, PAYLOAD_CHARACTERS_MAX).join('')
+  return (
+    <span class="payload">
+      <code>
+        <EscapedText text={start} />
+      </code>
+      {(start !== text || bytes.length < payload.length) && <i>… {bytesText(payload.length)}</i>}
+    </span>
+  )
+}
+
+function Worker({ job, addresses }: { readonly job: QueueState['runningJobs'][number]; readonly addresses: ReturnType<typeof useAddresses> }): JSX.Element {
+  if (job.startedAtMs === null) return HIDDEN
+  return (
+    <div>
+      {job.workerName !== undefined && <EscapedText text={job.workerName} />}
+      <Session contender={{ session: job.session, isReadable: true }} addresses={addresses} />
+    </div>
+  )
+}
+
+function Command({ purpose, text }: { readonly purpose: string; readonly text: string }): JSX.Element {
+  return (
+    <p class="recipe-parts nothing">
+      To {purpose}:
+      <code>
+        <EscapedText text={text} />
+      </code>
+      <CopyButton label="Copy command" text={text} />
+    </p>
+  )
+}
+
+interface JobTableProps<Job> {
+  readonly columns: readonly string[]
+  /** The total number of jobs, including those that are not listed. */
+  readonly count: number | null
+  readonly jobs: readonly Job[]
+  readonly cellsOf: (job: Job) => readonly JSX.Element[]
+}
+
+function JobTable<Job extends { readonly id: string; readonly path: string }>({ columns, count, jobs, cellsOf }: JobTableProps<Job>): JSX.Element | null {
+  if (jobs.length === 0) return null
+  return (
+    <>
+      <table class="cards jobs">
+        <Head columns={columns} />
+        <tbody>
+          {jobs.map((job) => (
+            <tr key={job.path}>
+              <th scope="row">
+                <code>
+                  <NodeLink path={job.path} text={job.id} />
+                </code>
+              </th>
+              {cellsOf(job).map((cell, index) => (
+                <td key={index} data-label={columns[index + 1]}>
+                  {cell}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {count !== null && count > jobs.length && <p class="nothing">and {countText(count - jobs.length)} more</p>}
+    </>
+  )
+}
+
+/** Searches once, and repeats the search only if there are queues. */
+export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | null {
+  const [hadQueues, setHadQueues] = useState(false)
+  const { reply, error } = useQuery<QueuesReply>('queues', { path }, hadQueues ? SEARCH_REFRESH_MS : null)
+  const queues = error === null ? (reply?.queues ?? []) : []
+  useEffect(() => setHadQueues((before) => before || queues.length > 0), [queues.length])
+  if (queues.length === 0) return null
+  return (
+    <section class="panel recipe" aria-label="Queues">
+      <h2>Queues</h2>
+      <table class="cards queues">
+        <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Command']} />
+        <tbody>
+          {queues.map(({ path: each, waiting, running, delayed, failed, total, isPaused }) => (
+            <tr key={each}>
+              <th scope="row">
+                <NodeLink path={each} text={each} /> {isPaused !== false && <b class="tag paused">{isPaused ? 'paused' : 'pause hidden'}</b>}
+              </th>
+              <td data-label="Waiting">{waiting === null && total !== null ? `up to ${countText(total)}` : knownCount(waiting)}</td>
+              <td data-label="Running">{knownCount(running)}</td>
+              <td data-label="Delayed">{knownCount(delayed)}</td>
+              <td data-label="Failed">{knownCount(failed)}</td>
+              <td data-label="Command">
+                <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={`tskeeper queue ${shellQuote(each)} ${isPaused === false ? '--pause' : '--resume'}`} />
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {reply?.isIncomplete === true && <p class="nothing">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>}
+    </section>
+  )
+}
+
+function knownCount(count: number | null): string {
+  return count === null ? 'unknown' : countText(count)
+}
