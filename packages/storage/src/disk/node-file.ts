@@ -1,4 +1,4 @@
-import { constants, fdatasync, read, type Stats, write, writeSync } from 'node:fs'
+import { constants, fdatasync, read, type Stats, type StatsFs, write, writeSync } from 'node:fs'
 import type { DirectoryGuards } from './directory-guards.ts'
 import { DiskError, type DiskFile, type Done, type PendingOperation } from './disk.ts'
 import { type DiskJob, nullOnError, runBlocking, runNonBlocking } from './disk-job.ts'
@@ -6,6 +6,9 @@ import type { FullDisk } from './full-disk.ts'
 import { openSameFile } from './node-file-identity.ts'
 import { fsCall, runJobByName, withDiskErrorHandling } from './node-fs-calls.ts'
 import { diskStallDetector } from './stall-detector.ts'
+
+/** The type that `statfs` reports for all FUSE file systems, including virtiofs. */
+const FUSE_SUPER_MAGIC = 0x65735546
 
 /** An open file of the real disk. */
 export class NodeDiskFile implements DiskFile {
@@ -133,7 +136,7 @@ export class NodeDiskFile implements DiskFile {
   private openDurable(): void {
     this.mayOpenDurable = false
     this.inFlight++
-    runNonBlocking(openSameFile(this.openDescriptor, this.path, constants.O_RDWR | constants.O_DSYNC), (_error, opened) => {
+    runNonBlocking(openForDurableWrites(this.openDescriptor, this.path), (_error, opened) => {
       this.durableDescriptor = opened ?? null
       this.landed()
     })
@@ -230,6 +233,16 @@ export class NodeDiskFile implements DiskFile {
     // Errors are ignored: the caller of `close` has already returned, and has synced what it needs.
     if (--this.inFlight === 0 && this.isClosed) runNonBlocking(this.closing(), () => {})
   }
+}
+
+/**
+ * Returns null on FUSE and on an unknown file system. With `direct_io`, Linux sends a FUSE daemon no sync after an `O_DSYNC` write, but
+ * it does pass on `fdatasync`.
+ */
+function* openForDurableWrites(descriptor: number, path: string): DiskJob<number | null> {
+  const fileSystem = yield* nullOnError(fsCall<StatsFs>('statfs', path))
+  if (fileSystem === null || fileSystem.type === FUSE_SUPER_MAGIC) return null
+  return yield* openSameFile(descriptor, path, constants.O_RDWR | constants.O_DSYNC)
 }
 
 /** Windows syncs only files that are open for writing. A write-protected file is skipped. */

@@ -1,9 +1,10 @@
 // The calls of the operating system behind `NodeDisk`: syncs, short reads and writes, and errors.
 
 import { createHook, executionAsyncId } from 'node:async_hooks'
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { type Operation, WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import { writeFileAtomically, writeSingleSectorFile } from '../../src/disk/atomic-file.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
@@ -52,6 +53,16 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 
 async function closed(): Promise<void> {
   while (disk.pending.some((each) => each.path === path)) await turn()
+}
+
+function reportFileSystem(type: number): void {
+  const { statfs } = fs
+  const replace = (value: unknown): void => {
+    Object.assign(fs, { statfs: value })
+    syncBuiltinESMExports()
+  }
+  replace((_path: string, done: (error: null, stats: unknown) => void) => setImmediate(done, null, { type }))
+  onTestFinished(() => replace(statfs))
 }
 
 // Windows cannot sync a directory.
@@ -275,6 +286,7 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
 
     test.each([
       ['no descriptor is free', () => files.fail('open', 'EMFILE')],
+      ['the file system is FUSE', () => reportFileSystem(0x65735546)],
       ['a program has replaced datasync', () => Object.assign(file, { datasync: () => {} })],
       [
         'another file has taken the path',
