@@ -56,6 +56,8 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   const { properties, problem, debianFlags, debianNote } = readSystemPropertyFlags(path, environment.variables)
   if (problem !== null) throw new CommandError(problem)
   const settings = readInheritableSettings(path, properties)
+  if (properties.get('java.net.preferIPv4Stack')?.toLowerCase() === 'true' && !settings.has('listenOnIPv4Only'))
+    settings.set('listenOnIPv4Only', 'true')
   if (debianNote !== null) environment.error(`Warning: ${debianNote}\n`)
   if (!settings.has('dataDir'))
     throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)

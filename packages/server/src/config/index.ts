@@ -2,6 +2,7 @@
 
 export { rules } from '@tskeeper/protocol/basics'
 export { entryOfFileKey, entryOfProperty } from './config-table.ts'
+export { listeningPorts } from './listening-ports.ts'
 export { type ConfigSources, directoryNames, loadConfig } from './load-config.ts'
 export type { LauncherLog } from './log-format.ts'
 export { hoursOf } from './parse-hours.ts'

@@ -159,6 +159,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     clientPortAddress: client.host,
     secureClientPort: secure.port,
     secureClientPortAddress: secure.host,
+    isIpv4Only: settings.boolean('listenOnIPv4Only'),
     clientPortListenBacklog: settings.integer('clientPortListenBacklog'),
     maxClientCnxns: settings.integer('maxClientCnxns'),
     maxCnxns: settings.integer('maxCnxns'),

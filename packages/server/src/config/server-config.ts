@@ -34,6 +34,8 @@ export interface ServerConfig {
   /** The TLS client port; null for no listener. */
   readonly secureClientPort: number | null
   readonly secureClientPortAddress: string
+  /** Applies to all ports: see `ListenOptions`. */
+  readonly isIpv4Only: boolean
   /** -1 means the system's default. */
   readonly clientPortListenBacklog: number
   /** The connection limit per client address; 0 or less means no limit. */

@@ -86,6 +86,15 @@ export function warnOfJavaAgents(agents: readonly string[], config: ServerConfig
   for (const agent of agents) logger.warn(`${agent} has no effect: this server has no JVM and no JMX. ${metricsAdvice(config)}`)
 }
 
+/** The flag is not obeyed, because earlier releases ignored it, and their clients may have come to use IPv6. */
+export function warnOfIpv4Flag({ systemProperties }: ServerConfig, logger: Logger): void {
+  if (systemProperties.get('java.net.preferIPv4Stack')?.toLowerCase() !== 'true') return
+  if (systemProperties.has('zookeeper.listenOnIPv4Only')) return
+  logger.warn(
+    '-Djava.net.preferIPv4Stack=true has no effect: ports on all addresses are also open on IPv6. Set listenOnIPv4Only=true to close them, or false to keep them',
+  )
+}
+
 /** The log level from `ZOO_LOG_LEVEL` or the logging properties; null if no valid level is set. */
 export function logLevelOf(
   { properties }: LaunchArguments,

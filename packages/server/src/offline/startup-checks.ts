@@ -12,7 +12,13 @@ import { listenersConflict } from '../config/client-addresses.ts'
 import { listeningPorts } from '../config/listening-ports.ts'
 import { localMember } from '../config/local-member.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
-import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from '../config/system-properties.ts'
+import {
+  logLevelOf,
+  parseLaunchArguments,
+  warnOfIpv4Flag,
+  warnOfJavaAgents,
+  warnOfJavaLogging,
+} from '../config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from '../config/tls-settings.ts'
 import { threadLauncherOf } from '../connections/threads/io-threads.ts'
 import { isNonLocalAddress } from '../runtime/node/listen-errors.ts'
@@ -38,6 +44,7 @@ export async function logStartWarnings(
   const launch = parseLaunchArguments([], variables)
   logLevelOf(launch, variables, (message) => logger.warn(message))
   warnOfJavaAgents(launch.agents, config, logger)
+  warnOfIpv4Flag(config, logger)
   warnOfJavaLogging(launch, variables, logger)
   if (config.ioThreads) await threadLauncherOf(config, runtime, logger)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)

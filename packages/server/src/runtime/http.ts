@@ -12,6 +12,8 @@ export interface HttpNetwork {
 export interface HttpListenOptions {
   /** The address to bind. An empty string means all IPv4 and IPv6 addresses. */
   readonly host: string
+  /** See `ListenOptions`. */
+  readonly isIpv4Only?: boolean
   /** 0 selects any free port. */
   readonly port: number
   /** A connection is closed if the server has waited this long for the client to send or to read. */

@@ -70,6 +70,8 @@ export interface ListenOptions {
   /** The length of the accept queue; -1 selects the default. */
   readonly backlog: number
   readonly keepAlive: boolean
+  /** Leave out the IPv6 addresses of a wildcard, and those of a host name that has an IPv4 address. */
+  readonly isIpv4Only?: boolean | undefined
   /** Other threads of this process may listen on the same port. */
   readonly isShared?: boolean
   readonly ceiling?: DescriptorCeiling | undefined

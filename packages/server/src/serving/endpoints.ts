@@ -152,6 +152,7 @@ export class ServerEndpoints implements FourLetterWordService {
       afterReports: (done) => (this.threads === null ? runtime.timers.soon(done) : this.threads.afterReports(done)),
       hasKeepAlive: config.clientTcpKeepAlive,
       backlog: config.clientPortListenBacklog,
+      isIpv4Only: config.isIpv4Only,
     })
   }
 

@@ -145,6 +145,7 @@ export class AdminPorts {
       logger.error(`${method} ${path} failed`, { error })
     const options = {
       host: address === ANY_ADDRESS ? '' : address,
+      isIpv4Only: config.isIpv4Only,
       port,
       tls,
       idleTimeoutMs: config.admin.idleTimeoutMs,

@@ -42,7 +42,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'clientPortAddress',
       'address',
-      'Address to which `clientPort` is bound. `0.0.0.0` is every address, IPv4 and IPv6.',
+      'Address to which `clientPort` is bound. `0.0.0.0` is every address, IPv4 and IPv6, unless `listenOnIPv4Only` is set.',
       {
         default: '0.0.0.0',
         importance: 'must',
@@ -50,6 +50,12 @@ export const basicSettings: ConfigSection = {
     ),
     setting('secureClientPort', 'port', 'TCP port for [TLS](tls.md) clients.'),
     setting('secureClientPortAddress', 'address', 'Address to which `secureClientPort` is bound.', { default: '0.0.0.0' }),
+    setting(
+      'listenOnIPv4Only',
+      'boolean',
+      "Bind all ports that have a wildcard address or a host name to IPv4 only, as Apache's server does with `-Djava.net.preferIPv4Stack=true`. That flag alone only causes a warning. A specific IPv6 address, or a name without an IPv4 address, is still bound.",
+      { property: true, default: 'false' },
+    ),
     setting('clientPortListenBacklog', 'integer', "Length of the accept queue; -1 is the system's default.", {
       default: '-1',
       unit: 'connections',

@@ -42,6 +42,7 @@ export interface ClientListenerDeps {
   readonly afterReports: (done: () => void) => void
   readonly hasKeepAlive: boolean
   readonly backlog: number
+  readonly isIpv4Only?: boolean
 }
 
 const SHORTAGE_WARNING_INTERVAL_MS = 60_000
@@ -137,9 +138,9 @@ export class ClientListener {
 
   private bind(network: Network, host: string, port: number, ready: (error: Error | null) => void): Listener {
     if (this.sweepTimer === null) this.scheduleSweep()
-    const { hasKeepAlive, backlog } = this.deps
+    const { hasKeepAlive, backlog, isIpv4Only } = this.deps
     return network.listen(
-      { host, port, backlog, keepAlive: hasKeepAlive, ceiling: this.ceiling },
+      { host, port, backlog, isIpv4Only, keepAlive: hasKeepAlive, ceiling: this.ceiling },
       (socket) => this.accept(socket),
       ready,
     )

@@ -110,7 +110,8 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const member = localMember(config)
     this.serverId = member.id
     const { lookUp } = runtime.network
-    this.addresses = new DnsCachingNetwork({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
+    const network = peerTls?.network ?? runtime.network
+    this.addresses = new DnsCachingNetwork({ ...runtime, network, lookUp, isIpv4Only: config.isIpv4Only }, logger)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberPacketLimits(config)

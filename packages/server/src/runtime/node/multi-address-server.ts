@@ -4,6 +4,7 @@
 import type { LookupAddress } from 'node:dns'
 import { isIP, type Server } from 'node:net'
 import { setImmediate } from 'node:timers'
+import { isAnyAddress } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { ListenOptions } from '../network.ts'
 
@@ -41,17 +42,19 @@ export class MultiAddressServer {
 
   /** `ready` is called once, after this call has returned, and not after `close`. */
   listen(address: MultiAddressListenOptions, ready: (error: Error | null) => void): void {
-    const { host } = address
+    const { host, isIpv4Only = false } = address
     if (host === '' || isIP(host) !== 0) {
-      this.bind(address, ready)
+      this.bind(isIpv4Only && isAnyAddress(host) ? { ...address, host: '0.0.0.0' } : address, ready)
       return
     }
     const known = (address.addresses ?? []).map((one) => ({ address: one, family: isIP(one) }))
     const lookup = known.length > 0 ? Promise.resolve(known) : this.addressesOf(host)
     lookup.then(
       (found) => {
+        const ipv4 = found.filter(({ family }) => family === 4)
+        const wanted = isIpv4Only && ipv4.length > 0 ? ipv4 : found
         // IPv4 goes first: Java clients prefer that address, so it must get the port.
-        const hosts = found.toSorted((one, other) => one.family - other.family).map((entry) => entry.address)
+        const hosts = wanted.toSorted((one, other) => one.family - other.family).map((entry) => entry.address)
         if (!this.isClosed) this.bindNext([...new Set(hosts)], address, null, ready)
       },
       (error: unknown) => {

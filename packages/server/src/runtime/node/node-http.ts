@@ -67,8 +67,8 @@ class NodeHttpListener implements HttpListener {
   }
 
   start(ready: () => void, failed: (error: Error) => void): void {
-    const { host, port } = this.options
-    this.acceptors.listen({ host, port, backlog: 0 }, (error) => (error === null ? ready() : failed(error)))
+    const { host, port, isIpv4Only } = this.options
+    this.acceptors.listen({ host, port, isIpv4Only, backlog: 0 }, (error) => (error === null ? ready() : failed(error)))
   }
 
   get port(): number {

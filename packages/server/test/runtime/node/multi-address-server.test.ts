@@ -21,7 +21,7 @@ afterEach(async () => {
 })
 
 /** Listens on a name that has these addresses. */
-function listen(addresses: readonly string[], port = 0): Promise<MultiAddressServer> {
+function listen(addresses: readonly string[], port = 0, isIpv4Only = false): Promise<MultiAddressServer> {
   const found = addresses.map((address) => ({ address, family: address.includes(':') ? 6 : 4 }))
   const group = new MultiAddressServer(
     () => createServer((socket) => socket.end('hello')),
@@ -29,7 +29,9 @@ function listen(addresses: readonly string[], port = 0): Promise<MultiAddressSer
   )
   groups.push(group)
   return new Promise((resolve, reject) =>
-    group.listen({ host: 'name.test', port, backlog: -1 }, (error) => (error === null ? resolve(group) : reject(error))),
+    group.listen({ host: 'name.test', port, backlog: -1, isIpv4Only }, (error) =>
+      error === null ? resolve(group) : reject(error),
+    ),
   )
 }
 
@@ -46,6 +48,14 @@ test('a server listens on the same port of all addresses of its name', async () 
   const { port } = await listen([SECOND, IPV4])
   expect(await textFrom(IPV4, port)).toBe('hello')
   expect(await textFrom(SECOND, port)).toBe('hello')
+})
+
+test.runIf(hasIpv6)('isIpv4Only leaves out the IPv6 addresses of a name, unless it has no other', async () => {
+  const groupsOfNames = [await listen([SECOND, IPV4], 0, true), await listen([SECOND], 0, true)]
+  expect(groupsOfNames.map(({ servers }) => servers.map((server) => server.address()))).toMatchObject([
+    [{ address: IPV4 }],
+    [{ address: SECOND }],
+  ])
 })
 
 test('an address that is not local is skipped, unless it is the only one', async () => {

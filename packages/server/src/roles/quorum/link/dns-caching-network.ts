@@ -30,7 +30,11 @@ const NAMES_MAX = 1024
 type LookupCallback = Parameters<LookUp>[1]
 
 /** `lookUp` is passed separately, because `network` may be a wrapper around the network that provides it. */
-type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & { readonly lookUp: LookUp | undefined }
+type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & {
+  readonly lookUp: LookUp | undefined
+  /** Applies to all listeners: see `ListenOptions`. */
+  readonly isIpv4Only?: boolean
+}
 
 interface Name {
   /** The last good answer; empty if there was none. */
@@ -90,10 +94,10 @@ export class DnsCachingNetwork implements Network {
     accept: (connection: NetworkConnection) => void,
     ready: (error: Error | null, port: number) => void,
   ): Listener {
-    const { network, timers } = this.runtime
+    const { network, timers, isIpv4Only } = this.runtime
     let listener: Listener | null = null
     const cancel = this.resolve(options.host, (error, addresses) => {
-      if (error === null) listener = network.listen({ ...options, addresses, members: this.members }, accept, ready)
+      if (error === null) listener = network.listen({ ...options, addresses, isIpv4Only, members: this.members }, accept, ready)
       else ready(error, 0)
     })
     return {
