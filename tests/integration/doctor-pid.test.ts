@@ -11,7 +11,9 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
 
 const FLAG = '-Dzookeeper.superUser=hush'
+const JAAS = '-Djava.security.auth.login.config=jaas.conf'
 const KERBEROS = 'java.security.auth.login.config=jaas.conf\njava.security.krb5.conf=krb5.conf'
+const IPV4 = '-Djava.net.preferIPv4Stack=true'
 const SITE = {
   jar: 'zookeeper-3.9.5.jar',
   hasAdminPort: true,
@@ -44,9 +46,9 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ ours: 'server.1=127.0.0.1:2888:3888' }, 2, 'Only tskeeper'],
     [{ ours: 'admin.restore.enabled=false\nssl.quorum.allowReverseDnsLookup=false\nssl.crl=true' }, 0, 'carry over.'],
     [{ lines: 'admin.enableServer=true', ours: 'admin.enableServer=false' }, 0, 'carry over.'],
-    [{ flags: '-Djava.security.krb5.realm=hush', lines: KERBEROS }, 2, '-Djava.security.krb5.realm'],
-    [{ flags: '-Djava.security.krb5.kdc=hush', lines: KERBEROS }, 2, '-Djava.security.krb5.kdc'],
-    [{ flags: '-Djava.security.krb5.realm=T -Djava.security.krb5.kdc=127.0.0.1', lines: KERBEROS }, 0, 'carry over.'],
+    [{ flags: `${JAAS} -Djava.security.krb5.realm=hush`, lines: KERBEROS }, 2, '-Djava.security.krb5.realm'],
+    [{ flags: `${JAAS} -Djava.security.krb5.kdc=hush`, lines: KERBEROS }, 2, '-Djava.security.krb5.kdc'],
+    [{ flags: `${JAAS} -Djava.security.krb5.realm=T -Djava.security.krb5.kdc=127.0.0.1`, lines: KERBEROS }, 0, 'carry over.'],
     [{ flags: '-Dzookeeper.ssl.keyStore.password:hush' }, 0, 'carry over.'],
     [{ script: 'JVMFLAGS=-Dzookeeper.ssl.keyStore.passwordhush' }, 0, 'carry over.'],
     [{ flags: '-Dzookeeper.sasl.password:hush=x' }, 2, 'could admit more clients'],
@@ -56,8 +58,41 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ flags: '-Djute.maxbuffer=5000000', lines: 'jute.maxbuffer=2000000' }, 2, 'another value'],
     [{ flags: '-Dzookeeper.requireSaslEverywhere=true' }, 2, 'could admit more clients'],
     [{ script: 'JVMFLAGS=-Dzookeeper.skipACL=yes' }, 2, 'Only tskeeper would get skipACL'],
-    [{ lines: 'java.security.auth.login.config=gone' }, 2, 'no such file'],
+    [{ flags: '-Djava.security.auth.login.config=gone', lines: 'java.security.auth.login.config=gone' }, 2, 'no such file'],
     [{ lines: 'clientPortAddress=203.0.113.7' }, 2, 'not an address of this machine'],
+    [{ flags: IPV4 }, 2, 'only on IPv4'],
+    [{ flags: IPV4, lines: 'listenOnIPv4Only=true' }, 0, 'carry over.'],
+    [{ flags: IPV4, ours: 'listenOnIPv4Only=false' }, 0, 'carry over.'],
+    [{ flags: IPV4, lines: 'clientPortAddress=127.0.0.1\nadmin.serverAddress=127.0.0.1' }, 0, 'carry over.'],
+    [{ flags: `${IPV4}\r` }, 0, 'carry over.'],
+    [{ lines: 'jute.maxbuffer=262144' }, 2, 'ignores the line jute.maxbuffer'],
+    [{ lines: 'readonlymode.enabled=true', isEdited: true }, 2, 'ignores the line readonlymode.enabled'],
+    [{ lines: 'znode.container.checkIntervalMs=5' }, 2, 'ignores the line znode.container.checkIntervalMs'],
+    [{ lines: 'requestThrottleLimit=5' }, 2, 'ignores the line requestThrottleLimit'],
+    [{ lines: 'java.security.auth.login.config=jaas.conf' }, 2, 'ignores the line java.security.auth'],
+    [
+      { lines: 'request_throttle_max_requests=5\nreadonlymode.enabled=false\nznode.container.maxPerMinute=10000' },
+      0,
+      'carry over.',
+    ],
+    [
+      { jar: 'zookeeper-3.10.0.jar', lines: 'admin.enableServer=false\nznode.container.maxNeverUsedIntervalMs=300000' },
+      0,
+      'carry over.',
+    ],
+    [{ flags: '-Dzookeeper.jute.maxbuffer=9', script: 'JVMFLAGS=-Dzookeeper.jute.maxbuffer=9' }, 2, 'ignores -Dzookeeper.jute'],
+    [{ flags: '-Dzookeeper.skipACL=yes\r', script: 'JVMFLAGS=-Dzookeeper.skipACL=yes\r\n' }, 2, 'a carriage return'],
+    [{ flags: '-Dzookeeper.skipACL="yes"', ours: 'skipACL=yes' }, 2, 'the quotes'],
+    [
+      { flags: '-Dzookeeper.forceSync=yes\r -Dzookeeper.4lw.commands.whitelist=ruok\r', ours: '4lw.commands.whitelist=ruok' },
+      0,
+      'carry over.',
+    ],
+    [{ lines: 'kerberos.removeHostFromPrincipal=TRUE' }, 2, 'only in lower case'],
+    [{ lines: 'dataDir=data' }, 2, 'dataDir is a relative path'],
+    [{ script: 'ZOO_LOG_DIR=zoo.cfg/logs' }, 2, 'cannot write its output'],
+    [{ lines: 'audit.enable=true\nlog.dir=zoo.cfg/audit' }, 2, 'cannot write the audit log'],
+    [{ lines: 'audit.enable=true\nlog.dir=/', ours: 'audit.enable=true' }, 0, 'carry over.'],
     [{ jar: 'zookeeper.jar' }, 2, 'admin.snapshot.enabled'],
     [{ jar: 'zookeeper.jar', lines: 'admin.snapshot.enabled=false\nadmin.restore.enabled=true' }, 0, 'carry over'],
     [{ jar: 'zookeeper-3.10.0.jar' }, 2, 'admin.enableServer'],
@@ -75,7 +110,7 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     onTestFinished(() => void admin.close())
     await once(admin, 'listening')
     const { port } = admin.address() as AddressInfo
-    const common = `dataDir=./data\nclientPort=2181\nadmin.serverPort=${port}\n`
+    const common = `dataDir=${cwd}/data\nclientPort=2181\nadmin.serverPort=${port}\n`
     writeFileSync(join(cwd, 'zoo.cfg'), common + lines)
     writeFileSync(join(cwd, 'ours.cfg'), common + ours)
     writeFileSync(join(cwd, 'jaas.conf'), 'Server { DigestLoginModule required user_a="b"; };')

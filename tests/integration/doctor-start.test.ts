@@ -214,3 +214,19 @@ test("doctor --config only notes a file that Apache's running server may have in
   const findings: { problem: string }[] = JSON.parse(environment.stdout).findings
   expect(findings.filter(({ problem }) => problem.includes('gone.conf'))).toMatchObject([{ severity: 'note' }])
 })
+
+test.each([
+  ['dataDir=./data', 'dataDir is a relative path', ['note']],
+  ['dataDir=/data', 'relative path', []],
+  ['dataDir=/data', 'preferIPv4Stack=true has no effect', ['note']],
+  ['dataDir=/data\nlistenOnIPv4Only=true', 'preferIPv4Stack', []],
+  ['dataDir=/data\nlistenOnIPv4Only=false', 'preferIPv4Stack', []],
+])('with %j and the flag for IPv4, doctor --config reports "%s" as %j', async (lines, text, severities) => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  writeFileSync(join(directory, 'zoo.cfg'), `${lines}\nclientPort=${await freePort()}\nadmin.enableServer=false`)
+  const environment = new FakeEnvironment({ JVMFLAGS: '-Djava.net.preferIPv4Stack=true' }, directory)
+  await runCommand(['doctor', '--json', '--config', 'zoo.cfg'], environment)
+  const findings: { problem: string; severity: string }[] = JSON.parse(environment.stdout).findings
+  expect(findings.filter(({ problem }) => problem.includes(text)).map(({ severity }) => severity)).toEqual(severities)
+})

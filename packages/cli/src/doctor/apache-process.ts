@@ -3,20 +3,30 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
-import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
-import { readServerSettings } from '../init/server-settings.ts'
+import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
 
 /** The unit of the times in /proc/PID/stat. */
 const TICKS_PER_SECOND = 100
 const LISTENING = '0A'
+/** Wildcard addresses as /proc/net/tcp and tcp6 show them. */
+const ANY_IPV4 = /^0{8}:/
+const ANY_IPV6 = /^0{32}:/
 
 export interface ApacheProcess {
   /** The ZooKeeper version, such as `3.8.4`. Null if the names of the open jars show no version, or several. */
   readonly release: string | null
   readonly listeningPorts: readonly number[]
+  /** The JVM uses no IPv6, although this host has it or the flags forbid it. */
+  readonly isIpv4Only: boolean
+  readonly listensOnIpv6: boolean
   readonly workingDirectory: string
+  /** `name` is the variable USER, which is part of the output file's name. */
+  readonly user: { readonly name: string | undefined; readonly uid: number; readonly gids: readonly number[] }
+  /** Leads to the directory of the open transaction log. Null before the first write. */
+  readonly openLogDirectory: string | null
+  /** The -D flags as the JVM has them, with any quotes and carriage returns. */
   readonly properties: ReadonlyMap<string, string>
-  readonly file: ReadonlyMap<string, string>
+  readonly lines: ReadonlyMap<string, string>
   /** The file has changed since the process started. */
   readonly isFileNewer: boolean
 }
@@ -34,12 +44,16 @@ export function readApacheProcess(pid: string): ApacheProcess {
   const variables = read('environ')
     .split('\0')
     .map((item) => item.split(/=(.*)/s, 2))
-  const { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS } = Object.fromEntries(variables)
+  const { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS, USER } = Object.fromEntries(variables)
   if (/(^|\s)["']?(@|-XX:VMOptionsFile=)/.test([...args, JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS].join(' ')))
     throw new Error('Java got options from an argument file, which may have changed since')
   // In a JVM, _JAVA_OPTIONS overrides the command line.
   const properties = new Map([
-    ...parseLaunchArguments(args, { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS }).properties,
+    ...parseLaunchArguments([], { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS }).properties,
+    ...args.slice(0, main).flatMap((word): [string, string][] => {
+      const [, name, value = ''] = /^-D([^=]+)(?:=(.*))?$/s.exec(word) ?? []
+      return name === undefined ? [] : [[name, value]]
+    }),
     ...parseLaunchArguments([], { _JAVA_OPTIONS }).properties,
   ])
   const workingDirectory = readlinkSync(`${proc}/cwd`)
@@ -56,16 +70,27 @@ export function readApacheProcess(pid: string): ApacheProcess {
   const [release = null, other] = new Set(jars.flatMap((name) => /zookeeper-(\d+\.\d+\.\d+).*\.jar/.exec(name)?.[1] ?? []))
   const targets = new Set(descriptors.map(([, target]) => target))
   const sockets = ['net/tcp', 'net/tcp6'].flatMap((name) => (existsSync(`${proc}/${name}`) ? read(name).split('\n') : []))
-  const listeningPorts = sockets.flatMap((line) => {
+  const listeners = sockets.flatMap((line) => {
     const [, local = '', , state, , , , , , inode] = line.trim().split(/\s+/)
-    return state === LISTENING && targets.has(`socket:[${inode}]`) ? Number.parseInt(local.slice(-4), 16) : []
+    return state === LISTENING && targets.has(`socket:[${inode}]`) ? local : []
   })
+  const hasIpv6 = existsSync(`${proc}/net/if_inet6`) && read('net/if_inet6') !== ''
+  const listensOn = (address: RegExp): boolean => hasIpv6 && listeners.some((local) => address.test(local))
+  const idsOf = (field: string): number[] =>
+    RegExp(`^${field}:.*`, 'm').exec(read('status'))?.[0].match(/\d+/g)?.map(Number) ?? []
+  const openLog = [...targets].find((target) => /\/version-2\/log\.[\da-f]+$/.test(target))
   return {
     release: other ? null : release,
-    listeningPorts,
+    listeningPorts: listeners.map((local) => Number.parseInt(local.slice(-4), 16)),
+    // Other things than the flag can turn IPv6 off in a JVM, so look at its sockets too.
+    isIpv4Only:
+      !listensOn(ANY_IPV6) && (listensOn(ANY_IPV4) || properties.get('java.net.preferIPv4Stack')?.toLowerCase() === 'true'),
+    listensOnIpv6: listensOn(ANY_IPV6),
     workingDirectory,
+    user: { name: USER, uid: idsOf('Uid')[0] ?? 0, gids: [...new Set([...idsOf('Gid'), ...idsOf('Groups')])] },
+    openLogDirectory: openLog === undefined ? null : `${proc}/root${dirname(openLog)}`,
     properties,
-    file: readServerSettings(path, []),
+    lines: parseProperties(readFileSync(path), path),
     isFileNewer,
   }
 }

@@ -26,6 +26,7 @@ import { fetchUnprotectedNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { DOCTOR_CHECKS, uncheckedMembers } from './checks.ts'
 import { type DoctorCheck, type Finding, findingFactory, type Severity } from './finding.ts'
+import { checkRelativePaths } from './host-differences.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
@@ -157,12 +158,10 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const file = localConfig && { ...localConfig.info, warnings: localConfig.info.warnings.filter((text) => !added.includes(text)) }
   const info = { ...asked, members, followerCount: await queryLeaderFollowerCount(members, connector), file }
   if (flags && localConfig?.config) {
-    const passed = await passedStartupChecks(
-      members,
-      localConfig.config,
-      readServerSettings(localConfig.info.path, flags.properties),
-      connector,
-    )
+    const settings = readServerSettings(localConfig.info.path, flags.properties)
+    const passed = await passedStartupChecks(members, localConfig.config, settings, connector)
+    const directories = new Map([...settings].filter(([key]) => key === 'dataDir' || key === 'dataLogDir'))
+    sources.push(...checkRelativePaths(directories, environment.workingDirectory, 'note'))
     sources.push(...(await findStartupProblems(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)

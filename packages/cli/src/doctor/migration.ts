@@ -8,7 +8,6 @@ import {
   decodeJavaInteger,
   entryOfFileKey,
   entryOfProperty,
-  mergeSettings,
   redactFlagName,
   type ServerConfig,
 } from '@tskeeper/server/internal/config/index'
@@ -18,7 +17,9 @@ import { ACCESS_CONTROL_KEY_PATTERN, type ServerSettingsMap } from '../init/inhe
 import { isLoopbackHost } from '../init/init-members.ts'
 import { configKeyOfProperty, isServerSystemProperty, readServerSettings } from '../init/server-settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
+import { type ApacheSettings, apacheDefaultOf, interpretAsApache } from './apache-settings.ts'
 import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
+import { checkOutputFiles, checkRelativePaths, compareAddressFamilies, compareLogDirectory } from './host-differences.ts'
 import { examineKeytabs } from './keytabs.ts'
 import {
   checkExposedBackupCommands,
@@ -33,6 +34,11 @@ const lost = findingFactory(
   'error',
   CHANGE,
   "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.",
+)
+const awakened = findingFactory(
+  'error',
+  CHANGE,
+  'Remove it, or write the value that is in effect now. If you want it to take effect, restore it after the switch.',
 )
 const blocking = findingFactory('error', 'tskeeper cannot replace this server yet.', 'Correct this before the switch.')
 const remark = findingFactory('note', 'This does not prevent the switch.', 'Check that you intend it.')
@@ -67,13 +73,20 @@ export async function examineMigration(path: string, pid: string, environment: E
   try {
     const apache = readApacheProcess(pid)
     const ours = readServerSettings(path, flags.properties)
-    const theirs = settingsOf(apache)
+    const theirs = interpretAsApache(apache)
     if (apache.isFileNewer) findings.push(EDITED_CONFIG_FINDING, ...overriddenFlags(apache, theirs))
     findings.push(...compareSettings(apache, theirs, ours, environment.workingDirectory))
     findings.push(
       ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
     )
-    if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
+    if (config !== null)
+      findings.push(
+        ...compareDefaults(apache, config, new Map([...theirs.values, ...ours])),
+        ...compareAddressFamilies(apache, config, ours),
+        ...checkOutputFiles(apache, config, ours, { ...environment, variables: flags.variables }),
+        ...(apache.isFileNewer ? compareLogDirectory(apache, config) : []),
+      )
+    findings.push(...checkRelativePaths(ours, apache.workingDirectory, 'error'))
     // Run the flags that tskeeper ignores through the startup checks, which reject security-related ones such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
@@ -102,19 +115,8 @@ function isEffective(entry: ReturnType<typeof entryOfFileKey>): boolean {
   return entry !== null && entry.status !== 'no effect'
 }
 
-function settingsOf({ properties, file }: ApacheProcess): ServerSettingsMap {
-  const own = [...properties].filter(([name]) => isServerSystemProperty(name))
-  // In Apache's server, zoo.cfg overrides only `zookeeper.*` flags. All other flags take precedence over the file.
-  const winning = own.filter(([name]) => !name.startsWith('zookeeper.'))
-  return new Map([...mergeSettings(file, own), ...mergeSettings([], winning)])
-}
-
 /** Reports flags that zoo.cfg overrides. It is unknown whether the file's line existed at startup, or is a wrong copy of the flag. */
-function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs: ServerSettingsMap): Finding[] {
-  const flags = mergeSettings(
-    [],
-    [...properties].filter(([name]) => isServerSystemProperty(name)),
-  )
+function overriddenFlags({ workingDirectory }: ApacheProcess, { flagValues: flags, values: theirs }: ApacheSettings): Finding[] {
   return [...flags.keys()]
     .filter((key) => normalValue(key, flags, workingDirectory) !== normalValue(key, theirs, workingDirectory))
     .filter((key) => !CLOSING.test(`${key}=${normalValue(key, theirs, workingDirectory)}`))
@@ -129,13 +131,15 @@ function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs
 /** Normalizes a value, so that equivalent spellings compare equal. */
 function normalValue(key: string, settings: ServerSettingsMap, directory: string): string {
   const { type = 'text', defaultText, isField } = entryOfFileKey(key) ?? {}
-  const text = (settings.get(key) ?? defaultText ?? '').trim()
-  if (type === 'boolean' || text === '') return text.toLowerCase()
+  const text = settings.get(key) ?? defaultText ?? ''
+  if (text === '') return text
+  if (type === 'boolean') return `${text.toLowerCase() === 'true'}`
   if (type === 'path') return resolve(directory, text.replace(/^=?(file:)?/, ''))
   if (['integer', 'long', 'port'].includes(type)) return `${isField ? Number(text) : (decodeJavaInteger(text) ?? text)}`
   if (type === 'ratio') return `${Number.parseFloat(text)}`
   return LIST.test(key)
     ? text
+        .trim()
         .split(/\s*,\s*/)
         .filter(Boolean)
         .sort()
@@ -169,21 +173,31 @@ function compareKerberos(
 
 function compareSettings(
   apache: ApacheProcess,
-  theirs: ServerSettingsMap,
+  { values: theirs, misreadings }: ApacheSettings,
   ours: ServerSettingsMap,
   workingDirectory: string,
 ): Finding[] {
   return [...new Set([...theirs.keys(), ...ours.keys()])].flatMap((key) => {
     const value = normalValue(key, ours, workingDirectory)
+    // `compareAddressFamilies` and `checkOutputFiles` cover these keys.
+    if (key === 'listenOnIPv4Only' || key === 'log.dir') return []
     if (!isEffective(entryOfFileKey(key)) || normalValue(key, theirs, apache.workingDirectory) === value) return []
     const line = `${key}=${value}`
     if (ours.has(key) && CLOSING.test(line)) return remark(`tskeeper would get a stricter ${key}.`)
+    const misreading = misreadings.get(key)
+    // A line for krb5.conf may replace the JVM's own search for that file.
+    if (misreading !== undefined && ours.has(key) && (theirs.has(key) || key !== 'java.security.krb5.conf')) {
+      if (!theirs.has(key) && value === apacheDefaultOf(key, apache.release)) return []
+      return awakened(`Apache's server ${misreading}, so tskeeper would use another value.`)
+    }
     if (!theirs.has(key)) {
       const isRisky = (ACCESS_CONTROL_KEY_PATTERN.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
       return (isRisky ? added : remark)(`Only tskeeper would get ${redactFlagName(key)}.`)
     }
     const [flag] =
-      [...apache.properties].find(([name, text]) => configKeyOfProperty(name) === key && text === theirs.get(key)) ?? []
+      [...apache.properties].find(
+        ([name, text]) => configKeyOfProperty(name) === key && text.toLowerCase() === theirs.get(key)?.toLowerCase(),
+      ) ?? []
     const name = flag === undefined ? `the line ${key}` : `-D${redactFlagName(flag)}`
     if (ours.get(key) === theirs.get(key))
       return blocking(`The path in ${name} depends on the working directory: make it absolute.`)

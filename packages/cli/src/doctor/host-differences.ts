@@ -1,0 +1,98 @@
+// The parts of `doctor --pid` that no comparison of settings shows: address families, writable directories and the working directory.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { isIPv4 } from 'node:net'
+import { dirname, isAbsolute, join, resolve } from 'node:path'
+import { entryOfFileKey, listeningPorts, type ServerConfig } from '@tskeeper/server/internal/config/index'
+import { isSameDirectory } from '@tskeeper/server/internal/tools'
+import type { Environment } from '../command/environment.ts'
+import { readLaunchSettings, serverOutputPath } from '../command/launch-settings.ts'
+import type { ServerSettingsMap } from '../init/inherited-settings.ts'
+import type { ApacheProcess } from './apache-process.ts'
+import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
+
+export function compareAddressFamilies(apache: ApacheProcess, config: ServerConfig, ours: ServerSettingsMap): Finding[] {
+  if (listeningPorts(config).every(({ host }) => isIPv4(host))) return []
+  if (apache.isIpv4Only && !ours.has('listenOnIPv4Only'))
+    return [
+      {
+        severity: 'error',
+        problem:
+          "Apache's server listens only on IPv4, as with -Djava.net.preferIPv4Stack=true. tskeeper would also listen on IPv6.",
+        meaning:
+          'A firewall for IPv4 does not cover those ports, and ACLs with IPv4 addresses refuse clients that switch to IPv6.',
+        remedy: 'Add listenOnIPv4Only=true to the file, or set it to false if you want IPv6.',
+      },
+    ]
+  if (!config.isIpv4Only || apache.isIpv4Only || !apache.listensOnIpv6) return []
+  const closed = findingFactory('error', 'Clients that use IPv6 could not connect.', 'Remove it, or add it after the switch.')
+  return [closed("Apache's server listens on IPv6, which listenOnIPv4Only would close.")]
+}
+
+/** Checks the files that `zkServer.sh start` and the audit log write outside the data directories. */
+export function checkOutputFiles(
+  apache: ApacheProcess,
+  config: ServerConfig,
+  ours: ServerSettingsMap,
+  environment: Environment,
+): Finding[] {
+  const launch = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
+  if (launch.logDirectory.includes('$'))
+    return [skippedCheckFinding('Only a shell can tell ZOO_LOG_DIR.', 'Run the command through the launcher bin/tskeeper.')]
+  const check = (file: string, purpose: string, meaning: string, remedy: string): Finding[] => {
+    const path = resolve(environment.workingDirectory, file)
+    const problem = `The server's user (uid ${apache.user.uid}) cannot write ${purpose} to ${path}.`
+    return isWritableFor(apache.user, path) ? [] : [{ severity: 'error', problem, meaning, remedy }]
+  }
+  const remedy =
+    'Set ZOO_LOG_DIR in zookeeper-env.sh to a directory of that user. ' +
+    "tskeeper's systemd unit brings its own directory: if you use it, set the variable only for this command."
+  const variables = { ...environment.variables, USER: apache.user.name }
+  const findings = check(
+    serverOutputPath(launch, { ...environment, variables }),
+    'its output',
+    'zkServer.sh start fails.',
+    remedy,
+  )
+  if (!config.isAuditEnabled) return findings
+  const isNamed = ours.has('log.dir') || config.logDirectory !== resolve(environment.workingDirectory, 'logs')
+  const auditFile = join(isNamed ? config.logDirectory : launch.logDirectory, 'zookeeper_audit.log')
+  const auditRemedy = `If log.dir is set, name a directory of that user there. Otherwise: ${remedy}`
+  const meaning = 'The server would run without an audit log.'
+  // Rotation renames files, so the directory must be writable even if the file is.
+  const [failure] = [auditFile, dirname(auditFile)].flatMap((path) => check(path, 'the audit log', meaning, auditRemedy))
+  return failure === undefined ? findings : [...findings, failure]
+}
+
+/** Whether the user may write the file, or create it with its parents. Asks the kernel, which also knows ACLs and read-only mounts. */
+function isWritableFor({ uid, gids }: ApacheProcess['user'], file: string): boolean {
+  let path = file
+  while (!existsSync(path) && path !== dirname(path)) path = dirname(path)
+  const test = path === file ? 'test -w "$1"' : 'test -d "$1" && test -w "$1" && test -x "$1"'
+  // A child with another user gets no supplementary groups, so try them in turn.
+  const identities = process.getuid?.() === 0 && uid !== 0 ? gids.map((gid) => ({ uid, gid })) : [{}]
+  return identities.some((identity) => spawnSync('/bin/sh', ['-c', test, 'sh', path], { ...identity, cwd: '/' }).status === 0)
+}
+
+/** Reports relative paths, which change their meaning if the server starts in another directory. Data directories get `severity`. */
+export function checkRelativePaths(settings: ServerSettingsMap, directory: string, severity: 'error' | 'note'): Finding[] {
+  return [...settings].flatMap(([key, text]) => {
+    const path = text.replace(/^=?(file:)?/, '')
+    if (entryOfFileKey(key)?.type !== 'path' || path === '' || isAbsolute(path)) return []
+    const isData = key === 'dataDir' || key === 'dataLogDir'
+    return {
+      severity: isData ? severity : 'note',
+      problem: `${key} is a relative path, so it depends on the working directory.`,
+      meaning: `A server that starts in another directory ${key === 'dataDir' ? 'finds no data, and serves an empty tree' : 'uses other files'}.`,
+      remedy: `Make it absolute${isData ? `: ${resolve(directory, path)}` : '.'}`,
+    }
+  })
+}
+
+/** An edited file no longer shows where Apache's server keeps its data, but its open transaction log does. */
+export function compareLogDirectory({ openLogDirectory }: ApacheProcess, { dataLogDir }: ServerConfig): Finding[] {
+  if (openLogDirectory === null || isSameDirectory(openLogDirectory, join(dataLogDir, 'version-2'))) return []
+  const moved = findingFactory('error', 'tskeeper would not find the data.', 'Correct dataDir and dataLogDir.')
+  return [moved(`Apache's server does not write its transaction log in ${dataLogDir}.`)]
+}
