@@ -32,9 +32,11 @@ const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
 const KERBEROS = `${APACHE} krb5-kdc krb5-admin-server krb5-user python3-kazoo python3-pure-sasl python3-kerberos`
 const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo python3-pure-sasl maven'
+const SWITCH_PACKAGES = `${APACHE} iproute2`
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
+const SWITCH = 'npm run --silent test:switch -- --seed "$TSKEEPER_SEED"'
 const FAULTS_PROGRAM = 'npm run --silent test:faults --'
 const FAULTS = `${FAULTS_PROGRAM} --seed "$TSKEEPER_SEED"`
 const QUICK_FAULTS = `${FAULTS} --size quick`
@@ -155,6 +157,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
+  { stage: 3, lane: 4, name: 'switch', node: 'threads', packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 5` },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick --shard 1/2' },
   { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'npm run --silent node:mutants' },
   // The other failures run at night, with `faults`.
@@ -281,6 +284,8 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   { name: 'operators', packages: DISKS, command: roundsOf('ensemble-operators', 3, 50) },
   { name: 'loss of all voters', packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
   { name: 'bad day', packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
+  { name: 'drawn sites', node: 'threads', packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 150` },
+  { name: 'drawn sites with 3.9', packages: `${SWITCH_PACKAGES} maven`, command: `${SWITCH} --sites 150 --apache 3.9` },
   { name: 'migration', packages: APACHE, command: 'npm run demo:migrate' },
   { name: 'playground', packages: 'chromium', command: 'npm run test:playground' },
   { name: 'site', packages: 'chromium', command: 'npm run test:site' },
