@@ -1,11 +1,15 @@
 // The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
+//
+// A busy consumer sends three things in a row: a listing of the queue, the acknowledgements of the finished jobs, and the claims for their
+// slots. The listing need not wait for an fsync then. Servers apply a session's writes in order, so each slot is free when its claim is
+// applied, and the next handler starts only after the acknowledgement's reply.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, failureReasonText, loggerOf, type Rule, rules } from '../argument-rules.ts'
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
-import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
+import { Cancellation, EventLoopTurn, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
@@ -87,7 +91,7 @@ export interface ProcessOptions {
 export interface ConsumerSlots {
   readonly free: number
   readonly isolation: CrashIsolation | null
-  /** Resolves when a slot is free. The queue is read without waiting for this, pipelined behind the consumer's acknowledgements. */
+  /** Resolves when the consumer may claim an entry. The queue is read without waiting for this. */
   untilFree?(signal: AbortSignal): Promise<void>
 }
 
@@ -143,8 +147,6 @@ function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => 
   }
 }
 
-type Tasks = Set<Promise<void>>
-
 /** One call of `process`. */
 export class Consumer<T> implements ConsumerSlots {
   /** Limits the harm of crashing jobs. Null if attempts are unlimited, or if no job runs twice. */
@@ -155,11 +157,15 @@ export class Consumer<T> implements ConsumerSlots {
   readonly #options: ProcessOptions
   /** Aborted when the consumer stops taking entries. */
   readonly #stop = new AbortController()
-  /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
-  readonly #running: Tasks = new Set()
-  readonly #held: Tasks = new Set()
-  /** The number of running jobs that only wait for the reply to their acknowledgement. */
-  #acknowledgingCount = 0
+  /** The number of jobs that occupy a slot. */
+  #runningCount = 0
+  /** The number of entries that `#holdBack` delays. */
+  #heldCount = 0
+  /** The jobs in slots whose handlers have succeeded. */
+  readonly #finished = new Set<TakenEntry>()
+  /** The finished jobs whose acknowledgements were sent, so that claims for their slots may follow. */
+  readonly #leaving = new Set<TakenEntry>()
+  readonly #turn: EventLoopTurn
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
@@ -170,21 +176,22 @@ export class Consumer<T> implements ConsumerSlots {
     this.#source = source
     this.#handler = handler
     this.#options = options
+    this.#turn = new EventLoopTurn(zk)
     const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
     this.isolation = isolates ? new CrashIsolation(zk, source, Number.isFinite(options.timeoutMs)) : null
   }
 
   get free(): number {
     // Report at least one slot, because a program may lower `concurrency` while the consumer waits for an entry.
-    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots))
+    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#leaving.size))
   }
 
   get #freeSlots(): number {
-    return (this.#options.concurrency ?? 1) - this.#running.size
+    return (this.#options.concurrency ?? 1) - this.#runningCount
   }
 
   async untilFree(signal: AbortSignal): Promise<void> {
-    while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    while (this.#freeSlots + this.#leaving.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
     signal.throwIfAborted()
   }
 
@@ -195,14 +202,13 @@ export class Consumer<T> implements ConsumerSlots {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      await Promise.all(this.#running)
-      await Promise.all(this.#held)
+      while (this.#runningCount + this.#heldCount > 0) await this.#untilJobEnds()
     }
     if (this.#fatal !== null) throw this.#fatal
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    while (this.#freeSlots + this.#acknowledgingCount <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    while (this.#freeSlots + this.#finished.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
     try {
       const entries = await this.#source.take(this, signal)
       if (entries.length > 0) await this.#start(entries, signal)
@@ -218,10 +224,9 @@ export class Consumer<T> implements ConsumerSlots {
     const beganMs = clock.monotonicMs()
     let turnMs = beganMs
     for (const entry of entries) {
+      while (this.#freeSlots <= 0 && this.#leaving.size > 0) await this.#untilJobEnds()
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
-      const isStarted = !signal.aborted && !entry.isOver
-      const task = isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))
-      this.#track(this.#running, task, this.isolation?.start(entry.path))
+      void this.#runInSlot(entry, signal)
     }
     // Measure the blocking time in a timer, to include handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
@@ -235,18 +240,26 @@ export class Consumer<T> implements ConsumerSlots {
     return new Promise((resolve) => (this.#onFreeSlot = resolve))
   }
 
-  #track(tasks: Tasks, task: Promise<void>, onEnd?: () => void): void {
-    const tracked = task
-      .catch((error: unknown) => {
-        if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
-        this.#stop.abort()
-      })
-      .finally(() => {
-        tasks.delete(tracked)
-        onEnd?.()
-        if (tasks === this.#running) this.#onFreeSlot()
-      })
-    tasks.add(tracked)
+  /** Never rejects. */
+  async #runInSlot(entry: TakenEntry, signal: AbortSignal): Promise<void> {
+    this.#runningCount += 1
+    const work = signal.aborted || entry.isOver ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry)
+    const onEnd = this.isolation?.start(entry.path)
+    try {
+      await work
+    } catch (error) {
+      this.#stopAfter(error)
+    }
+    this.#runningCount -= 1
+    this.#finished.delete(entry)
+    this.#leaving.delete(entry)
+    onEnd?.()
+    this.#onFreeSlot()
+  }
+
+  #stopAfter(error: unknown): void {
+    if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
+    this.#stop.abort()
   }
 
   /** Waits for `work`, but only until the session may have expired, so that a shutdown cannot hang. `work` itself is not cancelled. */
@@ -270,7 +283,20 @@ export class Consumer<T> implements ConsumerSlots {
     } catch (error) {
       return this.#afterFailure(entry, error)
     }
-    return this.#withinSession(this.#acknowledge(entry))
+    this.#finished.add(entry)
+    // Only a first attempt passes its slot on early, because `CrashIsolation` may defer other jobs until a later attempt has ended.
+    const passesSlotOn = entry.attempt === 1
+    if (this.#freeSlots <= 0) {
+      // Wake the loop, and let its listing go first.
+      this.#onFreeSlot()
+      if (passesSlotOn) await this.#turn.next
+    }
+    const acknowledging = this.#withinSession(this.#acknowledge(entry))
+    if (passesSlotOn) {
+      this.#leaving.add(entry)
+      this.#onFreeSlot()
+    }
+    await acknowledging
   }
 
   #afterFailure(entry: TakenEntry, error: unknown): Promise<void> {
@@ -295,16 +321,12 @@ export class Consumer<T> implements ConsumerSlots {
 
   /** Acknowledges a job. If the servers refuse, the consumer stops, because it would otherwise repeat the same jobs forever. */
   async #acknowledge(entry: TakenEntry): Promise<void> {
-    this.#acknowledgingCount += 1
-    if (this.#freeSlots <= 0) this.#onFreeSlot()
     try {
       await entry.acknowledge()
     } catch (error) {
       await using _ = entry
       if (!isSessionExpiredError(error)) throw error
       loggerOf(this.#zk).warn(`the job ${entry.path} is done, but its claim was lost, so it may run again`, { path: entry.path })
-    } finally {
-      this.#acknowledgingCount -= 1
     }
   }
 
@@ -338,14 +360,17 @@ export class Consumer<T> implements ConsumerSlots {
       // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
       const isNearQuota = isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path))
       if (isNearQuota) await this.#source.passOver(entry, pauseMs)
-      else this.#track(this.#held, this.#holdBack(entry, pauseMs))
+      else void this.#holdBack(entry, pauseMs)
     }
   }
 
-  /** Delays an entry by keeping its claim. For entries that a quota, an ACL or their size keeps from being renamed. */
+  /** Delays an entry by keeping its claim. For entries that a quota, an ACL or their size keeps from being renamed. Never rejects. */
   async #holdBack(entry: TakenEntry, delayMs: number): Promise<void> {
-    await using _ = entry
+    this.#heldCount += 1
     using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: delayMs })
     await untilAborted(delay.signal, entry.signal)
+    await entry.release().catch((error: unknown) => this.#stopAfter(error))
+    this.#heldCount -= 1
+    this.#onFreeSlot()
   }
 }

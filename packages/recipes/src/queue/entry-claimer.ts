@@ -1,11 +1,19 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 
-import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
+import {
+  decodeText,
+  isZooKeeperError,
+  makeUuid,
+  retries,
+  TransactionError,
+  type TransactionOperation,
+  type ZooKeeper,
+} from '@tskeeper/client'
 import { checks, expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
 import { NodeLease, untilDoneOrAborted } from '../lock/lease.ts'
 import { childPath, ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { handlerBackoffMs } from '../session/background-loop.ts'
-import { Cancellation, unlessAborted } from '../session/cancellation.ts'
+import { Cancellation, EventLoopTurn, unlessAborted } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
   isQuotaOrMemoryError,
@@ -43,6 +51,7 @@ export class EntryClaimer {
   readonly #queue: SourceQueue
   readonly #entries: string
   readonly #claims: string
+  readonly #turn: EventLoopTurn
   #hasWarned = false
   /** The number of consecutive successful claims. */
   #winCount = 0
@@ -50,6 +59,7 @@ export class EntryClaimer {
   constructor(zk: ZooKeeper, queue: SourceQueue) {
     this.#zk = zk
     this.#queue = queue
+    this.#turn = new EventLoopTurn(zk)
     this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
     this.#claims = `${queue.path}/${layouts.CLAIMS_DIRECTORY}`
   }
@@ -59,14 +69,9 @@ export class EntryClaimer {
    * claimed entries that are not returned because they exceeded `attemptsMax`.
    */
   async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<{ entries: TakenEntry[]; wonCount: number }> {
-    let wonCount = 0
-    const takings = names.map(async (name, index) => {
-      const taken = await this.#claim(name, index === 0)
-      if (taken !== null) wonCount += 1
-      return await this.#unlessExhausted(taken)
-    })
-    const giveBack = (index: number): Promise<void> =>
-      this.giveBack(childPath(this.#entries, (names[index] as EntryName).name), takings[index] ?? null)
+    const claims = names.map((name) => this.#newClaim(name))
+    const takings = claims.map((claim, index) => this.#take(claim, index === 0))
+    const giveBack = (index: number): Promise<void> => this.giveBack((claims[index] as Claim).path, takings[index] ?? null)
     const outcomes = await unlessAborted(signal, Promise.allSettled(takings)).catch(async (error: unknown) => {
       const givingBack = Promise.all([...names.keys()].map(giveBack))
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
@@ -84,7 +89,7 @@ export class EntryClaimer {
       } else if (outcome.value !== null) entries.push(outcome.value)
     }
     if (entries.length === 0 && errors.length > 0) throw errors[0]
-    return { entries, wonCount }
+    return { entries, wonCount: claims.filter(({ isWon }) => isWon).length }
   }
 
   /** Filters out the entries whose claims are lost. Those claims do not count as attempts, because no caller received the entries. */
@@ -133,12 +138,37 @@ export class EntryClaimer {
     }
   }
 
+  #newClaim(name: EntryName): Claim {
+    return {
+      name,
+      path: childPath(this.#entries, name.name),
+      claimPath: childPath(this.#claims, name.name),
+      mark: makeUuid(this.#zk.runtime.random),
+      isCounted: true,
+      isWon: false,
+    }
+  }
+
   /**
-   * Returns the entry, unless it has exceeded `attemptsMax`. Then moves it to `failed` and returns null. This happens if the last
-   * allowed attempt ended with `release` or with an expired session.
+   * Returns the claimed entry, or null if another client was faster or the entry has no attempts left. At a quota or memory limit, only
+   * the first entry of a batch is retried.
    */
-  async #unlessExhausted(entry: TakenEntry | null): Promise<TakenEntry | null> {
+  async #take(claim: Claim, isFirst: boolean): Promise<TakenEntry | null> {
+    let entry: TakenEntry | null = null
+    try {
+      entry = await this.#claim(claim)
+    } catch (error) {
+      if (!isQuotaOrMemoryError(error)) throw error
+      if (isFirst) entry = await this.#claimAtLimit({ ...claim, mark: '' })
+    }
+    claim.isWon = entry !== null
     if (entry === null || entry.attempt <= this.#queue.attemptsMax) return entry
+    await this.#failExhausted(entry)
+    return null
+  }
+
+  /** Moves an entry to `failed` whose last allowed attempt ended with `release` or with an expired session. */
+  async #failExhausted(entry: TakenEntry): Promise<void> {
     const { path } = entry
     const reason = `attempt ${entry.attempt - 1} had no result: its consumer released the job or lost its session`
     try {
@@ -149,27 +179,6 @@ export class EntryClaimer {
       else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
       // Retry later after a quota or memory error. Otherwise keep the claim until the session ends, so the entry blocks no others.
       if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
-    }
-    return null
-  }
-
-  /**
-   * Creates the claim node, provided that the entry still exists. Returns null if another client was faster. At a quota or memory limit,
-   * only the first entry of a batch is retried.
-   */
-  async #claim(name: EntryName, isFirst: boolean): Promise<TakenEntry | null> {
-    const claim: Claim = {
-      name,
-      isCounted: true,
-      path: childPath(this.#entries, name.name),
-      claimPath: childPath(this.#claims, name.name),
-      mark: makeUuid(this.#zk.runtime.random),
-    }
-    try {
-      return await this.#claimWithRetries(claim)
-    } catch (error) {
-      if (!isQuotaOrMemoryError(error)) throw error
-      return isFirst ? await this.#claimAtLimit({ ...claim, mark: '' }) : null
     }
   }
 
@@ -184,7 +193,7 @@ export class EntryClaimer {
       if ((await readNode(this.#zk, claim.claimPath, null)) !== null) return null
       for (let refusals = 1; ; refusals += 1) {
         try {
-          return await this.#claimWithRetries(claim)
+          return await this.#claim(claim)
         } catch (error) {
           if (!isQuotaOrMemoryError(error)) throw error
           const isWorthRetrying = refusals < LAST_RESORT_FROM || (await reclaimQuota(this.#zk, this.#queue.path, 0))
@@ -196,49 +205,45 @@ export class EntryClaimer {
     }
   }
 
-  async #claimWithRetries(claim: Claim): Promise<TakenEntry | null> {
-    for (let failures = 1, isAmbiguous = false; ; failures += 1) {
+  /** Creates the claim node, provided that the entry still exists. Returns null if another client was faster. */
+  async #claim(claim: Claim): Promise<TakenEntry | null> {
+    for (let failures = 0, isAmbiguous = false; ; ) {
       try {
-        return await this.#claimOnce(claim, isAmbiguous)
-      } catch (error) {
-        if (!isTransientError(error)) throw error
-        isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        await backOffUntilConnected(this.#zk, null, failures)
-      }
-    }
-  }
-
-  async #claimOnce(claim: Claim, isAmbiguous: boolean): Promise<TakenEntry | null> {
-    const { path, claimPath, mark } = claim
-    const text = layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? '')
-    for (;;) {
-      try {
-        const transaction = this.#zk.transaction().create(claimPath, text, { mode: 'ephemeral', acl: this.#queue.acl })
-        if (claim.isCounted) transaction.create(childPath(path, ATTEMPT_NODE_NAME)).delete(childPath(path, ATTEMPT_NODE_NAME))
-        else transaction.check(path, -1)
-        const committing = expectingErrors(() => transaction.commit({ retry: retries.none }))
+        const committing = this.#commit(claim)
         // The reads are sent one event loop turn later. So all claims of a batch share one fsync, and the servers work while the reads are
         // encoded.
-        const readSoon = (resolve: (reads: Reads) => void) => this.#zk.runtime.timers.soon(() => resolve(this.#read(claim)))
-        const reading = this.#winCount < PIPELINED_FROM ? undefined : new Promise(readSoon)
+        const reading = this.#winCount < PIPELINED_FROM ? undefined : this.#turn.next.then(() => this.#read(claim))
         await committing
         this.#winCount += 1
         return await this.#hold(claim, await reading)
       } catch (error) {
         this.#winCount = 0
-        // If an ACL or a quota rejects the temporary child that counts attempts, claim the entry without counting this attempt.
-        if (claim.isCounted && error instanceof TransactionError && error.failedIndex > 0 && error.code !== 'NO_NODE') {
+        const [isTaken, isMissing] = [isZooKeeperError(error, 'NODE_EXISTS'), isZooKeeperError(error, 'NO_NODE')]
+        const isAtEntry = error instanceof TransactionError && error.failedIndex > 0
+        if (isAtEntry && !isMissing && claim.isCounted) {
+          // An ACL or a quota rejects the temporary child that counts attempts, so claim the entry without counting this attempt.
           claim.isCounted = false
-          this.#warnUncounted(path, error)
-          continue
-        }
-        const isTaken = isZooKeeperError(error, 'NODE_EXISTS')
-        if (!isTaken && !isZooKeeperError(error, 'NO_NODE')) throw error
-        if (isAmbiguous) return await this.#hold(claim)
-        if (isTaken || (error instanceof TransactionError && error.failedIndex > 0)) return null
-        await ensureDirectory(this.#zk, this.#claims, this.#queue.acl, null)
+          this.#warnUncounted(claim.path, error)
+        } else if (isTransientError(error)) {
+          isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
+          await backOffUntilConnected(this.#zk, null, ++failures)
+        } else if (!isTaken && !isMissing) throw error
+        else if (isAmbiguous) return await this.#hold(claim)
+        else if (isTaken || isAtEntry) return null
+        else await ensureDirectory(this.#zk, this.#claims, this.#queue.acl, null)
       }
     }
+  }
+
+  #commit({ path, claimPath, mark, isCounted }: Claim): Promise<unknown> {
+    const data = layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? '')
+    const operations: TransactionOperation[] = [
+      { type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl },
+    ]
+    const child = childPath(path, ATTEMPT_NODE_NAME)
+    if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
+    else operations.push({ type: 'check', path, version: -1 })
+    return expectingErrors(() => this.#zk.multi(operations, { retry: retries.none }))
   }
 
   #warnUncounted(path: string, error: TransactionError): void {
@@ -291,10 +296,13 @@ export class EntryClaimer {
 
 type Reads = readonly [claim: ReturnType<typeof watchNode>, entry: ReturnType<typeof readNode>]
 
+/** The state of one entry in a batch. */
 interface Claim {
   readonly name: EntryName
   /** Whether the claim's transaction also increments the entry's attempt count. */
   isCounted: boolean
+  /** Whether this client got the entry, even if it had no attempts left. */
+  isWon: boolean
   /** The entry's path. */
   readonly path: string
   readonly claimPath: string

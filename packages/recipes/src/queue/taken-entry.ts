@@ -1,7 +1,17 @@
-import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  type DataInput,
+  isZooKeeperError,
+  OPEN_ACL,
+  type OperationOptions,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import {
   CLEANUP_METHOD_SIGNATURE,
   checks,
+  expectingErrors,
   failureReasonText,
   layouts,
   NON_BLOCKING_METHOD_SIGNATURE,
@@ -257,30 +267,33 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /** Runs `acknowledge`, `retry` or `fail`. Each runs at most once, and only if none of the others has succeeded. */
-  async #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
-    const earlier = [...this.#endings.values()]
+  #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
     const ended =
       this.#endings.get(endReason) ??
-      WriteOutcomeTracker.reported(this.path, async (changes) => {
-        if (earlier.length > 0 && (await Promise.allSettled(earlier)).some(({ status }) => status === 'fulfilled')) {
-          const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
-          throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
-        }
-        await this.#replace(successor, changes)
-        if (successor?.reason !== undefined)
-          void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
-      })
+      (this.#endings.size === 0 ? this.#replace(successor) : this.#replaceUnlessFinished(successor))
     this.#endings.set(endReason, ended)
-    if (options === undefined) return await ended
-    await withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
+    if (options === undefined) return ended
+    return withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
       unlessAborted(signal, ended).catch((error: unknown) => {
         throw signal.aborted ? markMaybeApplied(error, this.path) : error
       }),
     )
   }
 
+  async #replaceUnlessFinished(successor: Successor | null): Promise<void> {
+    if ((await Promise.allSettled(this.#endings.values())).some(({ status }) => status === 'fulfilled')) {
+      const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
+    }
+    await this.#replace(successor)
+  }
+
+  #replace(successor: Successor | null): Promise<void> {
+    return WriteOutcomeTracker.reported(this.path, (changes) => this.#commitWithRetries(successor, changes))
+  }
+
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
-  async #replace(successor: Successor | null, changes: WriteOutcomeTracker): Promise<void> {
+  async #commitWithRetries(successor: Successor | null, changes: WriteOutcomeTracker): Promise<void> {
     let hasReasons =
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
@@ -312,6 +325,8 @@ export class TakenEntry implements AsyncDisposable {
     }
     this.#claim.noteDeleted()
     await this.#claim.release()
+    if (successor?.reason !== undefined)
+      void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
   }
 
   async #reclaimQuota(refusal: unknown): Promise<boolean> {
@@ -326,23 +341,27 @@ export class TakenEntry implements AsyncDisposable {
     changes: WriteOutcomeTracker,
   ): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
-    const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
+    const operations: TransactionOperation[] = [
+      { type: 'delete', path: this.#claim.path },
+      { type: 'delete', path: this.path },
+    ]
     this.#checkClaim()
     if (successor !== null) {
       const [[data, options], leftover] = await Promise.all([
         this.#copy(successor, reason),
         reason && this.#zk.exists(reason.path),
       ])
-      transaction.create(successor.path, data, options)
-      if (reason !== undefined && leftover !== null) transaction.delete(reason.path)
+      operations.push({ type: 'create', path: successor.path, data, ...options })
+      if (reason !== undefined && leftover !== null) operations.push({ type: 'delete', path: reason.path })
       // The failure reason may quote the entry's data, so its node gets the entry's ACL.
-      if (reason !== undefined) transaction.create(reason.path, reason.text, { acl: options.acl })
+      if (reason !== undefined) operations.push({ type: 'create', path: reason.path, data: reason.text, acl: options.acl })
       this.#checkClaim()
     }
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
-    if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
-    if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(transaction.commit(once))))) return
+    if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
+    const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
+    if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once))))) return
     this.#checkClaim()
     throw new ZooKeeperError('NO_NODE', `${this.#claim.path} was deleted`, { path: this.#claim.path })
   }

@@ -180,6 +180,26 @@ export function pause(zk: ZooKeeper, delayMs: number, signal: AbortSignal | null
   })
 }
 
+/** Lets the jobs of a batch wait for the end of the event loop's turn with one timer and one promise. */
+export class EventLoopTurn {
+  readonly #zk: ZooKeeper
+  #next: Promise<void> | null = null
+
+  constructor(zk: ZooKeeper) {
+    this.#zk = zk
+  }
+
+  get next(): Promise<void> {
+    this.#next ??= new Promise((resolve) =>
+      this.#zk.runtime.timers.soon(() => {
+        this.#next = null
+        resolve()
+      }),
+    )
+    return this.#next
+  }
+}
+
 /** Settles when one of the signals is aborted; never rejects. */
 export function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {

@@ -390,3 +390,33 @@ test.each([true, false])('GiveBackError spares the attempt only during a shutdow
     isShutdown ? [1, [], 0] : [undefined, ['GiveBackError: the handler gave its job back'], 1],
   )
 })
+
+test('a slot has one claim at a time on the server, and goes to a job that its last handler has put', async () => {
+  await using world = await World.start()
+  const [zk, observer] = [await world.client(), await world.client()]
+  const queue = new PriorityQueue(zk, PATH, TEXT)
+  await Promise.all(Array.from({ length: 30 }, () => queue.put('plain', { priority: 5 })))
+  const [stop, seen, counts] = [new AbortController(), [] as string[], [0]]
+  await observer.addWatch(`${PATH}/taken`, 'persistent-recursive', ({ type, path }) => {
+    if (path.startsWith(`${PATH}/taken/`)) counts.push((counts.at(-1) ?? 0) + (type === 'created' ? 1 : -1))
+  })
+  const handler = async (job: string): Promise<void> => {
+    if (seen.push(job) === 3) await queue.put('urgent', { priority: 1 })
+    if (seen.length === 31) stop.abort()
+  }
+  await queue.process(handler, { signal: stop.signal })
+  await until(() => counts.length === 1 + 2 * 31)
+  expect([seen.indexOf('urgent'), Math.max(...counts)]).toEqual([3, 1])
+})
+
+test('a job that was claimed behind a refused acknowledgement neither starts nor loses an attempt', async () => {
+  await using world = await World.start()
+  const zk = await world.client({ logger: silentLogger })
+  const queue = new FifoQueue(zk, PATH, TEXT)
+  for (const job of 'ab') await queue.put(job)
+  await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.all & ~Perm.delete))
+  const handler = vi.fn()
+  await expect(queue.process(handler)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  const attempts = [(await queue.take()).attempt, (await queue.take()).attempt]
+  expect([handler.mock.calls.length, attempts]).toEqual([1, [2, 1]])
+})

@@ -100,8 +100,10 @@ class Trial {
   private async produce(queue: FifoQueue<string>, machine: Machine): Promise<void> {
     while (this.isProducing) {
       await sleep(machine, this.upTo(700))
-      const deduplicationKey = `key ${Math.floor(this.site.world.nowMs / 1_000)}`
       const isKeyed = this.upTo(2) < 1
+      // Puts race only within a round trip. So with an odd seed they wait for the moment at which the key changes.
+      if (isKeyed && this.site.world.seed % 2 === 1) await sleep(machine, 1_001 - (this.site.world.nowMs % 1_000))
+      const deduplicationKey = `key ${Math.floor(this.site.world.nowMs / 1_000)}`
       const job = isKeyed ? deduplicationKey : `job ${this.jobCount++}`
       await queue.put(job, isKeyed ? { deduplicationKey } : {}).then(
         () => this.accepted.add(job),
