@@ -93,6 +93,8 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ script: 'ZOO_LOG_DIR=zoo.cfg/logs' }, 2, 'cannot write its output'],
     [{ lines: 'audit.enable=true\nlog.dir=zoo.cfg/audit' }, 2, 'cannot write the audit log'],
     [{ lines: 'audit.enable=true\nlog.dir=/', ours: 'audit.enable=true' }, 0, 'carry over.'],
+    [{ flags: IPV4, lines: 'listenOnIPv4Only=yes' }, 2, 'only on IPv4'],
+    [{ script: 'ZOOPIDFILE=zoo.cfg/pid' }, 2, 'cannot write its PID file'],
     [{ jar: 'zookeeper.jar' }, 2, 'admin.snapshot.enabled'],
     [{ jar: 'zookeeper.jar', lines: 'admin.snapshot.enabled=false\nadmin.restore.enabled=true' }, 0, 'carry over'],
     [{ jar: 'zookeeper-3.10.0.jar' }, 2, 'admin.enableServer'],

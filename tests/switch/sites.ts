@@ -19,6 +19,8 @@ export interface Site {
   lineEnd: '\n' | '\r\n'
   /** The server's user. Only root may write to the installation. */
   user: 'root' | 'nobody'
+  /** If false, the server's user owns only `version-2` in it. */
+  ownsDataDir: boolean
   readonly isDoctorRunByRoot: boolean
   /** `ZOO_LOG_DIR` in the script. */
   logDirectory: string | null
@@ -120,6 +122,10 @@ const HAZARDS: readonly ((site: Site, random: SeededRandom) => void)[] = [
     const [key, values] = pick(random, Object.entries(LINES))
     site.scriptFlags.set(`zookeeper.${key}`, pick(random, values))
   },
+  function dataDirOfRoot(site) {
+    site.user = 'nobody'
+    site.ownsDataDir = false
+  },
   function loginRequired(site, random) {
     site.scriptFlags.set('java.security.auth.login.config', `${HOME}/conf/jaas.conf`)
     site.lines.set('authProvider.1', 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider')
@@ -139,6 +145,7 @@ export function drawSite(seed: number): Site {
     script: pick(random, ['java.env', 'zookeeper-env.sh']),
     lineEnd: '\n',
     user: pick(random, ['root', 'nobody']),
+    ownsDataDir: true,
     isDoctorRunByRoot: random.isLikely(0.5),
     logDirectory: `${HOME}/logs`,
     isStartedElsewhere: random.isLikely(0.5),
@@ -184,6 +191,7 @@ export function followAdvice(site: Site, output: string): void {
     site.lines.delete(/ignores the line (\S+),/.exec(error)?.[1] ?? '')
     site.scriptFlags.delete(/(?:ignores|as part of) -D(\S+),/.exec(error)?.[1] ?? '')
     if (error.includes('ZOO_LOG_DIR')) site.logDirectory = `${HOME}/logs`
+    if (error.includes('PID file')) site.ownsDataDir = true
     if (error.includes('audit log')) site.lines.delete('log.dir')
     if (error.includes('dataDir is a relative path')) site.lines.set('dataDir', `${HOME}/data`)
   }

@@ -41,7 +41,7 @@ export class Stage {
   /** Replaces the previous site. `conf` belongs to root. */
   create(site: Site): void {
     for (const path of [this.home, join(this.installation, 'logs')]) rmSync(path, { recursive: true, force: true })
-    for (const name of ['data', 'logs', 'elsewhere']) mkdirSync(join(this.home, name), { recursive: true })
+    for (const name of ['data/version-2', 'logs', 'elsewhere']) mkdirSync(join(this.home, name), { recursive: true })
     writeFileSync(join(this.home, 'data/myid'), '1\n')
     execFileSync('chown', ['-R', site.user, this.home])
     mkdirSync(join(this.home, 'conf'))
@@ -54,6 +54,7 @@ export class Stage {
 
   configure(site: Site, config: string = this.ourConfig(site)): void {
     const { lines, script, scriptFlags, logDirectory, lineEnd } = site
+    execFileSync('chown', [site.ownsDataDir ? site.user : 'root', join(this.home, 'data')])
     mkdirSync(dirname(config), { recursive: true })
     const write = (path: string, texts: readonly string[]): void =>
       writeFileSync(path, texts.map((text) => text.replaceAll(HOME, this.home) + lineEnd).join(''))

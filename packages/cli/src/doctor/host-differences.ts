@@ -14,7 +14,9 @@ import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
 
 export function compareAddressFamilies(apache: ApacheProcess, config: ServerConfig, ours: ServerSettingsMap): Finding[] {
   if (listeningPorts(config).every(({ host }) => isIPv4(host))) return []
-  if (apache.isIpv4Only && !ours.has('listenOnIPv4Only'))
+  // Any other word than `true` leaves IPv6 open, but only `false` shows that this is intended.
+  const isDecided = config.isIpv4Only || ours.get('listenOnIPv4Only')?.toLowerCase() === 'false'
+  if (apache.isIpv4Only && !isDecided)
     return [
       {
         severity: 'error',
@@ -30,7 +32,7 @@ export function compareAddressFamilies(apache: ApacheProcess, config: ServerConf
   return [closed("Apache's server listens on IPv6, which listenOnIPv4Only would close.")]
 }
 
-/** Checks the files that `zkServer.sh start` and the audit log write outside the data directories. */
+/** Checks the files that `zkServer.sh start` and the audit log write outside `version-2`. */
 export function checkOutputFiles(
   apache: ApacheProcess,
   config: ServerConfig,
@@ -55,6 +57,8 @@ export function checkOutputFiles(
     'zkServer.sh start fails.',
     remedy,
   )
+  const pidFile = environment.variables['ZOOPIDFILE'] || join(config.dataDir, 'zookeeper_server.pid')
+  findings.push(...check(pidFile, 'its PID file', 'zkServer.sh start fails.', 'Let that user write there, or set ZOOPIDFILE.'))
   if (!config.isAuditEnabled) return findings
   const isNamed = ours.has('log.dir') || config.logDirectory !== resolve(environment.workingDirectory, 'logs')
   const auditFile = join(isNamed ? config.logDirectory : launch.logDirectory, 'zookeeper_audit.log')
