@@ -193,7 +193,7 @@ test('queue pauses and resumes, shows the pause, and does not pretend to pause a
   expect((await queueCommand(server, '/app/mails --pause')).out).toBe('/app/mails was already paused\n')
   expect([await zk.children('/app'), await queue.poll()]).toEqual([['mails'], null])
   expect((await queueCommand(server, '/app/mails')).out).toMatch(/\nfailed {3}0\npaused {3}since 20/)
-  const pause = { isPaused: true, pausedAtMs: (await zk.exists('/app/mails/paused'))?.ctime }
+  const pause = { isPaused: true, pausedAtMs: (await zk.exists('/app/mails/_tskeeper_paused'))?.ctime }
   expect([
     JSON.parse((await queueCommand(server, '/app/mails --json')).out),
     await inConsole(server, '/app/mails'),
@@ -219,10 +219,12 @@ test.each([Perm.all, Perm.all & ~Perm.admin])(
     expect(await queueCommand(server, '/mails --pause')).toMatchObject(refusal)
     expect((await queueCommand(server, '/mails --pause', { TSKEEPER_AUTH: `digest ${LOGIN}` })).code).toBe(0)
     expect(await queueCommand(server, '/mails --resume')).toMatchObject(refusal)
-    await expect(stranger.create('/mails/paused/child')).rejects.toMatchObject({ code: 'NO_AUTH' })
-    await expect(stranger.setAcl('/mails/paused', [{ perms: 0, scheme: 'world', id: 'anyone' }])).rejects.toMatchObject({
-      code: 'NO_AUTH',
-    })
+    await expect(stranger.create('/mails/_tskeeper_paused/child')).rejects.toMatchObject({ code: 'NO_AUTH' })
+    await expect(stranger.setAcl('/mails/_tskeeper_paused', [{ perms: 0, scheme: 'world', id: 'anyone' }])).rejects.toMatchObject(
+      {
+        code: 'NO_AUTH',
+      },
+    )
     expect((await queueCommand(server, '/mails --resume', { TSKEEPER_AUTH: `digest ${LOGIN}` })).out).toBe('/mails is resumed\n')
   },
 )

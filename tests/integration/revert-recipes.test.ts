@@ -124,10 +124,16 @@ test('the plan says what happens to pauses, schedules and counters, and nothing 
   const create = (path: string, data = '') => zk.create(path, data, { withParents: true })
   const counter = new AtomicCounter(zk, '/app/numbers')
   for (const queue of ['/app/a', '/app/b']) await new FifoQueue(zk, queue).put('job')
-  await Promise.all([create('/app/a/paused'), create('/app/hourly/record', record(0)), counter.add(2n)])
+  await Promise.all([create('/app/a/_tskeeper_paused'), create('/app/hourly/record', record(0)), counter.add(2n)])
   const to = await stage.mistake()
-  await Promise.all([zk.delete('/app/a/paused'), zk.set('/app/hourly/record', record(5000)), counter.add(5n)])
-  for (const path of ['/app/b/paused', '/app/empty/paused', '/app/paused', '/app/blog/entries/first']) await create(path)
+  await Promise.all([zk.delete('/app/a/_tskeeper_paused'), zk.set('/app/hourly/record', record(5000)), counter.add(5n)])
+  for (const path of [
+    '/app/b/_tskeeper_paused',
+    '/app/empty/_tskeeper_paused',
+    '/app/_tskeeper_paused',
+    '/app/blog/entries/first',
+  ])
+    await create(path)
   await Promise.all([create('/app/new/record', record(0)), create('/app/music/record', '{"title":""}')])
   const { effects, command } = await stage.run(stage.argsOf('/app', to))
   expect(effects).toEqual([

@@ -17,8 +17,11 @@ export const WAITING_DIRECTORY = 'waiting'
 export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */
 export const DEAD_LETTER_DIRECTORY = 'failed'
-/** While this persistent child exists, consumers claim no entries. kazoo and releases up to 0.8.0 ignore it. */
-export const PAUSE_NODE = 'paused'
+/**
+ * While this persistent child exists, consumers claim no entries. kazoo and releases up to 0.8.0 ignore it. The prefix keeps it apart from a
+ * program's own flag `paused`.
+ */
+export const PAUSE_NODE = '_tskeeper_paused'
 
 /** The parts of an entry's name. */
 export interface EntryName {

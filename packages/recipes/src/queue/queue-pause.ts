@@ -1,4 +1,4 @@
-// Pauses a queue for all consumers. A pause is the persistent node `<queue>/paused`, which also keeps the queue's container alive.
+// Pauses a queue for all consumers. A pause is the persistent node `<queue>/_tskeeper_paused`, which also keeps the queue's container alive.
 //
 // A client reads that node before its first claim, and watches it. It checks the result after it has listed the queue. Servers send
 // events before later replies, so the result is as new as that listing, without a request for each job.

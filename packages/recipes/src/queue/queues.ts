@@ -219,7 +219,7 @@ abstract class Queue<T> implements TakeSide {
    * Pauses the queue for all consumers until `resume`, also across restarts: `take` and `process` wait, and `poll` gives null. Jobs that run
    * or are being claimed finish. `put`, `cancel` and the queue `failed` go on. Does nothing if the queue is paused.
    *
-   * The pause is the node `<path>/paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
+   * The pause is the node `<path>/_tskeeper_paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
    * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
    * not read the node warns and continues. kazoo and releases up to 0.8.0 ignore it.
    *
@@ -314,7 +314,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
  * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
  * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
- * `<path>/paused`, persistent, exists during a pause.
+ * `<path>/_tskeeper_paused`, persistent, exists during a pause.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')

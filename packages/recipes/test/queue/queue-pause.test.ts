@@ -4,7 +4,7 @@ import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
-const PAUSE = `${PATH}/paused`
+const PAUSE = `${PATH}/_tskeeper_paused`
 const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
 
 /** Returns a function that counts the client's finished reads of the pause. */
@@ -33,6 +33,15 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])('a pause stops take and poll, 
   const taking = queue.take()
   for (const _ of [1, 2]) await operator.resume()
   expect([(await taking).attempt, await queue.isPaused()]).toEqual([1, false])
+})
+
+test("a program's own node `paused` does not pause its queue", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('job')
+  await zk.create(`${PATH}/paused`, 'false')
+  expect([await queue.isPaused(), await queue.poll()]).toEqual([false, expect.anything()])
 })
 
 test.each(['connection', 'session'])('a worker obeys a pause that began while it had no %s', async (lost) => {
@@ -134,7 +143,7 @@ test('a client that cannot copy the ACL makes a read-only pause, and no open que
   await expect(new FifoQueue(zk, PATH).pause()).rejects.toThrow('give the queue the option acl')
   const queue = new FifoQueue(zk, '/app')
   await queue.pause()
-  expect((await zk.getAcl('/app/paused')).acl).toEqual(READ_ACL)
+  expect((await zk.getAcl('/app/_tskeeper_paused')).acl).toEqual(READ_ACL)
   await queue.resume()
   expect(await zk.children('/app')).toEqual([])
 })
