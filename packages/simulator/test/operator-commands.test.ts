@@ -248,11 +248,12 @@ const HARMLESS_CHANGES = [
 ].flatMap((row) => [0, -1].map((asked) => ({ ...row, asked })))
 
 test('a member that was away while all others were replaced votes in their next election', async () => {
-  const { at, pass, remove, observedClient } = await ensemble(5)
-  remove(0, [3, 4])
+  const scene = await ensemble(5)
+  const { at, pass } = scene
+  scene.remove(0, [3, 4])
   await pass(2000)
   at(2).killProcess()
-  const { client } = await observedClient(0)
+  const { client } = await scene.observedClient(0)
   await Promise.all([client.reconfig({ joining: [3, 4].map((rank) => memberLine(at(rank).id, 'participant')) }), pass(5000)])
   client.reconfig({ leaving: [at(0).id, at(1).id] }).catch(() => {})
   await pass(5000)
