@@ -125,6 +125,14 @@ function pinned(zk: ZooKeeper, path: string): Promise<number> {
   return new Lock(zk, path).withLock(() => new Configuration(zk, path, textCodec).publish('kept'))
 }
 
+test('a transaction deletes a pinned node while an earlier one writes to another of its paths', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  for (const path of ['/log', '/plain', '/pinned', `/pinned/${CONTAINER_PIN_NAME}`]) await zk.create(path)
+  await Promise.all(['/plain', '/pinned'].map((path) => zk.transaction().set('/log', path).delete(path).commit()))
+  expect(await zk.exists('/pinned')).toBeNull()
+})
+
 test('no list or watch of the client shows the pin', async () => {
   await using world = await World.start()
   const zk = await world.client()
