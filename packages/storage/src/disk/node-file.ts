@@ -236,7 +236,7 @@ export class NodeDiskFile implements DiskFile {
 }
 
 /**
- * Returns null on FUSE and on an unknown file system. With `direct_io`, Linux sends a FUSE daemon no sync after an `O_DSYNC` write, but
+ * Returns null on FUSE, or if `statfs` fails. With `direct_io`, Linux sends a FUSE daemon no sync after an `O_DSYNC` write, but
  * it does pass on `fdatasync`.
  */
 function* openForDurableWrites(descriptor: number, path: string): DiskJob<number | null> {
