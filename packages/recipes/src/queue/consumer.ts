@@ -9,7 +9,7 @@ import { checks, failureReasonText, loggerOf, type Rule, rules } from '../argume
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
-import { Cancellation, EventLoopTurn, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
+import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
@@ -165,7 +165,8 @@ export class Consumer<T> implements ConsumerSlots {
   readonly #finished = new Set<TakenEntry>()
   /** The finished jobs whose acknowledgements were sent, so that claims for their slots may follow. */
   readonly #leaving = new Set<TakenEntry>()
-  readonly #turn: EventLoopTurn
+  /** Pending while the loop waits for a slot. Resolves once it has woken, and has begun to list the queue if it may. */
+  #listing: Promise<void> = Promise.resolve()
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
@@ -176,7 +177,6 @@ export class Consumer<T> implements ConsumerSlots {
     this.#source = source
     this.#handler = handler
     this.#options = options
-    this.#turn = new EventLoopTurn(zk)
     const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
     this.isolation = isolates ? new CrashIsolation(zk, source, Number.isFinite(options.timeoutMs)) : null
   }
@@ -208,12 +208,20 @@ export class Consumer<T> implements ConsumerSlots {
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    while (this.#freeSlots + this.#finished.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    let onListing = (): void => {}
     try {
-      const entries = await this.#source.take(this, signal)
+      while (this.#freeSlots + this.#finished.size <= 0) {
+        onListing()
+        this.#listing = new Promise((resolve) => (onListing = resolve))
+        await unlessAborted(signal, this.#untilJobEnds())
+      }
+      const taking = this.#source.take(this, signal)
+      onListing()
+      const entries = await taking
       if (entries.length > 0) await this.#start(entries, signal)
       else await settlesWithin(this.#zk, RECHECK_MS, [this.#untilJobEnds()], signal)
     } finally {
+      onListing()
       this.isolation?.withdraw()
     }
     return true
@@ -287,9 +295,9 @@ export class Consumer<T> implements ConsumerSlots {
     // Only a first attempt passes its slot on early, because `CrashIsolation` may defer other jobs until a later attempt has ended.
     const passesSlotOn = entry.attempt === 1
     if (this.#freeSlots <= 0) {
-      // Wake the loop, and let its listing go first.
+      // Wake the loop, and let its listing go first. That takes only microtasks: in a later turn, the program may have closed the client.
       this.#onFreeSlot()
-      if (passesSlotOn) await this.#turn.next
+      if (passesSlotOn) await this.#listing
     }
     const acknowledging = this.#withinSession(this.#acknowledge(entry))
     if (passesSlotOn) {

@@ -247,7 +247,8 @@ export class EntryQueue<T = never> {
   }
 
   async #tryNow(slots: ConsumerSlots, signal: AbortSignal): Promise<Outcome> {
-    await untilConnected(this.zk, signal)
+    // Without an `await` before it, a consumer's listing precedes its acknowledgements.
+    if (this.zk.state !== 'connected' || signal.aborted) await untilConnected(this.zk, signal)
     if (slots.untilFree !== undefined) {
       const listing = await this.readListing(signal)
       await slots.untilFree(signal)

@@ -420,3 +420,15 @@ test('a job that was claimed behind a refused acknowledgement neither starts nor
   const attempts = [(await queue.take()).attempt, (await queue.take()).attempt]
   expect([handler.mock.calls.length, attempts]).toEqual([1, [2, 1]])
 })
+
+test.each([1, 4])(
+  'a job is acknowledged if the program closes its client in the next turn (concurrency %i)',
+  async (concurrency) => {
+    await using world = await World.start()
+    const zk = await world.client()
+    const queue = new FifoQueue(zk, PATH, TEXT)
+    await queue.put('last')
+    await new Promise((resolve) => void queue.process(() => void setImmediate(() => resolve(zk.close())), { concurrency }))
+    expect(await new FifoQueue(await world.client(), PATH).size()).toBe(0)
+  },
+)

@@ -65,6 +65,21 @@ test.each(['sync', 'exists', 'getChildren'] as const)(
   },
 )
 
+test("a put that a handler leaves behind is not dropped for its own job's key", async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.put('first', KEY)
+  const stop = new AbortController()
+  const paths = await new Promise<(string | null)[]>((resolve) => {
+    const handler = (_job: unknown, { path }: { path: string }): void => {
+      void queue.put('next', KEY).then((next) => resolve([path, next]))
+      stop.abort()
+    }
+    void queue.process(handler, { signal: stop.signal })
+  })
+  expect([new Set(paths).size, await queue.size()]).toEqual([2, 1])
+})
+
 test.each([false, true])('a batch with and without keys keeps its order and its paths; lost reply: %s', async (isLost) => {
   await using world = await World.start()
   const zk = await world.proxied()
