@@ -4,7 +4,7 @@
 // would bypass the encryption.
 
 import type { X509Certificate } from 'node:crypto'
-import { connect as connectSocket, createServer, isIP } from 'node:net'
+import { connect as connectSocket, createServer, isIP, type Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContext, TLSSocket } from 'node:tls'
 import {
@@ -118,7 +118,8 @@ class SecureListener implements Listener {
 
 /** An outgoing connection attempt: it connects, performs the handshake, and then verifies the server's certificate. */
 class SecureAttempt implements ConnectionAttempt {
-  private readonly socket: TLSSocket
+  /** The TLS socket replaces the plain one, and closes it too. */
+  private socket: Socket
   private readonly timer: NodeJS.Timeout
   private readonly ready: ConnectReady
   private isOver = false
@@ -134,25 +135,30 @@ class SecureAttempt implements ConnectionAttempt {
     const { host, port, timeoutMs, noDelay, keepAlive } = options
     this.ready = ready
     const socket = connectSocket({ host, port, noDelay, keepAlive, allowHalfOpen: true, ...preresolvedLookupOption(options) })
-    this.socket = connectTls({
-      socket,
-      secureContext: context,
-      ...(isIP(host) === 0 ? { servername: host } : {}),
-      // `check` verifies the certificate instead: it accepts some chains that OpenSSL rejects, and may need a reverse DNS lookup.
-      rejectUnauthorized: false,
-      checkServerIdentity: () => undefined,
-    })
-    // These listeners are never removed: an error after the attempt was abandoned would otherwise end the process.
+    this.socket = socket
+    // The error listeners are never removed: an error after the attempt was abandoned would otherwise end the process.
     socket.on('error', (error) => this.fail(error))
-    this.socket.on('error', (error) => this.fail(error))
     let problem = `no connection to ${host}:${port}`
-    this.socket.once('secureConnect', () => {
-      // Only lookups can delay the check.
-      problem = `cannot check the certificate of ${host}:${port}: DNS gave no answer`
-      this.check(tls, trust, options).then(
-        (certificate) => this.succeed(handler, certificate),
-        (error: Error) => this.fail(error),
-      )
+    // Node crashes if TLS wraps a socket that then falls back to another address of its host.
+    socket.once('connect', () => {
+      const secure = connectTls({
+        socket,
+        secureContext: context,
+        ...(isIP(host) === 0 ? { servername: host } : {}),
+        // `check` verifies the certificate instead: it accepts some chains that OpenSSL rejects, and may need a reverse DNS lookup.
+        rejectUnauthorized: false,
+        checkServerIdentity: () => undefined,
+      })
+      this.socket = secure
+      secure.on('error', (error) => this.fail(error))
+      secure.once('secureConnect', () => {
+        // Only lookups can delay the check.
+        problem = `cannot check the certificate of ${host}:${port}: DNS gave no answer`
+        this.check(secure, tls, trust, options).then(
+          (certificate) => this.succeed(secure, handler, certificate),
+          (error: Error) => this.fail(error),
+        )
+      })
     })
     this.timer = setTimeout(() => this.fail(new Error(`${problem} within ${timeoutMs} ms`)), timeoutMs)
   }
@@ -164,14 +170,15 @@ class SecureAttempt implements ConnectionAttempt {
   }
 
   private async check(
+    socket: TLSSocket,
     tls: TlsOptions,
     trust: PeerCertificateVerifier,
     { host, members }: ConnectOptions,
   ): Promise<X509Certificate> {
-    const certificate = this.socket.getPeerX509Certificate()
+    const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) throw new Error('the server shows no certificate')
-    trust.check(this.socket, certificate)
-    const address = peerAddress(this.socket.remoteAddress)
+    trust.check(socket, certificate)
+    const address = peerAddress(socket.remoteAddress)
     if (tls.isServerNameChecked) await verifyPeerHostname(certificate, { host, address, members }, tls)
     return certificate
   }
@@ -183,10 +190,10 @@ class SecureAttempt implements ConnectionAttempt {
     this.ready(error, null)
   }
 
-  private succeed(handler: ConnectionHandler, certificate: X509Certificate): void {
+  private succeed(socket: TLSSocket, handler: ConnectionHandler, certificate: X509Certificate): void {
     if (this.isOver) return
     this.conclude()
-    const connection = new SecureConnection(this.socket, certificate, new ActionQueue(nodeScheduler, TaskPriority.HIGH))
+    const connection = new SecureConnection(socket, certificate, new ActionQueue(nodeScheduler, TaskPriority.HIGH))
     connection.handler = handler
     this.ready(null, connection)
   }

@@ -137,9 +137,15 @@ async function listen(network: Network, ceiling?: DescriptorCeiling): Promise<Ac
   }
 }
 
-function dial(network: Network, port: number, handler: ConnectionHandler, host = LOOPBACK): Promise<NetworkConnection> {
+function dial(
+  network: Network,
+  port: number,
+  handler: ConnectionHandler,
+  host = LOOPBACK,
+  addresses = [LOOPBACK],
+): Promise<NetworkConnection> {
   return new Promise((resolve, reject) => {
-    const target = { host, port, addresses: [LOOPBACK], timeoutMs: 10_000, noDelay: true, keepAlive: true }
+    const target = { host, port, addresses, timeoutMs: 10_000, noDelay: true, keepAlive: true }
     network.connect(target, handler, (error, connection) => {
       if (connection === null) reject(error ?? new Error('neither a connection nor an error'))
       else {
@@ -154,6 +160,13 @@ function send(connection: NetworkConnection, text: string): void {
   const bytes = new TextEncoder().encode(text)
   connection.write(bytes, bytes.length)
 }
+
+test("a connection falls back to its host's next address", async () => {
+  const server = await listen(new NodeSecureNetwork(options('server'), new Gate()))
+  const network = new NodeSecureNetwork(options('client'), new Gate())
+  const connection = await dial(network, server.port, new Receiver(), 'localhost', ['::1', LOOPBACK])
+  expect(connection.remoteAddress).toBe(LOOPBACK)
+})
 
 test('two servers exchange data, each sees the certificate of the other, and a half-close leaves the other direction open', async () => {
   const gate = new Gate()

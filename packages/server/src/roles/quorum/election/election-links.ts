@@ -261,7 +261,9 @@ export class ElectionLinks {
         return this.dialled(peer, connection, address)
       }
       const { serverId } = peer
-      const problem = `Cannot connect to the election port of server ${serverId} at ${address.host}:${address.port}: ${error?.message ?? ''}`
+      // For a host with several addresses, Node's error has no message of its own.
+      const reason = error instanceof AggregateError ? error.errors.join('; ') : (error?.message ?? '')
+      const problem = `Cannot connect to the election port of server ${serverId} at ${address.host}:${address.port}: ${reason}`
       if (peer.problems.size < PROBLEMS_MAX && !peer.problems.has(problem)) {
         peer.problems.add(problem)
         this.logger.info(problem)
