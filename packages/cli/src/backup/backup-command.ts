@@ -142,7 +142,8 @@ async function takeBackup(
       }
     }
   }
-  if (!ensembleStatus.hasQuorum) failures.push(COPY_ADVICE)
+  const isAnyWaiting = members.some(({ info }) => info.diagnosis !== null || info.client.kind === 'not serving')
+  if (!ensembleStatus.hasQuorum && isAnyWaiting) failures.push(COPY_ADVICE)
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
