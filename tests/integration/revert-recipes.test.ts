@@ -118,6 +118,18 @@ test('the numbers of deleted and returning jobs are those of the revert, whateve
   }
 })
 
+test('the printed command also spares a queue that was empty when the plan was made', async () => {
+  await using stage = await start()
+  const [idle, busy] = [new FifoQueue(stage.zk, '/app/idle'), new FifoQueue(stage.zk, '/app/busy')]
+  await idle.put('done')
+  await (await idle.take()).acknowledge()
+  const to = await stage.mistake()
+  await busy.put('job')
+  const { effects, command } = await stage.run(stage.argsOf('/app', to))
+  expect(effects).toEqual(['deletes 1 waiting job of /app/busy'])
+  expect(command).toMatch(/ --except \/app\/busy --except \/app\/idle$/)
+})
+
 test('the plan says what happens to pauses, schedules and counters, and nothing about nodes that only share their names', async () => {
   await using stage = await start()
   const { zk } = stage

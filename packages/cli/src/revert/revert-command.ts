@@ -38,7 +38,7 @@ import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
-import { type RevertEffect, revertEffects } from './revert-effects.ts'
+import { type RevertEffects, revertEffects } from './revert-effects.ts'
 import { planRevert, type RevertPlan, type RevertStep, revertStepText } from './revert-plan.ts'
 import { checkException, RevertScope } from './revert-scope.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
@@ -188,8 +188,8 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   }
   environment.out(`Reverting ${subject} to what it was after ${source.momentText}:\n`)
   show(plan, raises, environment)
-  const effects = revertEffects(plan.steps, { past: source.nodes, now, includes: (each) => scope.includes(each) }, Date.now())
-  if (effects.length > 0) environment.out(effectsText(effects, request, plan, options))
+  const found = revertEffects(plan.steps, { past: source.nodes, now, includes: (each) => scope.includes(each) }, Date.now())
+  if (found.effects.length > 0) environment.out(effectsText(found, request, plan, options))
   if (!isAgreed) {
     if (!(await askConfirmation('Go on?', environment))) {
       environment.out('Nothing was changed.\n')
@@ -279,13 +279,13 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
 }
 
 function effectsText(
-  effects: readonly RevertEffect[],
+  { effects, idlePaths }: RevertEffects,
   { path, scope }: RevertRequest,
   { steps }: RevertPlan,
   { commandWithout }: RevertOptions,
 ): string {
   const sentences = effects.map(({ text }) => `This revert ${text}.\n`).join('')
-  const paths = [...new Set(effects.flatMap((effect) => effect.paths))]
+  const paths = [...new Set([...effects.flatMap((effect) => effect.paths), ...idlePaths])]
   const rest = new RevertScope(path, [...scope.exceptions, ...paths])
   const isLeft = (step: RevertStep): boolean =>
     rest.includes(step.path) && (step.type !== 'delete' || !rest.isAboveException(step.path))

@@ -37,17 +37,23 @@ interface JobNode {
 
 type JobSteps = Record<'create' | 'delete' | 'set', JobNode[]>
 
-const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, PAUSE_NODE } = layouts
+const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, FLAT_JOB, PAUSE_NODE } = layouts
 const QUEUE_DIRECTORIES = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
-/** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
-const FLAT_JOB = /^(?:entry-\d{3}-|queue-.*)\d{10}$/s
 /** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
 const WRITER_MARKER = /^_u_[\da-f-]{36}$/
+/** The start of a schedule's record. */
+const RECORD = /^\{"timeMs":(\d{1,15}),"nextMs":/
 /** Longer data is neither a schedule's record nor a counter. */
 const STATE_BYTES_MAX = 200
 
-/** The effects of the steps, sorted by path. */
-export function revertEffects(steps: readonly RevertStep[], trees: RevertedTrees, nowMs: number): RevertEffect[] {
+export interface RevertEffects {
+  /** Sorted by path. */
+  readonly effects: readonly RevertEffect[]
+  /** The paths that `--except` needs for the queues and schedules that these steps spare, but a later plan may not. */
+  readonly idlePaths: readonly string[]
+}
+
+export function revertEffects(steps: readonly RevertStep[], trees: RevertedTrees, nowMs: number): RevertEffects {
   const [shared, counters] = [new Set<string>(), new Set<string>()]
   for (const nodes of [trees.past, trees.now]) {
     for (const path of nodes.keys()) {
@@ -79,7 +85,15 @@ export function revertEffects(steps: readonly RevertStep[], trees: RevertedTrees
     const seesEntries = trees.includes(childPath(queue, ENTRIES_DIRECTORY))
     effects.push({ text: jobsText(queue, jobs, seesEntries, seesFailures), paths: isOnlyQueue(queue) ? [queue] : [...parts] })
   }
-  return effects.sort((left, right) => compareText(left.paths[0] ?? '', right.paths[0] ?? ''))
+  const idlePaths = [...trees.now].flatMap(([path, { data }]) => {
+    if (baseName(path) === 'record') return RECORD.test(shortTextOf(data)) ? path : []
+    if (baseName(path) !== ENTRIES_DIRECTORY && baseName(path) !== DEAD_LETTER_DIRECTORY) return []
+    const queue = parentPath(path)
+    const isInUse = [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => trees.now.has(childPath(queue, name)))
+    if (!isInUse || baseName(queue) === DEAD_LETTER_DIRECTORY) return []
+    return isOnlyQueue(queue) ? queue : path
+  })
+  return { effects: effects.sort((left, right) => compareText(left.paths[0] ?? '', right.paths[0] ?? '')), idlePaths }
 }
 
 function compareText(left: string, right: string): number {
@@ -151,13 +165,16 @@ function pauseText(step: RevertStep, trees: RevertedTrees, shared: ReadonlySet<s
 
 /** The short data of a step's node as text, now and after the step. Empty if the node is missing. */
 function statesOf(step: RevertStep): [now: string, then: string] {
-  const textOf = (data: Uint8Array | null): string => (data === null || data.length > STATE_BYTES_MAX ? '' : decodeText(data))
-  return [step.type === 'create' ? '' : textOf(step.now.data), step.type === 'delete' ? '' : textOf(step.past.data)]
+  return [step.type === 'create' ? '' : shortTextOf(step.now.data), step.type === 'delete' ? '' : shortTextOf(step.past.data)]
+}
+
+function shortTextOf(data: Uint8Array | null): string {
+  return data === null || data.length > STATE_BYTES_MAX ? '' : decodeText(data)
 }
 
 function scheduleText(step: RevertStep): string | null {
   if (baseName(step.path) !== 'record') return null
-  const [now, then] = statesOf(step).map((text) => /^\{"timeMs":(\d{1,15}),"nextMs":/.exec(text)?.[1])
+  const [now, then] = statesOf(step).map((text) => RECORD.exec(text)?.[1])
   const schedule = `the schedule ${shownText(parentPath(step.path))}`
   if (then === undefined)
     return now === undefined ? null : `erases the record of ${schedule}, so it forgets which jobs have run and which are overdue`
