@@ -208,6 +208,32 @@ test('queue pauses and resumes, shows the pause, and does not pretend to pause a
   expect(await queueCommand(server, '/app/new')).toMatchObject({ out: expect.stringContaining('paused'), error: '' })
 })
 
+test('--pause refuses a node whose children are jobs', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await new FifoQueue(zk, '/mails').put('job')
+  await zk.create('/kazoo/entry-100-0000000000', 'job', { withParents: true })
+  for (const path of ['/kazoo', '/mails/entries']) {
+    expect(await queueCommand(server, `${path} --pause`)).toMatchObject({ code: 1, error: expect.stringContaining('are jobs') })
+    expect(await zk.children(path)).toHaveLength(1)
+  }
+})
+
+test('--discard works in a paused queue at its quota', async () => {
+  await using server = await ServerFixture.start({ enforceQuota: true })
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await zk.create('/mails')
+  await zk.create('/zookeeper/quota/mails/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=30', { withParents: true })
+  await zk.create('/zookeeper/quota/mails/zookeeper_stats', 'count=1,bytes=0')
+  const queue = new FifoQueue(zk, '/mails')
+  await queue.put('bad')
+  await (await queue.take()).fail({ reason: 'bad' })
+  const fill = async (): Promise<unknown> => queue.put('job').then(fill)
+  await expect(fill()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  await queue.pause()
+  expect(await queueCommand(server, '/mails --discard all --yes')).toMatchObject({ code: 0, out: '1 job discarded\n' })
+})
+
 test.each([Perm.all, Perm.all & ~Perm.admin])(
   'strangers cannot change the pause of a queue with the permissions %i',
   async (perms) => {

@@ -3,7 +3,7 @@
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { baseName, isOpenAcl } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { ENTRIES_DIRECTORY, parseEntryName } from '@tskeeper/protocol/layouts'
+import { ENTRIES_DIRECTORY, FLAT_JOB, parseEntryName } from '@tskeeper/protocol/layouts'
 import { jobIdOf, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
@@ -105,6 +105,10 @@ function pageRequestOf(values: Options): JobPageRequest | null {
   return state === undefined ? null : { state, limit: Number(limit), after, isJson: values.json === true }
 }
 
+function isJobName(name: string): boolean {
+  return FLAT_JOB.test(name) || parseEntryName(name) !== null
+}
+
 async function pauseOrResume(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<number> {
   const { path } = queue
   const isPaused = values.pause === true
@@ -117,6 +121,10 @@ async function pauseOrResume(client: ZooKeeper, queue: DelayQueue, values: Optio
   const wasPaused = await queue.isPaused().catch(ignoreErrorCodes('NO_AUTH'))
   if (isUnused && queues.length > 0 && wasPaused === false)
     throw new CommandError(`${await otherQueuesText(client, path)}Nothing was changed. Name one of these queues`)
+  if (isUnused && isPaused && ((await client.children(path).catch(ignoreErrorCodes('NO_AUTH', 'NO_NODE'))) || []).some(isJobName))
+    throw new CommandError(
+      `The children of ${shownText(path)} are jobs, so a consumer could take the pause for one. Name the queue above entries. kazoo's Queue and Curator's queues cannot be paused`,
+    )
   await (isPaused ? queue.pause() : queue.resume())
   if (isUnused && isPaused) environment.error(`Warning: ${shownText(path)} has no jobs. Check that it is the path of the queue\n`)
   const change = isPaused ? 'is paused. Running jobs finish, and --resume ends the pause' : 'is resumed'
@@ -183,7 +191,9 @@ async function requeueOrDiscard(
 ): Promise<number> {
   const wanted = new Set(values[action])
   const isAll = wanted.delete('all')
-  const queue = new DelayQueue(client, path)
+  // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
+  const access = action === 'discard' ? await inheritedAcl(client, `${path}/failed`, {}) : {}
+  const queue = new DelayQueue(client, path, access)
   if (isAll && action === 'discard' && !values.yes) {
     const question = `Delete all ${await queue.failed.size()} failed jobs of ${shownText(path)}?`
     if (values.json || !(await askConfirmation(question, environment)))
@@ -201,7 +211,7 @@ async function requeueOrDiscard(
   try {
     for await (const job of queue.allFailures()) {
       const isNamed = [jobIdOf(job.path), job.path].filter((word) => wanted.delete(word)).length > 0
-      if (isAll || isNamed) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
+      if ((isAll || isNamed) && access.acl === undefined) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
       if ((isAll || isNamed) && batch.push(job) === CONCURRENT_JOBS_MAX) await flush()
       if (!isAll && wanted.size === 0) break
     }

@@ -2,6 +2,7 @@
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { checks, copiedDataRule, layouts } from '../argument-rules.ts'
+import { untilDoneOrAborted } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { ensureDirectory, makeContainerCollectable, validateRecipePath } from '../nodes/directory.ts'
 import { recheckIntervalMs } from '../session/background-loop.ts'
@@ -37,6 +38,8 @@ const STANDSTILLS_MAX = 3
 const BATCH_MAX = 64
 /** Caps the backoff, so that a consumer kept out of the wait queue by a quota or memory limit retries within a second. */
 const REFUSALS_COUNTED_MAX = 6
+/** A claim that takes longer, as across a reconnect, is given back if a pause has begun: the operator may have seen no running job. */
+const SLOW_CLAIM_MS = 1_000
 
 const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
 
@@ -373,6 +376,8 @@ export class EntryQueue<T = never> {
       this.#waitQueue.isContended = false
       return 'paused'
     }
+    const { clock } = this.zk.runtime
+    const checkedMs = clock.monotonicMs()
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
     const names = isolation === null ? due : isolation.admit(due, await interruptions())
     if (names.length === 0) return null
@@ -387,6 +392,11 @@ export class EntryQueue<T = never> {
       else {
         this.#picker.recordClaims(names)
         this.#unused.clear()
+      }
+      // After an error, deliver the entries as usual, or their claims would stay.
+      if (clock.monotonicMs() - checkedMs > SLOW_CLAIM_MS && (await this.pause.isInEffect(signal).catch(() => false))) {
+        await untilDoneOrAborted(signal, Promise.all(entries.map((entry) => this.#claimer.giveBack(entry.path, entry))))
+        return 'paused'
       }
       held = await this.#claimer.stillHeld(entries, signal)
     } finally {

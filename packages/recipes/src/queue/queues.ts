@@ -280,7 +280,8 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * `entry.fail`.
  *
  * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
- * queues below it; a `put` into an empty queue leaves one. Under a quota on bytes a claim has no data, and servers with a full
+ * queues below it; a `put` into an empty queue leaves one. Each pause takes one of them, so four can stop the other queues.
+ * Under a quota on bytes a claim has no data, and servers with a full
  * memory reserve space for such empty nodes. Until there is space again, a failed job may lose its reason, and `retry` and `fail`
  * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before
  * its delay ends.

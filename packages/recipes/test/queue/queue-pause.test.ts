@@ -69,6 +69,31 @@ test.each(['connection', 'session'])('a worker obeys a pause that began while it
   await processing
 })
 
+test.each(['connection', 'session'])(
+  'a claim that is repeated after a lost %s obeys a pause that began meanwhile',
+  async (lost) => {
+    await using world = await World.start()
+    const operator = new FifoQueue(await world.client(), PATH)
+    await operator.put('job')
+    const { runtime } = await world.client()
+    let skippedMs = 0
+    const clock = { ...runtime.clock, monotonicMs: () => runtime.clock.monotonicMs() + skippedMs }
+    const zk = await world.proxied({ renewSession: true, logger: silentLogger, runtime: { ...runtime, clock } })
+    const queue = new FifoQueue(zk, PATH)
+    await zk.create(`${PATH}/taken`)
+    const polling = queue.poll()
+    await world.proxy.loseRequest(Opcode.multi)
+    world.proxy.block()
+    if (lost === 'session') await world.expireUnreachable(zk)
+    await operator.pause()
+    skippedMs = 1_100
+    world.proxy.unblock()
+    expect([await polling, await operator.jobCounts()]).toMatchObject([null, { waiting: 1, running: 0 }])
+    await operator.resume()
+    expect((await operator.take()).attempt).toBe(1)
+  },
+)
+
 test('a busy worker finishes its job and claims no other', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH)
