@@ -5,7 +5,6 @@ import {
   type ClientOptions,
   type ClientState,
   isZooKeeperError,
-  type Logger,
   type WatchEvent,
   type WatchFn,
   ZooKeeper,
@@ -13,8 +12,9 @@ import {
 import { messageOf } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { serverCount } from '../connect/options.ts'
-import { connectFailureLogger, type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
+import { type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
 import { keeperErrorText } from '../text/error-text.ts'
+import { reportServerFailures } from './server-failures.ts'
 
 /** The longest wait for the server when closing. After that, the session is left to expire. */
 const CLOSE_TIMEOUT_MS = 5_000
@@ -127,12 +127,11 @@ export class ShellSession {
 
   /** Closes the current session and starts a new one, by default on the same servers. */
   async open(servers: string = this.connectString): Promise<void> {
-    const logger = connectFailureLogger((failure) => {
+    const client = await this.make(servers, (failure) => {
       this.failedAttempts++
       this.lastFailure = failure
       this.wake()
     })
-    const client = await this.make(servers, logger)
     await this.close()
     this.stopListening()
     this.connectString = servers
@@ -177,12 +176,12 @@ export class ShellSession {
     const refused = new AbortController()
     let reason = 'no answer'
     let failedAttempts = 0
-    const logger = connectFailureLogger((failure) => {
+    const onFailure = (failure: string): void => {
       reason = failure
       failedAttempts++
       if (failedAttempts >= serverCount(servers)) refused.abort()
-    })
-    const client = await this.make(servers, logger, this.added)
+    }
+    const client = await this.make(servers, onFailure, this.added)
     try {
       return await client.connect({
         signal: AbortSignal.any([signal, refused.signal]),
@@ -196,11 +195,20 @@ export class ShellSession {
     }
   }
 
-  private async make(named: string, logger: Logger, added: readonly AuthCredentials[] = []): Promise<ZooKeeper> {
+  private async make(
+    named: string,
+    onFailure: (failure: string) => void,
+    added: readonly AuthCredentials[] = [],
+  ): Promise<ZooKeeper> {
     const target = { servers: named, options: this.options.client }
     const { servers, options: client } = (await this.options.settle?.(target)) ?? target
     try {
-      return new ZooKeeper(servers, { ...client, auth: [...(client.auth ?? []), ...added], logger, retryWrites: true })
+      return new ZooKeeper(servers, {
+        ...client,
+        auth: [...(client.auth ?? []), ...added],
+        ...reportServerFailures(onFailure, client.runtime),
+        retryWrites: true,
+      })
     } catch (error) {
       throw new ShellError(messageOf(error), { code: 'BAD_ARGUMENTS', cause: error })
     }
