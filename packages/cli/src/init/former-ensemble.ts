@@ -53,11 +53,10 @@ export interface FormerEnsemble {
 }
 
 export function readFormerEnsemble(path: string, environment: Environment): FormerEnsemble {
-  const { properties, problem, debianFlags, debianNote } = readSystemPropertyFlags(path, environment.variables)
+  const { properties, problem, debianFlags, debianNote, prefersIpv4 } = readSystemPropertyFlags(path, environment.variables)
   if (problem !== null) throw new CommandError(problem)
   const settings = readInheritableSettings(path, properties)
-  if (properties.get('java.net.preferIPv4Stack')?.toLowerCase() === 'true' && !settings.has('listenOnIPv4Only'))
-    settings.set('listenOnIPv4Only', 'true')
+  if (prefersIpv4 && !settings.has('listenOnIPv4Only')) settings.set('listenOnIPv4Only', 'true')
   if (debianNote !== null) environment.error(`Warning: ${debianNote}\n`)
   if (!settings.has('dataDir'))
     throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)

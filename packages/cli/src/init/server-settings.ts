@@ -27,6 +27,8 @@ export interface SystemPropertyFlags {
   /** The flags that only Debian's file `environment` has. */
   readonly debianFlags: readonly string[]
   readonly debianNote: string | null
+  /** Whether a JVM would get `-Djava.net.preferIPv4Stack=true`, also from Debian's file. */
+  readonly prefersIpv4: boolean
 }
 
 /** Merges the file's settings and the known -D flags, with the same precedence as a starting server. */
@@ -73,27 +75,38 @@ export function readSystemPropertyFlags(path: string, given: Environment['variab
   }
   const variables = { ...given, ...assigned }
   const { properties } = parseLaunchArguments([], variables)
-  const advice = `To get the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${shellQuote(directory)}`
+  const advice = `To get the right flags, ${launcherAdvice(directory)}`
   const sourceNote = assigned && names ? `Read the flags in ${names}. A start without a launcher from bin/ ignores them.` : null
   return { variables, properties, problem: problem && `${problem} ${advice}`, sourceNote, ...readDebianFlags(path, properties) }
+}
+
+/** Says how to let a shell run the scripts in `directory`. */
+export function launcherAdvice(directory: string): string {
+  return `run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${shellQuote(directory)}`
 }
 
 function readDebianFlags(
   path: string,
   properties: SystemPropertyFlags['properties'],
-): Pick<SystemPropertyFlags, 'debianFlags' | 'debianNote'> {
+): Pick<SystemPropertyFlags, 'debianFlags' | 'debianNote' | 'prefersIpv4'> {
   const file = join(path, '../environment')
   const note = (flags: string): string =>
     `tskeeper ignores ${flags} in ${file}. Move them to SERVER_JVMFLAGS in zookeeper-env.sh.`
+  const ipv4Flag = properties.get('java.net.preferIPv4Stack')?.toLowerCase()
   try {
     const text = existsSync(file) ? textOf(file).replace(/(^|\s)#.*/g, '') : ''
     const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerSystemProperty)
     const debianFlags = names
       .filter((name) => !readServerSettings(path, properties).has(configKeyOfProperty(name)))
       .map((name) => `-D${redactFlagName(name)}`)
-    return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null }
+    const debianIpv4Flag = text
+      .match(/(?<=[\s"'=]-Djava\.net\.preferIPv4Stack=)\w+/g)
+      ?.at(-1)
+      ?.toLowerCase()
+    const prefersIpv4 = (ipv4Flag ?? debianIpv4Flag) === 'true'
+    return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null, prefersIpv4 }
   } catch {
-    return { debianFlags: [], debianNote: note('any flags') }
+    return { debianFlags: [], debianNote: note('any flags'), prefersIpv4: ipv4Flag === 'true' }
   }
 }
 

@@ -145,6 +145,15 @@ test("groups, weights, observers, unknown flags and those in Debian's environmen
 })
 
 test.each([
+  ['JAVA_OPTS="-Xmx1g -Djava.net.preferIPv4Stack=true"', true],
+  ['JAVA_OPTS=-Djava.net.preferIPv4Stack=false', false],
+  ['# JAVA_OPTS=-Djava.net.preferIPv4Stack=true', false],
+])("with %s in Debian's environment, listenOnIPv4Only is kept: %s", async (text, isKept) => {
+  const { code, out } = await init('clientPort=2181', { files: { 'old/environment': text } })
+  expect([code, out.includes('listenOnIPv4Only')]).toEqual([0, isKept])
+})
+
+test.each([
   ['clientPort=2181 clientPortAddress=127.0.0.1 secureClientPort=2281', 'zk1:2281'],
   [`${LINE};localhost:2181;2281`, 'zk1:2281'],
   ['clientPort=2181 secureClientPort=2281', 'zk1:2181'],
