@@ -95,6 +95,9 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ lines: 'audit.enable=true\nlog.dir=/', ours: 'audit.enable=true' }, 0, 'carry over.'],
     [{ flags: IPV4, lines: 'listenOnIPv4Only=yes' }, 2, 'only on IPv4'],
     [{ script: 'ZOOPIDFILE=zoo.cfg/pid' }, 2, 'cannot write its PID file'],
+    [{ script: 'ZOOPIDFILE=$ZOOCFGDIR/../zk.pid' }, 3, 'Only a shell can tell ZOOPIDFILE'],
+    [{ script: 'ZOO_LOG_DIR=$LOGS/zk' }, 3, 'Only a shell can tell ZOO_LOG_DIR'],
+    [{ lines: 'admin.serverAddress=localhost' }, 0, 'carry over.'],
     [{ jar: 'zookeeper.jar' }, 2, 'admin.snapshot.enabled'],
     [{ jar: 'zookeeper.jar', lines: 'admin.snapshot.enabled=false\nadmin.restore.enabled=true' }, 0, 'carry over'],
     [{ jar: 'zookeeper-3.10.0.jar' }, 2, 'admin.enableServer'],
@@ -128,6 +131,7 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     const environment = new FakeEnvironment({}, cwd)
     const exitCode = await runCommand(['doctor', '--config', ours ? 'ours.cfg' : 'zoo.cfg', '--pid', `${child.pid}`], environment)
     expect([exitCode, environment.stdout.split('\n').at(-2)]).toEqual([code, expect.stringContaining(verdict)])
+    expect(environment.stdout.includes(`ZOOCFGDIR=${cwd}`)).toBe(verdict.startsWith('Only a shell'))
     expect(environment.stdout).not.toContain('hush')
   })
 })

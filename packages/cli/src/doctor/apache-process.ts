@@ -1,7 +1,8 @@
 // Reads the settings of a running Apache server from Linux's /proc.
 
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
-import { uptime } from 'node:os'
+import { SocketAddress } from 'node:net'
+import { endianness, uptime } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
 import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
 
@@ -15,7 +16,7 @@ const ANY_IPV6 = /^0{32}:/
 export interface ApacheProcess {
   /** The ZooKeeper version, such as `3.8.4`. Null if the names of the open jars show no version, or several. */
   readonly release: string | null
-  readonly listeningPorts: readonly number[]
+  readonly listeners: readonly { readonly address: string; readonly port: number }[]
   /** The JVM uses no IPv6, although this host has it or the flags forbid it. */
   readonly isIpv4Only: boolean
   readonly listensOnIpv6: boolean
@@ -81,7 +82,10 @@ export function readApacheProcess(pid: string): ApacheProcess {
   const openLog = [...targets].find((target) => /\/version-2\/log\.[\da-f]+$/.test(target))
   return {
     release: other ? null : release,
-    listeningPorts: listeners.map((local) => Number.parseInt(local.slice(-4), 16)),
+    listeners: listeners.map((local) => ({
+      address: decodeAddress(local.slice(0, -5)),
+      port: Number.parseInt(local.slice(-4), 16),
+    })),
     // Other things than the flag can turn IPv6 off in a JVM, so look at its sockets too.
     isIpv4Only:
       !listensOn(ANY_IPV6) && (listensOn(ANY_IPV4) || properties.get('java.net.preferIPv4Stack')?.toLowerCase() === 'true'),
@@ -93,6 +97,15 @@ export function readApacheProcess(pid: string): ApacheProcess {
     lines: parseProperties(readFileSync(path), path),
     isFileNewer,
   }
+}
+
+/** Decodes an address of /proc/net/tcp or tcp6. A JVM binds an IPv4 address in its mapped form, which is returned as IPv4. */
+export function decodeAddress(hex: string): string {
+  const bytes = Buffer.from(hex, 'hex')
+  if (endianness() === 'LE') bytes.swap32()
+  if (bytes.length === 4) return bytes.join('.')
+  const address = bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:')
+  return new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:(?=.*\.)/, '')
 }
 
 function linksIn(directory: string): [name: string, target: string][] {

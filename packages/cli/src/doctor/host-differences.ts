@@ -2,13 +2,15 @@
 
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { isIPv4 } from 'node:net'
+import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { entryOfFileKey, listeningPorts, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import { isSameDirectory } from '@tskeeper/server/internal/tools'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings, serverOutputPath } from '../command/launch-settings.ts'
 import type { ServerSettingsMap } from '../init/inherited-settings.ts'
+import { isLoopbackHost } from '../init/init-members.ts'
+import { launcherAdvice } from '../init/server-settings.ts'
 import type { ApacheProcess } from './apache-process.ts'
 import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
 
@@ -32,16 +34,84 @@ export function compareAddressFamilies(apache: ApacheProcess, config: ServerConf
   return [closed("Apache's server listens on IPv6, which listenOnIPv4Only would close.")]
 }
 
+/** Apache's server binds one address of a host name, and tskeeper all of them. Reports the ports that would gain an address family. */
+export async function compareNamedListeners(
+  apache: Pick<ApacheProcess, 'listeners' | 'isIpv4Only'>,
+  config: ServerConfig,
+  ours: ServerSettingsMap,
+  lookUp: (host: string) => Promise<string[]>,
+): Promise<Finding[]> {
+  // `compareAddressFamilies` covers a JVM without IPv6.
+  if (apache.isIpv4Only || ours.get('listenOnIPv4Only')?.toLowerCase() === 'false') return []
+  const usesIpv6 = apache.listeners.some(({ address }) => isIPv6(address))
+  const findings = new Map<string, Finding>()
+  for (const { setting, host, port } of listeningPorts(config)) {
+    if (host === '' || isIP(host) !== 0) continue
+    const found = await lookUp(host)
+    // A follower has no quorum port yet, but its election port has the same host.
+    const bound = apache.listeners.find((each) => each.port === port && found.includes(each.address))?.address
+    if (bound === undefined) continue
+    const wanted = config.isIpv4Only && found.some(isIPv4) ? found.filter(isIPv4) : found
+    const added = wanted.find((address) => isIP(address) !== isIP(bound) && !isLoopbackHost(address))
+    if (added === undefined) continue
+    const key = addressKeyOf(setting)
+    const change = usesIpv6 ? `Replace ${host} with ${bound} in this server's ${key}` : 'Add listenOnIPv4Only=true to the file'
+    findings.set(key, {
+      severity: 'error',
+      problem: `Apache's server binds ${host} in ${key} only to ${bound}. tskeeper would listen on ${added}.`,
+      meaning: `A firewall or an ACL for IPv${isIP(bound)} does not cover that address.`,
+      remedy: `${change}, or set listenOnIPv4Only=false if you want both addresses.`,
+    })
+  }
+  return [...findings.values()]
+}
+
+/** Whether our value only replaces host names with the addresses to which Apache's server has bound them. */
+export function isPinnedAddress(
+  { listeners }: Pick<ApacheProcess, 'listeners'>,
+  config: ServerConfig,
+  key: string,
+  values: { readonly theirs: string; readonly ours: string },
+): boolean {
+  const bound = listeningPorts(config)
+    .filter(
+      ({ setting, host, port }) =>
+        addressKeyOf(setting) === key && listeners.some((each) => each.port === port && each.address === host),
+    )
+    .map(({ host }) => host)
+  const partsOf = (text: string): string[] => (bound.includes(text) ? [text] : (text.match(/(?<=\[)[^\]]+|[^:;|[\]]+/g) ?? []))
+  const [theirs, ours] = [partsOf(values.theirs), partsOf(values.ours)]
+  return (
+    bound.length > 0 &&
+    theirs.length === ours.length &&
+    ours.every((part, index) => part === theirs[index] || bound.includes(part))
+  )
+}
+
+/** The key that has the host of a port from `listeningPorts`. */
+function addressKeyOf(setting: string): string {
+  if (setting.startsWith('server.')) return setting.replace(/ .*/, '')
+  if (setting.startsWith('metricsProvider.')) return 'metricsProvider.httpHost'
+  return setting === 'admin.serverPort' ? 'admin.serverAddress' : `${setting}Address`
+}
+
 /** Checks the files that `zkServer.sh start` and the audit log write outside `version-2`. */
 export function checkOutputFiles(
   apache: ApacheProcess,
   config: ServerConfig,
   ours: ServerSettingsMap,
   environment: Environment,
+  configDirectory: string,
 ): Finding[] {
   const launch = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
-  if (launch.logDirectory.includes('$'))
-    return [skippedCheckFinding('Only a shell can tell ZOO_LOG_DIR.', 'Run the command through the launcher bin/tskeeper.')]
+  const unexpanded = ['ZOO_LOG_DIR', 'ZOOPIDFILE'].filter((name) => environment.variables[name]?.includes('$'))
+  if (unexpanded.length > 0)
+    return [
+      skippedCheckFinding(
+        `Only a shell can tell ${unexpanded.join(' and ')}.`,
+        `To check that, ${launcherAdvice(configDirectory)}`,
+      ),
+    ]
   const check = (file: string, purpose: string, meaning: string, remedy: string): Finding[] => {
     const path = resolve(environment.workingDirectory, file)
     const problem = `The server's user (uid ${apache.user.uid}) cannot write ${purpose} to ${path}.`
@@ -85,11 +155,14 @@ export function checkRelativePaths(settings: ServerSettingsMap, directory: strin
     const path = text.replace(/^=?(file:)?/, '')
     if (entryOfFileKey(key)?.type !== 'path' || path === '' || isAbsolute(path)) return []
     const isData = key === 'dataDir' || key === 'dataLogDir'
+    // Only `--pid` knows the server's working directory. A path without the data would give an empty tree.
+    const isKnown = severity === 'error' || existsSync(resolve(directory, path, 'version-2'))
+    const advice = isKnown ? `: ${resolve(directory, path)}` : ', beginning with the directory in which the server is started.'
     return {
       severity: isData ? severity : 'note',
       problem: `${key} is a relative path, so it depends on the working directory.`,
       meaning: `A server that starts in another directory ${key === 'dataDir' ? 'finds no data, and serves an empty tree' : 'uses other files'}.`,
-      remedy: `Make it absolute${isData ? `: ${resolve(directory, path)}` : '.'}`,
+      remedy: `Make it absolute${isData ? advice : '.'}`,
     }
   })
 }

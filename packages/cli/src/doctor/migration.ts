@@ -2,7 +2,7 @@
 // secret, so the findings have only names.
 
 import { existsSync, readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import {
   decodeJavaInteger,
@@ -13,13 +13,21 @@ import {
 } from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
 import { readLocalConfig } from '../connect/local-config.ts'
+import { resolveHostAddresses } from '../connect/member-endpoints.ts'
 import { ACCESS_CONTROL_KEY_PATTERN, type ServerSettingsMap } from '../init/inherited-settings.ts'
 import { isLoopbackHost } from '../init/init-members.ts'
 import { configKeyOfProperty, isServerSystemProperty, readServerSettings } from '../init/server-settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
 import { type ApacheSettings, apacheDefaultOf, interpretAsApache } from './apache-settings.ts'
 import { type Finding, findingFactory, skippedCheckFinding } from './finding.ts'
-import { checkOutputFiles, checkRelativePaths, compareAddressFamilies, compareLogDirectory } from './host-differences.ts'
+import {
+  checkOutputFiles,
+  checkRelativePaths,
+  compareAddressFamilies,
+  compareLogDirectory,
+  compareNamedListeners,
+  isPinnedAddress,
+} from './host-differences.ts'
 import { examineKeytabs } from './keytabs.ts'
 import {
   checkExposedBackupCommands,
@@ -75,7 +83,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     const ours = readServerSettings(path, flags.properties)
     const theirs = interpretAsApache(apache)
     if (apache.isFileNewer) findings.push(EDITED_CONFIG_FINDING, ...overriddenFlags(apache, theirs))
-    findings.push(...compareSettings(apache, theirs, ours, environment.workingDirectory))
+    findings.push(...compareSettings(apache, theirs, ours, config, environment.workingDirectory))
     findings.push(
       ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
     )
@@ -83,7 +91,8 @@ export async function examineMigration(path: string, pid: string, environment: E
       findings.push(
         ...compareDefaults(apache, config, new Map([...theirs.values, ...ours])),
         ...compareAddressFamilies(apache, config, ours),
-        ...checkOutputFiles(apache, config, ours, { ...environment, variables: flags.variables }),
+        ...(await compareNamedListeners(apache, config, ours, resolveHostAddresses)),
+        ...checkOutputFiles(apache, config, ours, { ...environment, variables: flags.variables }, dirname(path)),
         ...(apache.isFileNewer ? compareLogDirectory(apache, config) : []),
       )
     findings.push(...checkRelativePaths(ours, apache.workingDirectory, 'error'))
@@ -175,6 +184,7 @@ function compareSettings(
   apache: ApacheProcess,
   { values: theirs, misreadings }: ApacheSettings,
   ours: ServerSettingsMap,
+  config: ServerConfig | null,
   workingDirectory: string,
 ): Finding[] {
   return [...new Set([...theirs.keys(), ...ours.keys()])].flatMap((key) => {
@@ -182,6 +192,7 @@ function compareSettings(
     // `compareAddressFamilies` and `checkOutputFiles` cover these keys.
     if (key === 'listenOnIPv4Only' || key === 'log.dir') return []
     if (!isEffective(entryOfFileKey(key)) || normalValue(key, theirs, apache.workingDirectory) === value) return []
+    if (config !== null && isPinnedAddress(apache, config, key, { theirs: theirs.get(key) ?? '', ours: value })) return []
     const line = `${key}=${value}`
     if (ours.has(key) && CLOSING.test(line)) return remark(`tskeeper would get a stricter ${key}.`)
     const misreading = misreadings.get(key)
@@ -207,7 +218,7 @@ function compareSettings(
 
 /** Reports defaults that are more permissive in tskeeper than in the running Apache release, unless `given` sets them explicitly. */
 function compareDefaults(
-  { release, listeningPorts }: ApacheProcess,
+  { release, listeners }: ApacheProcess,
   { admin, peerTls, sasl }: ServerConfig,
   given: ServerSettingsMap,
 ): Finding[] {
@@ -219,7 +230,7 @@ function compareDefaults(
   }
   if (minor < 8) return [blocking(`Apache's server is ${release}: upgrade it to 3.8 or later.`)]
   // Check the listening ports as well as the release, because Apache's server runs without an admin port if Jetty fails to start.
-  const hadAdminPort = minor < 10 && (admin.port === 0 || listeningPorts.includes(admin.port))
+  const hadAdminPort = minor < 10 && (admin.port === 0 || listeners.some(({ port }) => port === admin.port))
   const defaults: [key: string, applies: boolean, meaning: string][] = [
     ['admin.enableServer', admin.isEnabled && !hadAdminPort, 'The admin port opens.'],
     ['admin.snapshot.enabled', admin.isEnabled && minor === 8, 'If the root is open, any login can download all data.'],
