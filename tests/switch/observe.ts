@@ -7,13 +7,13 @@ import { dirname, join } from 'node:path'
 import { CLIENT_SERVICE, DigestMd5Client } from '@tskeeper/protocol/sasl'
 import { RawClient, RawCreateMode, RawOp, RawReplyError } from '../support/raw-client.ts'
 import { fourLetterWord } from '../support/server-process.ts'
-import { CLIENT_PORT, SUPER_LOGIN } from './sites.ts'
+import { CLIENT_PORT, DUAL_HOST, SUPER_LOGIN } from './sites.ts'
 
 export type Observations = Record<string, string>
 
 const HOST = '127.0.0.1'
 /** The second address tells a wildcard listener from one on `HOST`. */
-const ADDRESSES = [HOST, '127.0.0.2', '::1']
+const ADDRESSES = [HOST, '127.0.0.2', '::1', DUAL_HOST.ipv6]
 const WORDS = ['ruok', 'stat', 'mntr', 'conf', 'isro', 'envi', 'wchs']
 const WRITE_SIZES = [200_000, 400_000, 1_500_000, 2_500_000]
 const CROWD_SIZE = 22

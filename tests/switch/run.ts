@@ -3,7 +3,7 @@
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -13,7 +13,7 @@ import { fourLetterWord, otherClassPath } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
 import { socketsBeyondIpv4 } from './all-ports.ts'
 import { hasAudited, listeningPorts, type Observations, observe, populate } from './observe.ts'
-import { CLIENT_PORT, drawSite, followAdvice, type Site } from './sites.ts'
+import { CLIENT_PORT, DUAL_HOST, drawSite, followAdvice, type Site } from './sites.ts'
 import { Stage } from './stage.ts'
 
 const USAGE = `usage: test:switch [options]
@@ -62,6 +62,14 @@ async function main(): Promise<number> {
   if (Object.keys(networkInterfaces()).length > 0) throw new Error('unset TSKEEPER_OWN_NETWORK: this is no new network namespace')
   execFileSync('ip', ['link', 'set', 'lo', 'up'])
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-switch-'))
+  execFileSync('ip', ['address', 'add', `${DUAL_HOST.ipv6}/128`, 'dev', 'lo'])
+  // `--mount-proc` has given this process its own mounts.
+  const hosts = join(directory, 'hosts')
+  writeFileSync(
+    hosts,
+    `${readFileSync('/etc/hosts', 'utf8')}\n127.0.0.1 ${DUAL_HOST.name}\n${DUAL_HOST.ipv6} ${DUAL_HOST.name}\n`,
+  )
+  execFileSync('mount', ['--bind', hosts, '/etc/hosts'])
   let passedCount = 0
   let failedCount = 0
   let strays: string[]

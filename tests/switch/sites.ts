@@ -30,6 +30,9 @@ export interface Site {
   hasOwnConfig: boolean
 }
 
+/** `run.ts` gives this name 127.0.0.1 and an IPv6 address that is not loopback. */
+export const DUAL_HOST = { name: 'dual.test', ipv6: '2001:db8::1' }
+
 type Choices = Readonly<Record<string, readonly string[]>>
 
 const LINES: Choices = {
@@ -131,6 +134,9 @@ const HAZARDS: readonly ((site: Site, random: SeededRandom) => void)[] = [
     site.lines.set('authProvider.1', 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider')
     site.lines.set('fips-mode', 'false').set('sessionRequireClientSASLAuth', pick(random, ['true', 'TRUE', 'false']))
   },
+  function dualHostName(site, random) {
+    site.lines.set(pick(random, ['clientPortAddress', 'admin.serverAddress']), DUAL_HOST.name)
+  },
 ]
 
 export function drawSite(seed: number): Site {
@@ -163,6 +169,8 @@ export function drawSite(seed: number): Site {
   if (random.isLikely(0.3)) makeMember(site, random)
   if (random.isLikely(0.3)) pick(random, HAZARDS)(site, random)
   HAZARDS[seed % HAZARDS.length]?.(site, random)
+  // With this flag Apache's server would bind only the name's IPv6 address, and `observe` uses 127.0.0.1.
+  if ([...site.lines.values()].includes(DUAL_HOST.name)) site.scriptFlags.delete('java.net.preferIPv6Addresses')
   // `doctor` declines to judge an edited file in which a line overrides a flag.
   const flags = [...site.scriptFlags.keys(), ...site.unitFlags.keys()]
   if (flags.some((name) => site.lines.has(name.replace('zookeeper.', '')))) site.hasOwnConfig = true
@@ -185,6 +193,9 @@ export function followAdvice(site: Site, output: string): void {
   for (const error of errors) {
     const [, key, value] = /Add (\S+)=(\w+) to the file/.exec(error) ?? []
     if (key !== undefined && value !== undefined) site.lines.set(key, value)
+    const [, host = '', address = '', setting = ''] = /Replace (\S+) with (\S+) in this server's (\S+),/.exec(error) ?? []
+    const line = site.lines.get(setting)
+    if (line !== undefined) site.lines.set(setting, line.replace(host, address))
     const [, lost = ''] = /would not get -D(\S+)\.$/m.exec(error) ?? []
     const lostValue = site.unitFlags.get(lost)
     if (lostValue !== undefined) site.scriptFlags.set(lost, lostValue)
