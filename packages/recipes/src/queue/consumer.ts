@@ -165,8 +165,9 @@ export class Consumer<T> implements ConsumerSlots {
   readonly #finished = new Set<TakenEntry>()
   /** The finished jobs whose acknowledgements were sent, so that claims for their slots may follow. */
   readonly #leaving = new Set<TakenEntry>()
-  /** Pending while the loop waits for a slot. Resolves once it has woken, and has begun to list the queue if it may. */
+  /** Resolves when the loop has next looked for a free slot, and has begun to list the queue if it found one. */
   #listing: Promise<void> = Promise.resolve()
+  #onListing: () => void = () => {}
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
@@ -202,26 +203,24 @@ export class Consumer<T> implements ConsumerSlots {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
+      this.#onListing()
       while (this.#runningCount + this.#heldCount > 0) await this.#untilJobEnds()
     }
     if (this.#fatal !== null) throw this.#fatal
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    let onListing = (): void => {}
     try {
       while (this.#freeSlots + this.#finished.size <= 0) {
-        onListing()
-        this.#listing = new Promise((resolve) => (onListing = resolve))
+        this.#expectListing()
         await unlessAborted(signal, this.#untilJobEnds())
       }
       const taking = this.#source.take(this, signal)
-      onListing()
+      this.#onListing()
       const entries = await taking
       if (entries.length > 0) await this.#start(entries, signal)
       else await settlesWithin(this.#zk, RECHECK_MS, [this.#untilJobEnds()], signal)
     } finally {
-      onListing()
       this.isolation?.withdraw()
     }
     return true
@@ -236,12 +235,18 @@ export class Consumer<T> implements ConsumerSlots {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
       void this.#runInSlot(entry, signal)
     }
+    this.#expectListing()
     // Measure the blocking time in a timer, to include handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
         this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
       })
     }
+  }
+
+  #expectListing(): void {
+    this.#onListing()
+    this.#listing = new Promise((resolve) => (this.#onListing = resolve))
   }
 
   #untilJobEnds(): Promise<void> {

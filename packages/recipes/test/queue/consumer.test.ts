@@ -432,3 +432,20 @@ test.each([1, 4])(
     expect(await new FifoQueue(await world.client(), PATH).size()).toBe(0)
   },
 )
+
+test('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH, TEXT)
+  await Promise.all(Array.from({ length: 150 }, () => queue.put('job')))
+  const [reads, writes] = [vi.spyOn(zk, 'exists'), vi.spyOn(zk, 'multi')]
+  const stop = new AbortController()
+  let count = 0
+  const handler = async (): Promise<void> => {
+    if (++count === 10) vi.clearAllMocks()
+    if (count === 11) stop.abort()
+  }
+  await queue.process(handler, { signal: stop.signal })
+  const listing = reads.mock.calls.findIndex(([path]) => path === `${PATH}/entries`)
+  expect(reads.mock.invocationCallOrder[listing]).toBeLessThan(writes.mock.invocationCallOrder[0] ?? 0)
+})
