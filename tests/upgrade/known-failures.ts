@@ -49,8 +49,39 @@ const TIMES_OUT = /^Error: STACK_TRACE_ERROR/
 const NO_PIN = /expected \[\] to deeply equal \[ '_tskeeper_pin' \]/
 const NO_CLOCK = /Cannot read properties of undefined \(reading 'monotonicMs'\)/
 const MORE_FIELDS = /expected \{ (hosts: .*), service: null, (chroot: '.*') \} to deeply equal \{ \1, \2 \}/
+const NEEDS_CLIENT = 'each constructor refuses a missing client'
+const DOES_NOT_THROW = /expected \[Function\] to throw an error/
+
+/** A test of the recipes that goes through all exported classes. */
+function listsRecipes(versions: readonly Version[], test: string, message = adds('GiveBackError')): KnownFailure {
+  const reason = 'It takes every exported class for a recipe, and so refuses the addition of `GiveBackError`.'
+  return { versions, reason, tests: [{ test: `packages/recipes/test/${test}`, message }] }
+}
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
+  listsRecipes(['0.4.0'], 'every-recipe.test.ts: this file covers every recipe'),
+  listsRecipes(['0.5.0', '0.6.0', '0.7.0', '0.8.0'], 'every-recipe.test.ts: the table has a row for every recipe'),
+  listsRecipes(['0.4.0', '0.5.0', '0.6.0', '0.7.0'], 'line/access.test.ts: this file covers every recipe that creates nodes'),
+  listsRecipes(['0.8.0'], 'nodes/acl-options.test.ts: this file covers every recipe that creates nodes'),
+  listsRecipes(['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'], `arguments.test.ts: ${NEEDS_CLIENT}`, DOES_NOT_THROW),
+  listsRecipes(['0.8.0'], `argument-rules.test.ts: ${NEEDS_CLIENT}`, DOES_NOT_THROW),
+  {
+    versions: ['0.6.0', '0.7.0', '0.8.0'],
+    reason:
+      "Since 0.9.0 a claim's unique mark is followed by the worker's name. Replicas stay apart, and no release parses another's mark.",
+    tests: [
+      {
+        test: 'packages/recipes/test/lock/names.test.ts: replicas with one name stay apart: it is in no node name, id or claim',
+        message: /expected \[ '[\da-f-]{36} replica', '[\da-f-]{36} replica' \] to deeply equal \[\]/,
+      },
+      {
+        // The failed test closes its clients while their partitioners run.
+        test: 'packages/recipes/test/lock/names.test.ts: an unhandled error',
+        message: /^ZooKeeperError: .*\/app\/shards.*\(CLOSED\)/,
+        mayPass: true,
+      },
+    ],
+  },
   {
     versions: ['0.4.0', '0.5.0', '0.6.0'],
     reason: 'A corrected result: a job with `delayMs` ran at once. Since 0.7.0 every queue honours the delay, so nothing warns.',
@@ -93,20 +124,23 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     versions: ['0.3.0'],
-    reason: 'They list all exported classes, and so refuse the addition of `ScheduledJob`.',
+    reason: 'They list all exported classes, and so refuse the addition of `GiveBackError` and `ScheduledJob`.',
     tests: [
-      { test: 'packages/recipes/test/every-recipe.test.ts: this file covers every recipe', message: adds('ScheduledJob') },
+      {
+        test: 'packages/recipes/test/every-recipe.test.ts: this file covers every recipe',
+        message: adds('GiveBackError', 'ScheduledJob'),
+      },
       {
         test: 'packages/recipes/test/line/access.test.ts: this file covers every recipe that creates nodes',
-        message: adds('ScheduledJob'),
+        message: adds('GiveBackError', 'ScheduledJob'),
       },
     ],
   },
   {
     versions: ['0.2.0'],
-    reason: 'It lists all exported classes, and so refuses the addition of `ScheduledJob`.',
+    reason: 'It lists all exported classes, and so refuses the addition of `GiveBackError` and `ScheduledJob`.',
     tests: within('packages/recipes/test/line/access.test.ts:', {
-      'each recipe that makes nodes is looked at here': adds('ScheduledJob'),
+      'each recipe that makes nodes is looked at here': adds('GiveBackError', 'ScheduledJob'),
     }),
   },
   {
@@ -284,7 +318,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     versions: ['0.1.0'],
     reason:
-      'They refuse later additions: IPv6 addresses without brackets, `Partitioner`, `ScheduledJob`, and attempts at other servers while one hangs.',
+      'They refuse later additions: IPv6 addresses without brackets, `GiveBackError`, `Partitioner`, `ScheduledJob`, and attempts at other servers while one hangs.',
     tests: [
       {
         test: 'packages/client/test/connect-string.test.ts: "::1" is refused with the reason',
@@ -292,7 +326,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       },
       {
         test: 'packages/recipes/test/line/access.test.ts: each recipe that makes nodes is looked at here',
-        message: adds('Partitioner', 'ScheduledJob'),
+        message: adds('GiveBackError', 'Partitioner', 'ScheduledJob'),
       },
       {
         test: 'packages/client/test/session/states.test.ts: an attempt may take the session time-out divided by the number of servers, then the next server is tried',
