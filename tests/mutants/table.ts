@@ -164,7 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'server-not-verified',
     file: TLS,
-    text: 'trust.check(this.socket, certificate)',
+    text: 'trust.check(socket, certificate)',
     replacement: '',
     finder: { file: TLS_TESTS, tests: /TLSv1.3 on a unified port a server/ },
     failure: CONNECTS,
