@@ -25,7 +25,7 @@
 // rule: activity-ends-silence -DTHIRD=1
 //
 // The life of one session in discrete time: leases, expiry, and the silence that a member carries to the next leader.
-// The rules `answer-within-lease` and `extra-third` are in the server's requests/session-leases.ts and the core's
+// The rules `answer-within-lease` and `extra-third` are in the server's sessions/session-leases.ts and the core's
 // session/session-tracker.ts. So are `only-unowned` and `timeout-after-join`. `all-joined`, `still-reporting`, `third-in-log`
 // and the two that begin with `await` are in zab/server-join-times.ts. The other rules are in session/session-idle-times.ts.
 //

@@ -51,10 +51,10 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'committed-window-memory': [SIZES],
     'zxid-queue': [TYPES],
   },
-  'server/src/roles': {
+  'server/src': {
     'standalone-server': [VIEWS, 'an orderly stop', safety('a restore, and a start without data')],
   },
-  'server/src/roles/quorum': {
+  'server/src/ensemble': {
     'client-frontend': [SETTINGS],
     'ensemble-membership': ['a proposed configuration that an older proposal replaces'],
     'join-status-reporter': [VIEWS],
@@ -113,18 +113,18 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'disk-inspection': [IO, VIEWS, 'a standalone server with damage'],
     'disk-owner': [PEERS],
     'disk-record': [IO],
-    'earlier-history': [DAMAGE, 'queries of the history'],
-    'empty-history': [DAMAGE, SETTINGS],
+    'quarantine/earlier-history': [DAMAGE, 'queries of the history'],
+    'quarantine/empty-history': [DAMAGE, SETTINGS],
     'epoch-files': [PEERS, IO, safety('epoch files that are damaged together with the record')],
     'heartbeat-file': [DAMAGE, IO],
-    'history-switch': [safety('a crash in the middle of the change')],
+    'quarantine/history-switch': [safety('a crash in the middle of the change')],
     'cluster-id': [DAMAGE, 'data that a running member sets aside'],
     'log-location': [IO, DAMAGE, safety('a log volume that is swapped')],
     'logs-behind-snapshot': [PEERS],
     purge: [IO, SETTINGS],
     recovery: [PEERS, IO, SETTINGS],
-    'quarantine-folder': [IO, DAMAGE],
-    'quarantine-removal': [IO, 'set-aside data on a full disk'],
+    'quarantine/quarantine-folder': [IO, DAMAGE],
+    'quarantine/quarantine-removal': [IO, 'set-aside data on a full disk'],
     'txn-log-truncate': [IO, PEERS, safety('snapshots that end after the cut')],
   },
 }

@@ -9,18 +9,20 @@ import { parseOptions, validateNumberOptions } from '../../packages/simulator/sr
 import { REASONS } from './reasons.ts'
 
 const require = createRequire(import.meta.url)
-const FOLDERS = [
+/** Folders, or files without their extension. */
+const SOURCES = [
   'core/src/member',
   'core/src/zab',
   'core/src/election',
   'core/src/session',
   'storage/src/directory',
-  'server/src/roles',
+  'server/src/ensemble',
+  'server/src/standalone-server',
 ]
 const JOBS = ['--jobs', `${availableParallelism()}`]
 const USAGE = `usage: sim:coverage [options]
 
-Lists the branches that no seed reaches in ${FOLDERS.join(', ')}.
+Lists the branches that no seed reaches in ${SOURCES.join(', ')}.
 
   --seeds COUNT       runs of the simulator (1000)
   --schedules COUNT   schedules of elections and Zab (20000)`
@@ -54,7 +56,10 @@ function measure(): Record<string, FileCoverage> {
   try {
     runNode(['packages/simulator/dist/cli/main.js', '--seeds', options.seeds, ...JOBS], { NODE_V8_COVERAGE: counts })
     runNode(['packages/simulator/dist/cli/run-consensus.js', '--seeds', options.schedules, ...JOBS], { NODE_V8_COVERAGE: counts })
-    const included = FOLDERS.map((folder) => `--include=packages/${folder.replace('/src/', '/dist/')}/**`)
+    const included = SOURCES.map((source) => `--include=packages/${source.replace('/src/', '/dist/')}`).flatMap((flag) => [
+      `${flag}/**`,
+      `${flag}.js`,
+    ])
     runNode([
       require.resolve('c8/bin/c8.js'),
       'report',
@@ -76,7 +81,7 @@ function runNode(words: readonly string[], variables: NodeJS.ProcessEnv = {}): v
 }
 
 function report(files: Record<string, FileCoverage>): void {
-  const totals = FOLDERS.map((folder) => ({ folder, reached: 0, unreached: 0 }))
+  const totals = SOURCES.map((folder) => ({ folder, reached: 0, unreached: 0 }))
   for (const [path, { branchMap, fnMap, b, f }] of Object.entries(files)) {
     const name = relative('packages', path).replaceAll(sep, '/')
     const total = totals.find(({ folder }) => name.startsWith(folder))

@@ -101,10 +101,11 @@ test('an import from a higher folder is noticed, and one from a file above all f
 })
 
 test("an ensemble member's folders share code only through sync/ and link/", () => {
-  const sources = fileURLToPath(new URL('../../packages/server/src/roles/quorum/', import.meta.url))
+  const sources = fileURLToPath(new URL('../../packages/server/src/ensemble/', import.meta.url))
   const edges = importsBelow(sources).flatMap(({ file, specifier }) => {
     const imported = /^\.\.\/([\w-]+)\//.exec(specifier)?.[1]
-    return imported === undefined || imported === 'link' ? [] : `${posix.dirname(file)} imports ${imported}`
+    const folder = posix.dirname(file)
+    return folder === '.' || imported === undefined || imported === 'link' ? [] : `${folder} imports ${imported}`
   })
   expect([...new Set(edges)].sort()).toEqual(['leader imports sync', 'learner imports sync'])
 })

@@ -1,8 +1,8 @@
 // Lists the files that hold a server's history. Each time a member receives a leader's snapshot, a new segment begins after a gap.
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-history'
-import { listQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine-folder'
+import { readEarlierSegments } from '@tskeeper/storage/directory/quarantine/earlier-history'
+import { listQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine/quarantine-folder'
 import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, listStoredFilesJob, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'

@@ -2,7 +2,7 @@
 
 import { nearestExistingPath } from '@tskeeper/core'
 import { parentPath } from '@tskeeper/protocol/server'
-import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
+import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine/quarantine-folder'
 import type { Reader } from './change-access-filter.ts'
 import { dataDirectoriesOfSource } from './history-segments.ts'
 import { type HistorySource, openHistory } from './history-source.ts'

@@ -1,8 +1,8 @@
 // Selects old files that a purge keeps, so that history queries reach further back than recovery needs.
 
 import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
-import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
+import type { HistoryStore } from '@tskeeper/storage/directory/quarantine/history-switch'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'

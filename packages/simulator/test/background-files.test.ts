@@ -77,7 +77,7 @@ test('a leader whose snapshot disk hangs keeps serving, leaves one call there, a
   await trio.pass(60_000)
   expect(node.view?.dataDirectorySizeBytes()).toBeGreaterThan(0)
   expect([held.length, snapshots()]).toEqual([1, before])
-  expect(replica.disk.snapshotQueue.size).toBeLessThan(10)
+  expect(replica.integrityMonitor.snapshotQueue.size).toBeLessThan(10)
   expect(readDiskRecord(disk, '/logs/version-2/diskRecord')?.floor).toBe(replica.lastZxid)
   await release()
   await trio.pass(70_000)
@@ -169,8 +169,8 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     hold(new RegExp(`^open ${directory}/diskRecord`))
     await write(1)
     await untilHeld()
-    replica.disk.record.changed({ kind: 'cut', floor: 1 })
-    replica.disk.record.writeNow()
+    replica.integrityMonitor.record.changed({ kind: 'cut', floor: 1 })
+    replica.integrityMonitor.record.writeNow()
     await release()
     expect([readDiskRecord(disk, `${directory}/diskRecord`)?.floor !== 1, trio.errors]).toEqual([isPlanted, []])
   })
@@ -192,7 +192,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     for (const _ of ['new name', 'same name']) {
       replica.snapshots.begin()
       await trio.until(() => {
-        replica.disk.checkFiles()
+        replica.integrityMonitor.checkFiles()
         return !replica.snapshots.isPending
       })
       await trio.pass(10)

@@ -5,7 +5,7 @@
 import { type DecidedVote, type Membership, makeQuorumVerifier, parseMembership } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
-import { ElectionService } from '../../../packages/server/src/roles/quorum/election/election-service.ts'
+import { ElectionService } from '../../../packages/server/src/ensemble/election/election-service.ts'
 import { nodeRuntime } from '../../../packages/server/src/runtime/node/node-runtime.ts'
 import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import { withTimeout } from '../../support/raw-connection.ts'

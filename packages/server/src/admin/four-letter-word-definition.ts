@@ -1,4 +1,4 @@
-import type { ServerView } from '../telemetry/server-view.ts'
+import type { ServerView } from '../status/server-view.ts'
 import type { PathAccess } from './path-visibility.ts'
 
 /** The reply of most words while the server is not serving. */

@@ -4,7 +4,7 @@
 // The first four bytes of a connection are normally the length of its first frame. Read as a length, each word is far larger than
 // the largest frame, so the two cannot be confused.
 
-import type { ServerView } from '../telemetry/server-view.ts'
+import type { ServerView } from '../status/server-view.ts'
 import type { FourLetterWord } from './four-letter-word-definition.ts'
 import { dump } from './four-letter-words/dump.ts'
 import { admn, conf, dirs, envi, gtmk, hash, isro, mntr, ruok, stmk, telnetClose } from './four-letter-words/status.ts'

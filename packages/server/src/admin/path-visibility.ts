@@ -2,7 +2,7 @@
 // words use it.
 
 import type { CallerPermissions } from '../security/auth/access-control.ts'
-import type { LazyList } from '../telemetry/server-view.ts'
+import type { LazyList } from '../status/server-view.ts'
 
 export type PathAccess = Pick<CallerPermissions, 'mayKnow'>
 

@@ -1,5 +1,5 @@
 import { participants, serverNames } from '@tskeeper/core'
-import type { EnsembleView, ServerView } from '../telemetry/server-view.ts'
+import type { EnsembleView, ServerView } from '../status/server-view.ts'
 import { NOT_SERVING_TEXT } from './four-letter-word-definition.ts'
 
 export const AWAITS_RESTORE_TEXT =

@@ -20,8 +20,8 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { configFromProperties } from '../config/load-config.ts'
 import { parseProperties } from '../config/properties-file.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { EpochStore } from '../ensemble/epoch-store.ts'
 import { loadReplica } from '../persistence/load-replica.ts'
-import { EpochStore } from '../roles/quorum/epoch-store.ts'
 import { nodeRuntime } from '../runtime/node/node-runtime.ts'
 import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -236,7 +236,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
     })
     const {
       database,
-      disk: { loss, record },
+      integrityMonitor: { loss, record },
     } = replica
     replica.dropOrphanedEphemerals()
     if (config.isDistributed) void new EpochStore(disk, directories.snapshotDirectory, database.lastZxid, record)

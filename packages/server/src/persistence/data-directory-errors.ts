@@ -3,7 +3,7 @@
 import type { Database, DiskDataLoss } from '@tskeeper/core'
 import { DATA_DIRECTORY_EXIT_CODE } from '@tskeeper/storage/directory/data-directories'
 import { formatAcceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
-import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
+import type { HistoryStore } from '@tskeeper/storage/directory/quarantine/history-switch'
 import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { findMemorySnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'

@@ -1,9 +1,9 @@
 // Frees space on a full disk. The history that `history.retain` has kept goes first, and then the quarantine folders.
 
-import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/history-switch'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
-import { removableQuarantineBytes, removeOldestQuarantineFolder } from '@tskeeper/storage/directory/quarantine-removal'
+import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/quarantine/history-switch'
+import { removableQuarantineBytes, removeOldestQuarantineFolder } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { parseSnapshotCompression } from '@tskeeper/storage/snapshot/snapshot-format'

@@ -30,11 +30,14 @@ import {
   readEpochFileIfIntact,
   repairEpochs,
 } from '@tskeeper/storage/directory/epoch-files'
-import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/history-switch'
 import type { LogLocationCheck } from '@tskeeper/storage/directory/log-location'
 import { reconcileLogsBehindSnapshot } from '@tskeeper/storage/directory/logs-behind-snapshot'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
-import { CORRUPT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX } from '@tskeeper/storage/directory/quarantine-messages'
+import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/quarantine/history-switch'
+import {
+  CORRUPT_FOLDER_SUFFIX,
+  SWAPPED_DIRECTORY_FOLDER_SUFFIX,
+} from '@tskeeper/storage/directory/quarantine/quarantine-messages'
 import { type RecoveryResult, syncLogs } from '@tskeeper/storage/directory/recovery'
 import { formatSwappedDirectoryWarning, quarantineForeignFiles } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -45,7 +48,7 @@ import { firstZxidIn, type TxnLog, type TxnLogListener } from '@tskeeper/storage
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import { type SnapshotView } from '../telemetry/server-view.ts'
+import { type SnapshotView } from '../status/server-view.ts'
 import { replacedDirectoryError } from './data-directory-errors.ts'
 import { type DatabaseDeps, lastChangeTimeOf, missingFirstSnapshotWarning, recoverDatabase } from './database-loading.ts'
 import { DiskRecordWriter } from './disk-record-writer.ts'

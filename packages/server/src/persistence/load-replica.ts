@@ -4,8 +4,8 @@ import { assert, COMMITTED_ENTRIES_MIN, CommittedWindow, Database, markRestored 
 import { epochOf, epochStart } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { formatAcceptLossValue, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
-import { finishHistorySwitch, type HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
+import { finishHistorySwitch, type HistoryStore } from '@tskeeper/storage/directory/quarantine/history-switch'
 import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
@@ -43,14 +43,14 @@ export async function loadReplica(
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
-  const disk = new DiskIntegrityMonitor(deps, directories, logLocation)
-  const recovery = await disk.load(window)
+  const integrityMonitor = new DiskIntegrityMonitor(deps, directories, logLocation)
+  const recovery = await integrityMonitor.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
   metrics.snapshots.startupTxnsLoadTimeMs.record(recovery.replayMs)
   metrics.snapshots.startupTxnsLoaded.record(recovery.replayedCount)
-  const replica = new Replica(deps, disk, recovery, window, memory)
-  const { loss } = disk
+  const replica = new Replica(deps, integrityMonitor, recovery, window, memory)
+  const { loss } = integrityMonitor
   if (loss !== null && !config.isDistributed) {
     if (!isDataLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === logLocation.doubt)
     acceptLoss(replica, config)
@@ -69,14 +69,14 @@ export async function loadReplica(
 }
 
 /** Whether the operator has accepted this disk's current data loss in the configuration. */
-export function isDataLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
+export function isDataLossAccepted({ integrityMonitor: { loss } }: Replica, config: ServerConfig): boolean {
   return loss !== null && config.acceptedLosses?.includes(formatAcceptLossValue(loss)) === true
 }
 
 /** Marks an incomplete disk as intact with the data that could be loaded, and quarantines its old files. */
 export function acceptLoss(replica: Replica, config: ServerConfig): void {
   const { database } = replica
-  const { loss, store } = replica.disk
+  const { loss, store } = replica.integrityMonitor
   assert(loss !== null, 'only an incomplete disk has a loss')
   store.logger.warn(`An operator has accepted that ${formatDataLoss(loss)}`)
   if (!config.isDistributed) {

@@ -5,7 +5,7 @@ import { findRetainedFiles, historySegmentRetentionHoursJob } from '@tskeeper/hi
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
-import { removeExpiredQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine-removal'
+import { removeExpiredQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { ServerConfig } from '../config/server-config.ts'

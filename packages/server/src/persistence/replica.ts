@@ -19,15 +19,15 @@ import {
   findArchiveHistoryContinuation,
   findHistoryContinuation,
   type HistoryContinuation,
-} from '@tskeeper/storage/directory/earlier-history'
+} from '@tskeeper/storage/directory/quarantine/earlier-history'
 import {
   endAwaitingLeader,
   finishHistorySwitch,
   listHistoryFiles,
   setHistoryAside,
   switchHistory,
-} from '@tskeeper/storage/directory/history-switch'
-import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-messages'
+} from '@tskeeper/storage/directory/quarantine/history-switch'
+import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine/quarantine-messages'
 import { isFileCorruptionError, type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { saveMemorySnapshot } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
@@ -76,7 +76,7 @@ interface ReplacedHistory {
 export class Replica {
   readonly directories: DataDirectories
   readonly snapshots: SnapshotService
-  readonly disk: DiskIntegrityMonitor
+  readonly integrityMonitor: DiskIntegrityMonitor
   readonly history: RestorableRangeMonitor
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
@@ -110,14 +110,14 @@ export class Replica {
 
   constructor(
     deps: ReplicaDeps,
-    disk: DiskIntegrityMonitor,
+    integrityMonitor: DiskIntegrityMonitor,
     recovery: RecoveryResult<Database>,
     window: CommittedWindow,
     memory: MemoryGuard,
   ) {
-    const { directories } = disk.store
+    const { directories } = integrityMonitor.store
     this.deps = deps
-    this.disk = disk
+    this.integrityMonitor = integrityMonitor
     this.directories = directories
     this.database = recovery.database
     this.loadedZxid = recovery.snapshotZxid
@@ -137,12 +137,12 @@ export class Replica {
         return this.database
       },
       log: () => this.log,
-      queue: disk.snapshotQueue,
+      queue: integrityMonitor.snapshotQueue,
       publish: (unfinishedPath, name) => this.publishSnapshot(unfinishedPath, name),
       isReplacing: () => !this.treeMatchesDisk,
-      vacateSnapshotPath: (path) => disk.vacateSnapshotPath(path),
-      onStored: (path, zxid) => disk.snapshotStored(path, zxid),
-      mayPurge: () => disk.loss === null && disk.corruption === null,
+      vacateSnapshotPath: (path) => integrityMonitor.vacateSnapshotPath(path),
+      onStored: (path, zxid) => integrityMonitor.snapshotStored(path, zxid),
+      mayPurge: () => integrityMonitor.loss === null && integrityMonitor.corruption === null,
       memory: this.memory,
       logger,
       metrics,
@@ -154,7 +154,7 @@ export class Replica {
 
   /** Prepares the repair of any corruption that was found during loading. */
   private loaded(): void {
-    const { loss, corruption } = this.disk
+    const { loss, corruption } = this.integrityMonitor
     this.replaced = loss && {
       reason: { word: CORRUPT_FOLDER_SUFFIX, text: loss.cause },
       lastZxid: loss.missingZxid,
@@ -182,8 +182,8 @@ export class Replica {
   private repairNow(): void {
     this.log.rollNow()
     this.writeReplacement()
-    this.disk.endRepair(this.unapplied.count > 0 ? this.database.lastZxid : undefined)
-    if (this.disk.corruption === null) this.logAgain(this.unapplied)
+    this.integrityMonitor.endRepair(this.unapplied.count > 0 ? this.database.lastZxid : undefined)
+    if (this.integrityMonitor.corruption === null) this.logAgain(this.unapplied)
   }
 
   private logAgain(unapplied: ReceivedBatch): void {
@@ -199,7 +199,12 @@ export class Replica {
     const { database, snapshots } = this
     const write = (directory: string): void =>
       void writeSnapshotNow({ ...snapshots.writerOptions(database, beginBackup(database)), directory })
-    return saveMemorySnapshot(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
+    return saveMemorySnapshot(this.integrityMonitor.store, {
+      reason,
+      zxid: database.lastZxid,
+      bytesMin: snapshots.bytesMin,
+      write,
+    })
   }
 
   /** Writes the snapshot that replaces corrupt files, blocking. */
@@ -210,7 +215,7 @@ export class Replica {
 
   /** Starts the background work on the files. */
   startMaintenance(onTick: () => void = () => {}): void {
-    this.disk.start(this, () => {
+    this.integrityMonitor.start(this, () => {
       this.history.tick()
       onTick()
     })
@@ -230,7 +235,7 @@ export class Replica {
 
   /** The zxids that this server is known to have stored at some time, even if its logs no longer contain them. */
   get heldZxids(): number[] {
-    return [...(this.disk.record.current?.logEnds ?? []), this.lastTransactionZxid]
+    return [...(this.integrityMonitor.record.current?.logEnds ?? []), this.lastTransactionZxid]
   }
 
   /**
@@ -307,7 +312,7 @@ export class Replica {
   }
 
   hasSnapshot(): boolean {
-    return this.disk.snapshot !== null || this.countSnapshots() > 0
+    return this.integrityMonitor.snapshot !== null || this.countSnapshots() > 0
   }
 
   private countSnapshots(zxidMax: number = Number.POSITIVE_INFINITY): number {
@@ -389,7 +394,8 @@ export class Replica {
       metrics.backgroundTasks.failed("leader's snapshot", logger, problem)
       failed()
     }
-    if (!freeSpaceForSnapshot(config, this.disk.store, bytes, this.disk.loss && this.loadedZxid)) giveUp('no space left')
+    if (!freeSpaceForSnapshot(config, this.integrityMonitor.store, bytes, this.integrityMonitor.loss && this.loadedZxid))
+      giveUp('no space left')
     else
       this.snapshots.writeNow(done, (error) => {
         if (this.isPublishing && !this.repairFiles(error)) return false
@@ -402,7 +408,7 @@ export class Replica {
   private repairFiles(cause: DiskError): boolean {
     if (!isDiskFullError(cause) || this.log.failure !== null) return false
     try {
-      finishHistorySwitch(this.disk.store)
+      finishHistorySwitch(this.integrityMonitor.store)
     } catch (error) {
       if (error instanceof DiskError) return false
       throw error
@@ -440,19 +446,24 @@ export class Replica {
     const zxid = parseFileZxid(name, SNAPSHOT_PREFIX)
     this.isPublishing = true
     if (replaced === null) {
-      this.disk.vacateSnapshotPath(`${snapshotDirectory}/${name}`)
+      this.integrityMonitor.vacateSnapshotPath(`${snapshotDirectory}/${name}`)
       disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
       disk.syncDirectory(snapshotDirectory)
     } else {
       this.log.rollNow()
       disk.rename(unfinishedPath, `${snapshotDirectory}/${stagedFileName(name)}`)
-      this.disk.forgetFiles()
+      this.integrityMonitor.forgetFiles()
       const record =
         replaced.isSameHistory === true ? {} : { record: { kind: 'replaced', floor: isEpochStart(zxid) ? 0 : zxid } as const }
-      switchHistory(this.disk.store, { ...replaced, ...listHistoryFiles(this.disk.store), ...record, successor: name })
+      switchHistory(this.integrityMonitor.store, {
+        ...replaced,
+        ...listHistoryFiles(this.integrityMonitor.store),
+        ...record,
+        successor: name,
+      })
       this.replaced = null
     }
-    this.disk.snapshotStored(`${snapshotDirectory}/${name}`, zxid)
+    this.integrityMonitor.snapshotStored(`${snapshotDirectory}/${name}`, zxid)
     endAwaitingLeader(disk, this.directories)
     this.isPublishing = false
   }
@@ -463,7 +474,7 @@ export class Replica {
     this.closeQuietLog()
     this.freeMemoryForTree()
     this.isLoading = true
-    const recovery = await this.disk.load(this.window)
+    const recovery = await this.integrityMonitor.load(this.window)
     this.isLoading = false
     this.isUnloaded = false
     this.takeUnapplied()
@@ -480,8 +491,9 @@ export class Replica {
    * this server never had that transaction, its data ends earlier, at `lastTransactionZxid`.
    */
   async truncate(zxid: number): Promise<boolean> {
-    this.disk.checkFiles()
-    if (this.disk.corruption !== null || this.disk.loss !== null || this.disk.swap !== null) return false
+    this.integrityMonitor.checkFiles()
+    if (this.integrityMonitor.corruption !== null || this.integrityMonitor.loss !== null || this.integrityMonitor.swap !== null)
+      return false
     this.snapshots.abandon()
     this.closeQuietLog()
     const appliedZxid = this.database.lastTransactionZxid
@@ -499,7 +511,7 @@ export class Replica {
       return true
     }
     await this.reload()
-    if (this.disk.loss !== null) return false
+    if (this.integrityMonitor.loss !== null) return false
     if (isEpochStart(zxid)) this.database.lastZxid = Math.max(this.database.lastZxid, zxid)
     this.dropOrphanedEphemerals()
     return true
@@ -511,9 +523,9 @@ export class Replica {
     // Find the last local transaction up to `zxid`, because this server may never have had the one that the leader names.
     const index = window.indexAfter(zxid) - 1
     const retainedZxid = Math.max(lastHeldZxidUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
-    const logEnds = this.disk.record.current?.logEnds ?? []
+    const logEnds = this.integrityMonitor.record.current?.logEnds ?? []
     try {
-      return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
+      return truncateLogs({ ...this.integrityMonitor.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
     } catch (error) {
       // On corruption, return false instead of throwing. That is safe, because `truncateLogs` reads the logs before it changes any file.
       if (!isFileCorruptionError(error) || error instanceof DiskError) throw error
@@ -537,7 +549,7 @@ export class Replica {
     this.snapshots.abandon()
     this.closeQuietLog()
     const { lastZxid } = this.replaced ?? this
-    setHistoryAside(this.disk.store, reason, lastZxid)
+    setHistoryAside(this.integrityMonitor.store, reason, lastZxid)
     await this.reload()
   }
 
@@ -555,17 +567,18 @@ export class Replica {
     this.extensionTimer?.cancel()
     this.snapshots.stop()
     this.history.stop()
-    this.disk.stop()
+    this.integrityMonitor.stop()
   }
 
   /** Syncs and closes the log at the end of the process. Returns the error if that failed, or null. */
   close(): Error | null {
     try {
-      this.disk.checkFiles()
+      this.integrityMonitor.checkFiles()
       const isHealthy = this.log.failure === null && !this.log.isSyncing
-      if (this.disk.corruption !== null && isHealthy && this.treeMatchesDisk && this.disk.swap === null) this.repairNow()
+      if (this.integrityMonitor.corruption !== null && isHealthy && this.treeMatchesDisk && this.integrityMonitor.swap === null)
+        this.repairNow()
       this.log.close()
-      if (isHealthy) this.disk.close()
+      if (isHealthy) this.integrityMonitor.close()
       return null
     } catch (error) {
       const failure = asError(error)
@@ -596,7 +609,7 @@ export class Replica {
       fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,
       mayBlock: !config.isDistributed,
       backlogBytesMax: () => this.window.limitBytes,
-      watcher: this.disk,
+      watcher: this.integrityMonitor,
       onSynced: (durationMs) => {
         metrics.log.recordSync(durationMs)
         if (durationMs >= config.fsyncWarningThresholdMs)

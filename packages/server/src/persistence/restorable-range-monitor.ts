@@ -28,7 +28,7 @@ const REST_PER_READING = 500
 const GAPS_MAX = 16
 
 interface WatchedReplica {
-  readonly disk: DiskIntegrityMonitor
+  readonly integrityMonitor: DiskIntegrityMonitor
   readonly database: Database
   readonly treeMatchesDisk: boolean
 }
@@ -47,10 +47,13 @@ export class RestorableRangeMonitor {
   private startText: string | null = null
 
   constructor(deps: DiskIntegrityMonitorDeps, replica: WatchedReplica) {
-    const { disk, directories } = replica.disk.store
+    const { disk, directories } = replica.integrityMonitor.store
     this.deps = deps
     this.replica = replica
-    this.search = new RestorableRangeSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
+    this.search = new RestorableRangeSearch(
+      { disk, ...directories, journalDirectories: [] },
+      replica.integrityMonitor.snapshotQueue,
+    )
   }
 
   /** Returns the cached restorable range, and starts a scan if one is due. Null without `history.retain`, or before the first result. */
@@ -65,7 +68,7 @@ export class RestorableRangeMonitor {
           this.state = 'idle'
           resolve()
         }
-        this.replica.disk.snapshotQueue.run(this.update(), done, () => this.state === 'stopped')
+        this.replica.integrityMonitor.snapshotQueue.run(this.update(), done, () => this.state === 'stopped')
       })
     }
     return this.last
@@ -84,7 +87,7 @@ export class RestorableRangeMonitor {
     const rereads = beganMs >= this.rereadAtMs
     try {
       if (rereads) yield* this.search.forget()
-      const found = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
+      const found = yield* this.search.run(isArchive, replica.integrityMonitor.record.current?.logEnds)
       const stored = isArchive ? ((yield* readTextIfExists(runtime.disk, this.startPath)) ?? '') : ''
       if (found === null || !replica.treeMatchesDisk || replica.database.restoredAt !== restoredAt) return
       const { oldestMs, gaps } = found
@@ -125,7 +128,7 @@ export class RestorableRangeMonitor {
   }
 
   private get startPath(): string {
-    return `${this.replica.disk.store.directories.snapshotDirectory}/${START_FILE}`
+    return `${this.replica.integrityMonitor.store.directories.snapshotDirectory}/${START_FILE}`
   }
 
   stop(): void {

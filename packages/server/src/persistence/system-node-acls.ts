@@ -2,7 +2,7 @@
 
 import { byteAreaOf, type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { Perm, utf8Bytes } from '@tskeeper/protocol/server'
-import type { UnprotectedSystemNodes } from '../telemetry/server-view.ts'
+import type { UnprotectedSystemNodes } from '../status/server-view.ts'
 
 const QUOTA_PATH = '/zookeeper/quota'
 const CHANGING_PERMS = Perm.all & ~Perm.read

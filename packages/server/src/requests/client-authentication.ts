@@ -6,8 +6,8 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { SaslFailure, SaslStepResult } from '../security/auth/sasl-authenticator.ts'
+import type { SessionJournal } from '../sessions/session-journal.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { SessionJournal } from './session-journal.ts'
 
 /** Limits on the number and total id length of a connection's identities, because every ACL check scans them. */
 const IDENTITIES_MAX = 1000

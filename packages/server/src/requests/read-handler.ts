@@ -80,7 +80,7 @@ export interface MultiReadDialect extends MultiReadBounds {
 }
 
 export class ReadHandler {
-  readonly long: IncrementalReplies
+  readonly incrementalReplies: IncrementalReplies
   protected readonly limits: ReadLimits
   protected readonly multiReadBytesMax: number
   protected readonly database: Database
@@ -98,7 +98,7 @@ export class ReadHandler {
     isAclSkipped: boolean,
     childrenCacheSize: number,
     traffic: NamespaceTraffic,
-    long: IncrementalReplies,
+    incrementalReplies: IncrementalReplies,
     limits: ReadLimits,
     onOversized: (list: OversizedChildList) => void,
   ) {
@@ -107,7 +107,7 @@ export class ReadHandler {
     this.isAclSkipped = isAclSkipped
     this.childrenCache = new ChildrenCache(database.tree, { countMax: childrenCacheSize, bytesMax: CACHED_BYTES_MAX })
     this.traffic = traffic
-    this.long = long
+    this.incrementalReplies = incrementalReplies
     this.limits = limits
     this.onOversized = onOversized
     this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, limits.juteMaxBuffer)
@@ -223,7 +223,7 @@ export class ReadHandler {
     if (!this.mayRead(node, connection.identities)) return ErrorCode.NO_AUTH
     if (isWatched) watches.addChild(connection, input, start, length, WATCH_STANDARD)
     const late = this.writeChildren(node, input.view, start, length, hasStat ? STAT_BYTES : 0, out)
-    if (late !== null) this.long.leaveGap(out, late.list, late.onComplete)
+    if (late !== null) this.incrementalReplies.leaveGap(out, late.list, late.onComplete)
     if (hasStat) tree.nodes.writeStat(node, out)
     return ErrorCode.OK
   }
@@ -285,7 +285,7 @@ export class ReadHandler {
     if (!this.mayRead(node, connection.identities)) return ErrorCode.NO_AUTH
     const count = tree.countDescendants(node, tree.sliceNodes)
     if (count >= 0) out.writeInt(count)
-    else this.long.leaveGap(out, new IncrementalNodeList(tree, nodesBelow(tree, node, true), () => true))
+    else this.incrementalReplies.leaveGap(out, new IncrementalNodeList(tree, nodesBelow(tree, node, true), () => true))
     return ErrorCode.OK
   }
 
@@ -305,7 +305,7 @@ export class ReadHandler {
     const addPathBytes = (sum: number, node: number): number => (node === 0 ? sum : sum + tree.nodes.pathLength(node))
     if (owned.length <= tree.sliceNodes && owned.reduce(addPathBytes, 0) <= UNSLICED_CHILD_LIST_BYTES_MAX)
       writeList(owned, write, out)
-    else this.long.leaveGap(out, new IncrementalNodeList(tree, ephemeralsOwnedBy(tree, owner), write))
+    else this.incrementalReplies.leaveGap(out, new IncrementalNodeList(tree, ephemeralsOwnedBy(tree, owner), write))
     return ErrorCode.OK
   }
 
@@ -317,7 +317,7 @@ export class ReadHandler {
     out: ByteWriter,
     dialect: MultiReadDialect,
   ): number {
-    const { part, long } = this
+    const { part, incrementalReplies } = this
     const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
     const count = countMultiReadOps(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
@@ -327,16 +327,17 @@ export class ReadHandler {
     const endMax = begin + REPLY_CHUNK_BYTES
     let left = multiReadOpsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
-      if (left-- === 0 || out.position > endMax || long.isDue) {
+      if (left-- === 0 || out.position > endMax || incrementalReplies.isDue) {
         input.position = at
-        long.leaveGap(out, this.readRestLater(input, identities, limit, memory, dialect))
+        incrementalReplies.leaveGap(out, this.readRestLater(input, identities, limit, memory, dialect))
         break
       }
       const late = dialect.answer(part, identities, limit, out, false)
-      if (late !== null) long.leaveGap(out, late.list, late.onComplete)
+      if (late !== null) incrementalReplies.leaveGap(out, late.list, late.onComplete)
     }
     writeMultiHeader(out, Op.error, true, -1)
-    if (long.isDue) long.checkSize = (bodyBytes) => this.checkMultiReadSize(bodyBytes, limit, dialect.replyBytesMax)
+    if (incrementalReplies.isDue)
+      incrementalReplies.checkSize = (bodyBytes) => this.checkMultiReadSize(bodyBytes, limit, dialect.replyBytesMax)
     else if (limit?.isExceededBy(out.position - begin)) {
       out.position = begin
       return ErrorCode.BAD_ARGUMENTS
@@ -440,7 +441,7 @@ export class ReadHandler {
     else {
       const copy = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
       const renewal = new SetWatchesHandler(database, connection, copy, count)
-      this.long.leaveWork(() => renewal.step(sliceCount))
+      this.incrementalReplies.leaveWork(() => renewal.step(sliceCount))
     }
     return ErrorCode.OK
   }

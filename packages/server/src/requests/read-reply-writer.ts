@@ -45,11 +45,11 @@ export class ReadReplyWriter {
     let start = hasEvents ? out.position : beginReply(out)
     const code = this.answer(connection, op, request.record, out)
     if (hasEvents) {
-      if (!connection.isOpen && !this.reads.long.isDue) return
+      if (!connection.isOpen && !this.reads.incrementalReplies.isDue) return
       start = beginReply(out)
       request.rewind()
       // Skip the replay if the watches are set over several turns: they can miss events meanwhile, so the client is told of a gap.
-      if (code === ErrorCode.OK && !this.reads.long.isDue) {
+      if (code === ErrorCode.OK && !this.reads.incrementalReplies.isDue) {
         if (op === Op.setWatches2) this.resumption.writeEvents(connection, request.record, out, nowMs)
         else this.resumption.writeOutcomes(connection, request.record, out)
       }
@@ -57,7 +57,8 @@ export class ReadReplyWriter {
     const zxid = this.lastZxid()
     const size = endReply(out, start, op === Op.ping ? Xid.ping : xid, zxid, code)
     connection.statistics.replied(op, xid, zxid, nowMs - request.arrivedMs, nowMs)
-    if (this.reads.long.isDue) this.reads.long.finishLater(connection, out, start, this.whenSent(connection, request))
+    if (this.reads.incrementalReplies.isDue)
+      this.reads.incrementalReplies.finishLater(connection, out, start, this.whenSent(connection, request))
     else recordReplyMetrics(this.metrics, size)
   }
 

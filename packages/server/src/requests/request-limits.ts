@@ -8,9 +8,9 @@ import { Ring } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { PauseReason } from '../connections/listener/socket-pause-state.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
+import type { SessionLeases } from '../sessions/session-leases.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import type { SessionLeases } from './session-leases.ts'
 import { WriteBudget } from './write-budget.ts'
 
 /** A connection may have writes of this total cost in flight even if the budget is exhausted, so light clients are never throttled. */

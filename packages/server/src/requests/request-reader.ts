@@ -13,14 +13,14 @@ import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/socket-pa
 import type { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { ServedReads } from '../runtime/network.ts'
 import type { Clock } from '../runtime/runtime.ts'
+import type { LocalSessions } from '../sessions/local-sessions.ts'
+import type { SessionLeases } from '../sessions/session-leases.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { LocalSessions } from './local-sessions.ts'
 import type { LongTransactionGate } from './long-transaction-gate.ts'
 import { areReadsTooCostly, LARGE_READS_BEFORE_WRITE_MAX } from './read-costs.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestRouter } from './request-router.ts'
 import type { RequestTimestamps } from './request-timestamps.ts'
-import type { SessionLeases } from './session-leases.ts'
 import type { StaleRequestDetector } from './stale-requests.ts'
 
 /** Once the buffered replies exceed this size, they are written to the socket before more requests are handled. */
@@ -39,7 +39,7 @@ export interface RequestReaderDeps {
   readonly clock: Clock
   readonly metrics: ServerMetrics
   readonly words: FourLetterWordService
-  readonly share: RequestTimeBudget
+  readonly timeBudget: RequestTimeBudget
   readonly gate: LongTransactionGate
   readonly leases: SessionLeases
   readonly tracker: SessionTracker<ClientConnection>
@@ -80,7 +80,7 @@ export class RequestReader {
   read(connection: ClientConnection, bytes: Uint8Array, view: DataView, length: number): void {
     if (!connection.isOpen) return
     this.begin(connection)
-    this.deps.share.begin(connection, this.times.nowMs, length)
+    this.deps.timeBudget.begin(connection, this.times.nowMs, length)
     const { input } = connection
     let start = 0
     if (input.size > 0) start = this.completeFrame(connection, bytes, length)
@@ -125,7 +125,7 @@ export class RequestReader {
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
     if (mayHandle) {
-      this.deps.share.begin(connection, this.times.nowMs, 0)
+      this.deps.timeBudget.begin(connection, this.times.nowMs, 0)
       this.handleInput(connection)
       this.finish(connection)
     } else this.updatePause(connection)
@@ -222,7 +222,7 @@ export class RequestReader {
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
     const { request, limits, router, times } = this
-    const { frameLengthMax, gate, leases, share } = this.deps
+    const { frameLengthMax, gate, leases, timeBudget } = this.deps
     const { pause, queue } = connection
     pause.remove(PauseReason.WRITE_WAITS)
     let at = start
@@ -251,11 +251,11 @@ export class RequestReader {
         break
       }
       // Defer the request to the next turn, unless it is a connect request, which has already waited in the accept queue.
-      if (share.isTurnFull && connection.state !== ConnectionState.FRESH) {
-        share.enqueue(connection, pause)
+      if (timeBudget.isTurnFull && connection.state !== ConnectionState.FRESH) {
+        timeBudget.enqueue(connection, pause)
         break
       }
-      if (share.isUsedUp()) {
+      if (timeBudget.isUsedUp()) {
         this.yieldThread(connection)
         break
       }
@@ -265,7 +265,7 @@ export class RequestReader {
       count++
       request.moveTo(bytes, view, frameStart, at)
       router.handle(connection, request)
-      share.handled(request.op, length)
+      timeBudget.handled(request.op, length)
     }
     this.countHandled(connection, count, at - start)
     return at
@@ -274,7 +274,7 @@ export class RequestReader {
   /** Lets other connections run: reserves an output slot, which blocks this connection until the scheduler closes the slot. */
   private yieldThread(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
-    this.deps.share.resumeLater(() => slot.close())
+    this.deps.timeBudget.resumeLater(() => slot.close())
   }
 
   /** Updates the counters once per run of requests. */
@@ -296,7 +296,7 @@ export class RequestReader {
     if (connection.state === ConnectionState.CONNECTING || !connection.isOpen) return false
     if (connection.hasGathered(OUTPUT_FLUSH_BYTES)) {
       connection.flush()
-      this.deps.share.flushed()
+      this.deps.timeBudget.flushed()
     }
     // No more replies are made while they cannot be sent.
     return !connection.isBlocked
@@ -347,16 +347,16 @@ export class RequestReader {
   private answerDeferred(connection: ClientConnection): void {
     const { queue } = connection
     const { deferredRead } = this
-    const { clock, gate, leases, share } = this.deps
+    const { clock, gate, leases, timeBudget } = this.deps
     const nowMs = clock.monotonicMs()
     // If the lease has ended, the replies to these reads are held in the output until it is renewed.
     if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.blockIfExpired(connection, nowMs)
-    share.begin(connection, nowMs, 0)
+    timeBudget.begin(connection, nowMs, 0)
     while (connection.isOpen && queue.isFrameNext()) {
       const mayHandle = this.mayHandle(connection)
       if (queue.readsBeforeWrite === 0) {
         if (!mayHandle || gate.holdsAll(connection)) return
-        if (share.isTurnFull || share.isUsedUp()) {
+        if (timeBudget.isTurnFull || timeBudget.isUsedUp()) {
           this.yieldThread(connection)
           return
         }
@@ -366,7 +366,7 @@ export class RequestReader {
       }
       queue.takeFrame(deferredRead)
       this.router.answerDeferred(connection, deferredRead)
-      share.handled(deferredRead.op, deferredRead.frameLength)
+      timeBudget.handled(deferredRead.op, deferredRead.frameLength)
       queue.dropFrame()
       // Check again now: a local session's closeSession could not close the connection while its own frame was still queued.
       if (connection.isClosedByClient) this.endIfDone(connection)

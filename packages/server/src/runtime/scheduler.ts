@@ -140,8 +140,8 @@ export class Scheduler {
   }
 
   /** Starts a task. Its first step runs in a later turn. */
-  run(steps: TaskSteps, priority: TaskPriority, frame: TaskSliceHooks | null = null): Task {
-    const task = new ScheduledTask(steps, priority, frame, this.clock)
+  run(steps: TaskSteps, priority: TaskPriority, sliceHooks: TaskSliceHooks | null = null): Task {
+    const task = new ScheduledTask(steps, priority, sliceHooks, this.clock)
     this.enqueue(task)
     return task
   }
@@ -241,14 +241,14 @@ class ScheduledTask implements Task {
   /** The timer of the task's latest sleep. */
   timer: TimerHandle | null = null
   private readonly steps: TaskSteps
-  private readonly frame: TaskSliceHooks | null
+  private readonly sliceHooks: TaskSliceHooks | null
   private readonly clock: Clock
   private isInStep = false
 
-  constructor(steps: TaskSteps, priority: TaskPriority, frame: TaskSliceHooks | null, clock: Clock) {
+  constructor(steps: TaskSteps, priority: TaskPriority, sliceHooks: TaskSliceHooks | null, clock: Clock) {
     this.steps = steps
     this.priority = priority
-    this.frame = frame
+    this.sliceHooks = sliceHooks
     this.clock = clock
   }
 
@@ -266,9 +266,9 @@ class ScheduledTask implements Task {
    * `YIELD_TO_EVENT_LOOP`.
    */
   slice(mustNotWait: boolean, mayContinue: (yielded: unknown) => boolean): void {
-    this.frame?.before(this.clock.monotonicMs())
+    this.sliceHooks?.before(this.clock.monotonicMs())
     while (mayContinue(this.step(mustNotWait)) && this.isActive);
-    this.frame?.after()
+    this.sliceHooks?.after()
   }
 
   private step(mustNotWait: boolean): unknown {

@@ -83,7 +83,7 @@ export class LiveBackupControl implements BackupControl {
 
   async takeSnapshot(isRetained = true): Promise<OpenSnapshotFile> {
     const { zxid, file } = await this.deps.replica.snapshots.take(isRetained)
-    const queue = this.deps.replica.disk.snapshotQueue
+    const queue = this.deps.replica.integrityMonitor.snapshotQueue
     const close = (): void => queue.run(io(file, 'close'))
     const sizeBytes = await queue.promise(io(file, 'size'))
     return {

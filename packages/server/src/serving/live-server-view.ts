@@ -18,10 +18,6 @@ import { findUnprotectedSystemNodes } from '../persistence/system-node-acls.ts'
 import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/system-info.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import type { FutureZxidRefusal } from '../telemetry/future-zxid-refusals.ts'
-import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { OversizedChildList } from '../telemetry/oversized-child-lists.ts'
 import type {
   AdminPlace,
   ConnectionView,
@@ -37,7 +33,11 @@ import type {
   SnapshotView,
   UnprotectedSystemNodes,
   WatchTotals,
-} from '../telemetry/server-view.ts'
+} from '../status/server-view.ts'
+import type { FutureZxidRefusal } from '../telemetry/future-zxid-refusals.ts'
+import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
+import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { OversizedChildList } from '../telemetry/oversized-child-lists.ts'
 import type { ServingStack } from './serving-stack.ts'
 
 /** How long an admin command waits for the scan of the retained history, and for its own file system calls. */
@@ -263,7 +263,7 @@ export class LiveServerView implements ServerView, MetricReadings {
     const directories =
       config.dataLogDir === config.dataDir ? { data: config.dataDir } : { data: config.dataDir, log: config.dataLogDir }
     for (const [key, directory] of Object.entries(directories)) {
-      const freeBytes = replica.disk.usage[key as 'data' | 'log'].free.refresh()
+      const freeBytes = replica.integrityMonitor.usage[key as 'data' | 'log'].free.refresh()
       // An in-memory disk may report Infinity.
       if (typeof freeBytes === 'number' && !isDiskHung(runtime.disk, directory))
         yield [key, Math.min(freeBytes, Number.MAX_SAFE_INTEGER)]
@@ -338,11 +338,11 @@ export class LiveServerView implements ServerView, MetricReadings {
   }
 
   dataDirectorySizeBytes(): number {
-    return this.deps.replica.disk.usage.data.size.read()
+    return this.deps.replica.integrityMonitor.usage.data.size.read()
   }
 
   logDirectorySizeBytes(): number {
-    return this.deps.replica.disk.usage.log.size.read()
+    return this.deps.replica.integrityMonitor.usage.log.size.read()
   }
 
   private within<T>(limitMs: number, promise: Promise<T>): Promise<T | null> {
@@ -364,7 +364,7 @@ export class LiveServerView implements ServerView, MetricReadings {
   }
 
   lastSnapshot(): SnapshotView | null {
-    return this.deps.replica.disk.snapshot
+    return this.deps.replica.integrityMonitor.snapshot
   }
 
   environment(): EnvironmentView {

@@ -6,7 +6,7 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { StartOptions } from '../runtime/runtime.ts'
 import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import type { PeerTls } from '../security/tls/peer-tls.ts'
-import type { ServerMode } from '../telemetry/server-view.ts'
+import type { ServerMode } from '../status/server-view.ts'
 import type { SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
 

@@ -22,19 +22,19 @@ import { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClickHouseReadHandler } from '../requests/clickhouse-keeper/clickhouse-read-handler.ts'
 import { ClientService } from '../requests/client-service.ts'
-import { ConnectionThrottle } from '../requests/connection-throttle.ts'
-import { SessionHandshakeHandler, type SessionHandshakeHandlerDeps } from '../requests/handshake.ts'
-import type { LocalSessions } from '../requests/local-sessions.ts'
 import { LongTransactionGate } from '../requests/long-transaction-gate.ts'
 import { ReadHandler } from '../requests/read-handler.ts'
-import { SessionJournal } from '../requests/session-journal.ts'
-import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../requests/session-leases.ts'
-import { SessionService } from '../requests/session-service.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler, type Task, TaskPriority, type TaskSliceHooks } from '../runtime/scheduler.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
+import { ConnectionThrottle } from '../sessions/connection-throttle.ts'
+import { SessionHandshakeHandler, type SessionHandshakeHandlerDeps } from '../sessions/handshake.ts'
+import type { LocalSessions } from '../sessions/local-sessions.ts'
+import { SessionJournal } from '../sessions/session-journal.ts'
+import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../sessions/session-leases.ts'
+import { SessionService } from '../sessions/session-service.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { type OversizedChildList, oversizedChildListWarning } from '../telemetry/oversized-child-lists.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
@@ -101,7 +101,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
 
 export class ServingStack<Writes extends WritePath = WritePath> {
   readonly tracker: SessionTracker<ClientConnection>
-  readonly silent: SessionIdleTimes = new SessionIdleTimes()
+  readonly idleTimes: SessionIdleTimes = new SessionIdleTimes()
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
@@ -118,8 +118,11 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const audit = deps.auditLog?.follow(database, authentication.schemes) ?? null
     const sessionJournal = deps.journal === null ? null : new SessionJournal(deps.journal, authentication.schemes, clock)
     this.local = deps.local
-    const changing: TaskSliceHooks = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
-    this.cleanup = new Cleanup(database, scheduler, changing)
+    const sliceHooks: TaskSliceHooks = {
+      before: (nowMs) => this.service.committing(nowMs),
+      after: () => this.service.committed(),
+    }
+    this.cleanup = new Cleanup(database, scheduler, sliceHooks)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
     // Finish any cleanup that the previous `ServingStack` left.
@@ -131,7 +134,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       metrics,
       audit,
       scheduler,
-      frame: changing,
+      sliceHooks,
       onCleanupDue: () => this.cleanup.wake(),
       onReconfigured: deps.onReconfigured,
       onSessionCreated: (connection, arrivedMs) => this.handshake.created(connection, arrivedMs),
@@ -157,7 +160,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const needsLeader = deps.onMoved !== undefined
     const leases = new SessionLeases({
       tracker: this.tracker,
-      silent: this.silent,
+      idleTimes: this.idleTimes,
       grantor: needsLeader ? LEADERLESS_LEASE_GRANTOR : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
@@ -169,7 +172,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const sessionDeps: SessionHandshakeHandlerDeps = {
       leases,
       tracker: this.tracker,
-      silent: needsLeader ? this.silent : null,
+      idleTimes: needsLeader ? this.idleTimes : null,
       loggedTimeouts: database.sessions,
       limits: { minMs: config.minSessionTimeoutMs, maxMs: config.maxSessionTimeoutMs },
       serverId: deps.serverId,
@@ -233,7 +236,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       syncs: deps.syncPathOf === null ? null : deps.syncPathOf(this.writes),
       words: deps.words,
       warnings: deps.warnings,
-      share: new RequestTimeBudget(scheduler),
+      timeBudget: new RequestTimeBudget(scheduler),
       gate: new LongTransactionGate(database, scheduler),
       leases,
       lastZxid: () => database.lastZxid,
@@ -296,19 +299,19 @@ function connectionThrottleOf(config: ServerConfig, { clock, random }: Runtime):
 class Cleanup {
   private readonly database: Database
   private readonly scheduler: Scheduler
-  private readonly frame: TaskSliceHooks
+  private readonly sliceHooks: TaskSliceHooks
   private task: Task | null = null
 
-  constructor(database: Database, scheduler: Scheduler, frame: TaskSliceHooks) {
+  constructor(database: Database, scheduler: Scheduler, sliceHooks: TaskSliceHooks) {
     this.database = database
     this.scheduler = scheduler
-    this.frame = frame
+    this.sliceHooks = sliceHooks
   }
 
   /** Starts the cleanup if there is work and it is not running. */
   wake(): void {
     if (!this.task?.isActive && this.database.isCleanupDue)
-      this.task = this.scheduler.run(this.steps(), TaskPriority.HIGH, this.frame)
+      this.task = this.scheduler.run(this.steps(), TaskPriority.HIGH, this.sliceHooks)
   }
 
   private *steps(): Steps {

@@ -52,7 +52,7 @@ export interface CommitStageDeps {
   readonly audit: AuditTrail | null
   readonly scheduler: Scheduler
   /** The hooks that run before and after the tree is changed. */
-  readonly frame: TaskSliceHooks
+  readonly sliceHooks: TaskSliceHooks
   /** Called when a transaction has left background work for `Database.cleanUp`. */
   readonly onCleanupDue: () => void
   /** Called when a createSession is applied, so that its client can be answered. */
@@ -92,19 +92,23 @@ export class CommitStage {
    * continuation, and the caller must apply nothing else until then. A caller that cannot wait passes null.
    */
   apply(transaction: CommittedTransaction, inSteps: ((applying: Steps) => Steps) | null, nowMs: number): boolean {
-    const { database, scheduler, frame } = this.deps
+    const { database, scheduler, sliceHooks } = this.deps
     const { bytes, view, start, end, connection, op } = transaction
     assert(!this.isBusy, 'a transaction must not be applied while a long transaction is in progress')
     assert(
       connection === null || txnCxid(view, start) === transaction.xid,
       'a transaction must have the xid of the request that it answers',
     )
-    frame.before(nowMs)
+    sliceHooks.before(nowMs)
     this.deps.metrics.flow.appliedBytes += end - start
     this.expectResults(connection !== null && op === Op.multi, transaction.requestedOps)
     if (inSteps !== null && isLongTransaction(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
-      this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), TaskPriority.HIGH, frame)
+      this.task = scheduler.run(
+        inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)),
+        TaskPriority.HIGH,
+        sliceHooks,
+      )
       return false
     }
     this.applyAtOnce(transaction)
@@ -113,12 +117,12 @@ export class CommitStage {
 
   /** Begins a tree change ahead of `apply`. `nowMs` is used to compute the latency of requests that are answered in between. */
   begin(nowMs: number): void {
-    this.deps.frame.before(nowMs)
+    this.deps.sliceHooks.before(nowMs)
   }
 
   /** Sends the replies and events so far, and resumes the connections that waited for them. */
   sendReplies(): void {
-    this.deps.frame.after()
+    this.deps.sliceHooks.after()
   }
 
   /** Runs `change`, which may change the tree without a transaction. */

@@ -16,8 +16,8 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
+import type { OutstandingRequestView } from '../status/server-view.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import { AppliedWriteWaiters } from './applied-waiters.ts'
 import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
 import { LogSyncScheduler, SerialWriterDetector } from './log-sync-scheduler.ts'
@@ -64,7 +64,7 @@ export class ProposingPipeline implements WritePath {
   /** Monotonic time of the last commit. */
   private committedMs = 0
   private readonly syncs: LogSyncScheduler
-  private readonly loneWrites = new SerialWriterDetector()
+  private readonly serialWriterDetector = new SerialWriterDetector()
   private readonly times: ProposalMetrics
   private readonly transaction = new CommittedTransaction()
   private readonly appliedWaiters = new AppliedWriteWaiters()
@@ -295,7 +295,10 @@ export class ProposingPipeline implements WritePath {
 
   /** True if the server has nothing to do but wait for this batch's sync. */
   private isSerialWrite(batch: WriteBatch): boolean {
-    return this.loneWrites.isSerialWrite(batch.count, this.deps.metrics.connections.packetsReceived) && this.proposed.length === 1
+    return (
+      this.serialWriterDetector.isSerialWrite(batch.count, this.deps.metrics.connections.packetsReceived) &&
+      this.proposed.length === 1
+    )
   }
 
   private sync(): void {

@@ -3,7 +3,7 @@ import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { txnPathOf } from '@tskeeper/storage/log/transaction-fields'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { OutstandingRequestView } from '../telemetry/server-view.ts'
+import type { OutstandingRequestView } from '../status/server-view.ts'
 import type { CommittedTransaction } from './commit-stage.ts'
 
 /** `clear` releases a buffer that has grown beyond this size. */

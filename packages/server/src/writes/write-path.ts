@@ -1,7 +1,7 @@
 import type { Session } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
-import type { OutstandingRequestView } from '../telemetry/server-view.ts'
+import type { OutstandingRequestView } from '../status/server-view.ts'
 
 /** The fields needed to create a session. */
 export interface NewSessionInfo {

@@ -7,7 +7,7 @@
 
 import { assert, Ring, type Steps, type TransactionPreparer } from '@tskeeper/core'
 import { type Scheduler, type Task, TaskPriority } from '../runtime/scheduler.ts'
-import type { OutstandingRequestView } from '../telemetry/server-view.ts'
+import type { OutstandingRequestView } from '../status/server-view.ts'
 
 /** The total apply cost (`writeApplyCostOf`) of the short writes that one scheduler step prepares. */
 const LOAD_PER_STEP = 128

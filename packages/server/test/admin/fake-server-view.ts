@@ -2,7 +2,6 @@ import { parseMembershipText } from '@tskeeper/core'
 import { type DiskJob, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { FourLetterWordWhitelist } from '../../src/config/four-letter-word-whitelist.ts'
 import type { EnvironmentView } from '../../src/runtime/node/system-info.ts'
-import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import type {
   ConnectionSessionView,
   ConnectionView,
@@ -15,7 +14,8 @@ import type {
   SessionExpiryView,
   SnapshotView,
   WatchTotals,
-} from '../../src/telemetry/server-view.ts'
+} from '../../src/status/server-view.ts'
+import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { FakeReadings } from '../telemetry/metrics/fake-readings.ts'
 
 /** Fri Nov 20 15:55:00 UTC 2026. */

@@ -1,7 +1,7 @@
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
-import { isAwaitingLeader } from '@tskeeper/storage/directory/history-switch'
-import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
+import { isAwaitingLeader } from '@tskeeper/storage/directory/quarantine/history-switch'
+import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine/quarantine-folder'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { beginEntry, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -360,7 +360,7 @@ test('a member with a gap in its logs, as Apache followers leave, gets its data 
   }
   const disk = make()
   const { replica, recovery } = await open(disk, true)
-  expect([recovery.lastZxid, replica.disk.loss]).toMatchObject([3, { lastZxid: 3, missingZxid: 7 }])
+  expect([recovery.lastZxid, replica.integrityMonitor.loss]).toMatchObject([3, { lastZxid: 3, missingZxid: 7 }])
   expect(files(disk)).toEqual(['log.1', 'log.7', 'snapshot.0'])
 
   await expect(open(make(), false)).rejects.toThrow('the transactions between 0x3 and 0x7 are missing')

@@ -74,10 +74,10 @@ test('a task that yields a number sleeps for that many milliseconds, and cancell
   expect([task.isActive, timers.turn()]).toEqual([false, 0])
 })
 
-test('the frame callbacks run before and after each slice, and finish runs the remaining steps in one slice', () => {
+test('the slice hooks run before and after each slice, and finish runs the remaining steps in one slice', () => {
   const { scheduler, timers, log, work, turns } = setUp()
-  const frame = { before: () => log.push('('), after: () => log.push(task.isActive ? ')' : ').') }
-  const task = scheduler.run(work('a', 8), HIGH, frame)
+  const sliceHooks = { before: () => log.push('('), after: () => log.push(task.isActive ? ')' : ').') }
+  const task = scheduler.run(work('a', 8), HIGH, sliceHooks)
   timers.turn()
   task.finish()
   task.finish()

@@ -18,7 +18,7 @@ import { FixedRandom, ManualClock, ManualTimers } from '../../../protocol/test/b
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
-import { LearnerRequestHandler } from '../../src/roles/quorum/leader/learner-requests.ts'
+import { LearnerRequestHandler } from '../../src/ensemble/leader/learner-requests.ts'
 import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
@@ -90,7 +90,7 @@ class Workbench {
       database: this.database,
       metrics,
       audit: null,
-      frame: {
+      sliceHooks: {
         before: (nowMs) => {
           this.changeBeganMs = nowMs
         },

@@ -30,7 +30,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   isUnstored = false
   private readonly host: RoleHost
   private readonly learner: Learner
-  private readonly search: LearnerMasterConnector
+  private readonly masterConnector: LearnerMasterConnector
   private readonly liveness: LeaderLivenessCheck
   private readonly joining: LeaderJoinAttempt
   private readonly isObserver: boolean
@@ -56,7 +56,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
         throw error
       },
     })
-    this.search = new LearnerMasterConnector({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
+    this.masterConnector = new LearnerMasterConnector({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
         host.lifecycle.joinFailed()
@@ -94,7 +94,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   start(): void {
     this.liveness.awaitLeader(this.host.lifecycle.backoff.joinLimitMs(this.joining.leaderId))
-    this.search.start()
+    this.masterConnector.start()
   }
 
   private connected(connection: NetworkConnection): void {
@@ -105,7 +105,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   stop(): void {
     for (const part of [this.learner, this.heartbeats, this.liveness]) part.stop()
-    this.search.cancel()
+    this.masterConnector.cancel()
     this.wire?.close(this.host.shared.random.isLikely(0.5))
   }
 
@@ -146,7 +146,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   closed(wire: SimulatedLink): void {
-    if (wire.greeting === null && this.search.retry()) return this.heartbeats.stop()
+    if (wire.greeting === null && this.masterConnector.retry()) return this.heartbeats.stop()
     if (!this.hasJoined) this.host.lifecycle.joinFailed()
     this.learner.linkClosed()
   }

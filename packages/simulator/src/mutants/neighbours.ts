@@ -3,7 +3,7 @@
 import type { ClientRuntime, TransportHandler, TransportTarget } from '@tskeeper/client'
 import { NeighbourGuard } from '@tskeeper/core'
 import type { ClusterIdentity } from '@tskeeper/protocol/server'
-import { ElectionLinks } from '@tskeeper/server/internal/roles/quorum/election/election-links'
+import { ElectionLinks } from '@tskeeper/server/internal/ensemble/election/election-links'
 import { EnsembleAuthProvider } from '@tskeeper/server/internal/security/auth/ensemble-provider'
 import { patchMethod } from '../probe/patch-method.ts'
 import { SessionHolder } from '../workload/session-holder.ts'

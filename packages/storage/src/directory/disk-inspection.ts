@@ -18,7 +18,7 @@ import { lastDiskUserOf } from './disk-owner.ts'
 import { diskRecordPaths, readDiskRecord } from './disk-record.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, readEpochFileIfIntact } from './epoch-files.ts'
 import { readHeartbeat } from './heartbeat-file.ts'
-import { isAwaitingLeader, listHistoryFiles } from './history-switch.ts'
+import { isAwaitingLeader, listHistoryFiles } from './quarantine/history-switch.ts'
 import { isFileCorruptionError, type RecoveryResult } from './recovery.ts'
 
 export interface InspectedDisk {

@@ -13,7 +13,7 @@ import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { DATA_DIRECTORY_EXIT_CODE } from './data-directories.ts'
 import { diskRecordPaths } from './disk-record.ts'
-import type { HistoryStore } from './history-switch.ts'
+import type { HistoryStore } from './quarantine/history-switch.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 /** The pointer file in the snapshot directory that points to the logs. */

@@ -10,7 +10,7 @@ import { ByteReader, Op, readTransaction } from '@tskeeper/protocol/server'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { LogCursor } from '../log/log-cursor.ts'
 import { readLogBlocking, throwIfCorruptLog } from '../log/read-log.ts'
-import { type HistoryStore, switchHistory } from './history-switch.ts'
+import { type HistoryStore, switchHistory } from './quarantine/history-switch.ts'
 import { isFileCorruptionError } from './recovery.ts'
 
 export interface LogsBehindSnapshotOptions extends HistoryStore {

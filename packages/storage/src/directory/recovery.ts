@@ -17,7 +17,7 @@ import { loadSnapshot } from '../snapshot/snapshot-reader.ts'
 import type { SnapshotWriterOptions } from '../snapshot/snapshot-writer.ts'
 import { writeSnapshotNow } from '../snapshot/snapshot-writer.ts'
 import type { DataDirectories } from './data-directories.ts'
-import { endAwaitingLeader, isAwaitingLeader } from './history-switch.ts'
+import { endAwaitingLeader, isAwaitingLeader } from './quarantine/history-switch.ts'
 
 /** The maximum number of snapshots to try, as in Apache's server. */
 const CANDIDATES_MAX = 100

@@ -16,7 +16,7 @@ import {
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { formatSpaceShortage, noSpaceError } from '../snapshot/snapshot-space.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
-import { type HistoryStore, quarantineFiles, removeEmptyQuarantineFolders } from './history-switch.ts'
+import { type HistoryStore, quarantineFiles, removeEmptyQuarantineFolders } from './quarantine/history-switch.ts'
 import {
   listQuarantineFolders,
   newQuarantineFolderName,
@@ -24,8 +24,12 @@ import {
   quarantinedSnapshotsPath,
   README_FILE,
   SET_ASIDE,
-} from './quarantine-folder.ts'
-import { formatQuarantineReadme, MEMORY_SNAPSHOT_FOLDER_SUFFIX, SWAPPED_DIRECTORY_FOLDER_SUFFIX } from './quarantine-messages.ts'
+} from './quarantine/quarantine-folder.ts'
+import {
+  formatQuarantineReadme,
+  MEMORY_SNAPSHOT_FOLDER_SUFFIX,
+  SWAPPED_DIRECTORY_FOLDER_SUFFIX,
+} from './quarantine/quarantine-messages.ts'
 import { isFileCorruptionError } from './recovery.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 

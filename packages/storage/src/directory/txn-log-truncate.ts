@@ -12,7 +12,7 @@ import { readLogBlocking, throwIfCorruptLog } from '../log/read-log.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
 import { snapshotEndZxidOf } from '../snapshot/snapshot-tail.ts'
-import { type HistoryStore, type HistorySwitch, switchHistory } from './history-switch.ts'
+import { type HistoryStore, type HistorySwitch, switchHistory } from './quarantine/history-switch.ts'
 
 /** The size of the copy buffer. */
 const COPY_BYTES = 1 << 20

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { createQuarantineFolder, quarantinedSnapshotsPath } from '../../src/directory/quarantine-folder.ts'
+import { createQuarantineFolder, quarantinedSnapshotsPath } from '../../src/directory/quarantine/quarantine-folder.ts'
 import { writeFileAtomically } from '../../src/disk/atomic-file.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 

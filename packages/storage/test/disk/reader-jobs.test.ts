@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { listQuarantinedHistories } from '../../src/directory/quarantine-folder.ts'
+import { listQuarantinedHistories } from '../../src/directory/quarantine/quarantine-folder.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import type { DiskJob } from '../../src/disk/disk-job.ts'
 import { DiskQueue } from '../../src/disk/disk-queue.ts'

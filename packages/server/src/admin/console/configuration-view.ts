@@ -2,7 +2,7 @@ import { formatMembership } from '@tskeeper/core'
 import { configEntries, entryOfFileKey, entryOfProperty } from '../../config/config-table.ts'
 import { shownValue } from '../../config/secret-redaction.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import type { ServerView } from '../../telemetry/server-view.ts'
+import type { ServerView } from '../../status/server-view.ts'
 import type { ConfigurationReply, SettingView } from './api.ts'
 
 /** The explicit settings and the effective defaults, each with its description. */

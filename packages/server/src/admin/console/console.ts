@@ -42,7 +42,7 @@ const BODY_BYTES_MAX = 16 * 1024
 
 export class Console {
   private readonly deps: OperatorSessionDeps
-  private readonly entrance: SignIn
+  private readonly signIn: SignIn
   private readonly link: MemberRpc | null
   /** The API calls that need a signed-in operator. */
   readonly calls: ApiHandlers
@@ -51,7 +51,7 @@ export class Console {
     const signer = deps.config.consolePassword === null ? null : new TokenSigner(deps.password, deps.runtime.clock)
     const edits = new EditHandlers(deps)
     this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, signer }
-    this.entrance = new SignIn(deps, signer)
+    this.signIn = new SignIn(deps, signer)
     this.link = signer === null ? null : new MemberRpc(deps, signer)
     const members = new MemberQueryClient(deps, this.link)
     this.calls = {
@@ -91,15 +91,15 @@ export class Console {
     // Abort reads when the client half-closes, so that a closed browser tab stops its queries here and on other members.
     if (method === 'GET' || name === 'POST member') request.endAtHalfClose?.()
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
-    const body = method === 'POST' ? await readJsonBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
+    const body = method === 'POST' ? await readJsonBody(request, this.bodyBytesMax(await this.signIn.findSession(request))) : {}
     if (name === 'POST sign-in') {
-      const begun = await this.entrance.signIn(request, bodyStringField(body, 'password'))
+      const begun = await this.signIn.signIn(request, bodyStringField(body, 'password'))
       return jsonResponse(200, describeOperatorSession(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
     }
     // Look the session up again, because it may have ended while the body was being read.
-    const consoleSession = await this.entrance.findSession(request)
+    const consoleSession = await this.signIn.findSession(request)
     if (consoleSession === null) throw new Refused('signed out', 'Sign in to see this.')
-    if (name === 'POST sign-out') return jsonResponse(200, {}, { 'Set-Cookie': this.entrance.signOut(request, consoleSession) })
+    if (name === 'POST sign-out') return jsonResponse(200, {}, { 'Set-Cookie': this.signIn.signOut(request, consoleSession) })
     const handle = this.calls[name]
     if (handle === undefined) throw new Refused('bad request', `Unknown console call: ${name}.`)
     const call = { consoleSession, query, body, remoteAddress: clientAddress(request, this.deps), ended }
@@ -112,7 +112,7 @@ export class Console {
    */
   private async whileEntitled(handle: ApiHandler, call: ApiCall, isPersonal: boolean): Promise<HttpResponse> {
     const { consoleSession, ended } = call
-    const { consoleSessions } = this.entrance
+    const { consoleSessions } = this.signIn
     const stopped = new AbortController()
     const running = { isPersonal, stop: (): void => stopped.abort() }
     const leave = (): void => {

@@ -9,7 +9,7 @@ import { isAnyAddress, isArchive, type Member, makeQuorumVerifier } from '@tskee
 import { addressText, epochOf } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
-import type { EnsembleView, ServerView } from '../../telemetry/server-view.ts'
+import type { EnsembleView, ServerView } from '../../status/server-view.ts'
 import type { MemberReport, MemberState, MemberStatus, Overview, OwnState, QuorumStatus } from './api.ts'
 import { parseSrvrAnswer, softwareName } from './srvr-parser.ts'
 import { NoAnswerError, type PortAddress, tcpRequest } from './tcp-request.ts'

@@ -4,7 +4,7 @@ import { type Database, remoteAddressText, type Watcher } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { parentPath } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
-import type { ServerView } from '../../telemetry/server-view.ts'
+import type { ServerView } from '../../status/server-view.ts'
 import { opcodeAbbreviation } from '../opcode-abbreviations.ts'
 import type {
   PathsView,

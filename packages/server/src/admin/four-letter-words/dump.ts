@@ -1,7 +1,7 @@
 import { remoteAddressText } from '@tskeeper/core'
 import { javaDateText } from '@tskeeper/history/java-date'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import type { ExpiryBucket, ServerView, SessionExpiryView } from '../../telemetry/server-view.ts'
+import type { ExpiryBucket, ServerView, SessionExpiryView } from '../../status/server-view.ts'
 import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
 import { type PathAccess, visiblePathsBySession } from '../path-visibility.ts'
 

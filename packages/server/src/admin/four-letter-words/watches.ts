@@ -1,7 +1,7 @@
 // The words that list watches. They include data, exists and persistent watches, but not child watches.
 
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import type { LazyList } from '../../telemetry/server-view.ts'
+import type { LazyList } from '../../status/server-view.ts'
 import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
 import { sessionsByVisiblePath, visiblePathsBySession } from '../path-visibility.ts'
 

@@ -7,7 +7,7 @@
 
 import { formatMembership } from '@tskeeper/core'
 import type { HttpHandler, HttpResponse } from '../../runtime/http.ts'
-import type { ServerView } from '../../telemetry/server-view.ts'
+import type { ServerView } from '../../status/server-view.ts'
 import { readinessProblem } from '../why-not-serving.ts'
 import type { AdminContext } from './admin-context.ts'
 import { type JsonObject, jsonText } from './json-format.ts'

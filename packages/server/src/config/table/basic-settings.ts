@@ -1,5 +1,5 @@
 import { HISTORY_SHARE } from '@tskeeper/storage/directory/purge'
-import { SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/directory/quarantine-removal'
+import { SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { type ConfigSection, setting } from '../config-entry.ts'
 
 const KIB = 'KiB'

@@ -74,7 +74,7 @@ export class ClickHouseReadHandler extends ReadHandler {
   }
 
   private list(op: number, connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
-    const { part, long } = this
+    const { part, incrementalReplies } = this
     const { tree, watches } = this.database
     const { identities, memory } = connection
     const begin = input.position
@@ -98,14 +98,14 @@ export class ClickHouseReadHandler extends ReadHandler {
     if (part.isWatched) watches.addChild(connection, input, part.pathStart, part.pathLength, WATCH_STANDARD)
     const late = this.writeList(list, part, out)
     if (late !== null) {
-      long.leaveGap(out, list, late.onComplete)
-      long.checkSize = check
+      incrementalReplies.leaveGap(out, list, late.onComplete)
+      incrementalReplies.checkSize = check
     }
     return ErrorCode.OK
   }
 
   private keeperMultiRead(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
-    const { long } = this
+    const { incrementalReplies } = this
     const begin = out.position
     const budget = new ListReplyBudget(this.multiReadBytesMax, connection.memory)
     const code = this.multiRead(connection, input, out, {
@@ -123,10 +123,10 @@ export class ClickHouseReadHandler extends ReadHandler {
         return late
       },
     })
-    const { checkSize } = long
-    if (long.isDue) {
-      long.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
-      long.onTurn = () => {
+    const { checkSize } = incrementalReplies
+    if (incrementalReplies.isDue) {
+      incrementalReplies.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
+      incrementalReplies.onTurn = () => {
         this.earlyWork = 0
       }
     } else if (budget.code !== ErrorCode.OK) {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { Kerberos } from '../../../../kerberos/src/index.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { SaslSettings } from '../../../src/config/sasl-settings.ts'
-import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
+import { AuthenticatedNetwork } from '../../../src/ensemble/link/authenticated-network.ts'
 import { noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { ClientSaslAuthenticator } from '../../../src/security/sasl/client-sasl-authenticator.ts'
 import { parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
@@ -15,7 +15,7 @@ import { KerberosPeerTickets } from '../../../src/security/sasl/kerberos-peer-ti
 import { KerberosCredentialLoader } from '../../../src/security/sasl/kerberos-setup.ts'
 import { AuthFailureLogLimiter, TemporarySaslError } from '../../../src/security/sasl/mechanism.ts'
 import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
-import { InMemoryRuntime } from '../../roles/quorum/in-memory-runtime.ts'
+import { InMemoryRuntime } from '../../ensemble/in-memory-runtime.ts'
 
 const KEY = { principal: 'zk/one@HOME' }
 const DEFAULTS = { realm: 'HOME', keytab: '/etc/krb5.keytab' }

@@ -1,6 +1,6 @@
 // The status of the members, and the metrics of the last minutes.
 
-import type { ServerMode, ServingState } from '../../../telemetry/server-view.ts'
+import type { ServerMode, ServingState } from '../../../status/server-view.ts'
 
 export interface Overview {
   readonly server: OwnState

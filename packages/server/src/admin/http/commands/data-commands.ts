@@ -1,7 +1,7 @@
 // Sessions, watches and digests of the tree.
 
 import { bareHexText } from '@tskeeper/protocol/basics'
-import type { LazyList, ServerView } from '../../../telemetry/server-view.ts'
+import type { LazyList, ServerView } from '../../../status/server-view.ts'
 import { sessionsByVisiblePath, visiblePathsBySession } from '../../path-visibility.ts'
 import { type Command, defineCommand } from '../command.ts'
 import { type JsonValue, LazyJsonArray, LazyJsonObject } from '../json-format.ts'

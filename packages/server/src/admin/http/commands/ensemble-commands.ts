@@ -2,7 +2,7 @@
 
 import { bracketedHost, type Member, type MemberAddress, remoteAddressText } from '@tskeeper/core'
 import { counterOf, epochOf, hexText } from '@tskeeper/protocol/basics'
-import type { ServerView } from '../../../telemetry/server-view.ts'
+import type { ServerView } from '../../../status/server-view.ts'
 import { type Command, type CommandFields, defineCommand } from '../command.ts'
 import type { JsonObject, JsonValue } from '../json-format.ts'
 

@@ -6,7 +6,7 @@ import { hasSuperUser, type ServerConfig } from '../../../config/server-config.t
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/system-info.ts'
 import { exposedBackupCommands, readAuthOptions } from '../../../security/auth/auth-options.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
-import type { ServerView } from '../../../telemetry/server-view.ts'
+import type { ServerView } from '../../../status/server-view.ts'
 
 /** For each checklist item, the settings, paths or addresses that still need attention. Empty if the item passes. */
 export type SecurityChecklist = Readonly<Record<SecurityItem, readonly string[]>>

@@ -6,7 +6,7 @@ import { MISSING_ACL_PATHS_LISTED_MAX } from '@tskeeper/storage/snapshot/missing
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { CallerPermissions } from '../../../security/auth/access-control.ts'
-import type { ServerView } from '../../../telemetry/server-view.ts'
+import type { ServerView } from '../../../status/server-view.ts'
 import { RestoreRefusedError } from '../../backup-control.ts'
 import { NOT_SERVING_TEXT } from '../../four-letter-word-definition.ts'
 import type { AdminContext } from '../admin-context.ts'

@@ -2,9 +2,9 @@
 
 import { remoteAddressText } from '@tskeeper/core'
 import { VERSION_TEXT } from '../../../config/version.ts'
+import type { ConnectionView, ServerView } from '../../../status/server-view.ts'
 import { mntrEntries } from '../../../telemetry/metrics/mntr-entries.ts'
 import type { SizeRange } from '../../../telemetry/metrics/summary.ts'
-import type { ConnectionView, ServerView } from '../../../telemetry/server-view.ts'
 import { opcodeAbbreviation } from '../../opcode-abbreviations.ts'
 import { type Command, type CommandFields, defineCommand, type LazyCommandFields } from '../command.ts'
 import { JsonDouble, type JsonValue, LazyJsonArray } from '../json-format.ts'
