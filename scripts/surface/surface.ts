@@ -26,6 +26,7 @@ const INTERNAL_MODULES = [
   '@tskeeper/server/internal/*',
   '@tskeeper/server/internals',
   '@tskeeper/protocol/layouts',
+  '@tskeeper/protocol/opcode-table',
   '@tskeeper/protocol/recipe-state',
 ]
 

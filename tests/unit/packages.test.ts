@@ -116,3 +116,9 @@ test('the command line bundle includes the licences of its dependencies', () => 
     )
   }
 })
+
+test("the table of opcodes is in the server's bundle, but not in the client's", () => {
+  const hasTable = (path: string): boolean => readFileSync(join(root, 'packages', path), 'utf8').includes('GETACN')
+  const bundles = ['cli/dist/bundle/server.js', 'client/dist/bundle/portable.js', 'client/dist/commonjs/portable.js']
+  expect(bundles.map(hasTable)).toEqual([true, false, false])
+})

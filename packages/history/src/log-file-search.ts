@@ -1,12 +1,12 @@
 // Finds the entries of one log file that may concern a path, without decoding them. Most entries have their path at a fixed
 // offset. The others are searched for the path's bytes, which can also occur in node data, so the results are only candidates.
 
+import { isSinglePathTxnType } from '@tskeeper/protocol/opcode-table'
 import { DIGEST_VERSION, Op, RESUMPTION_CXID, TXN_HEADER_SIZE, txnCxid, txnSessionId } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { LOG_HEADER_SIZE, type LogBuffer, type LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
 import { readLogBlocking } from '@tskeeper/storage/log/read-log'
-import { isSinglePathTxnType } from '@tskeeper/storage/log/transaction-fields'
 import type { EncodedPathMatcher } from './encoded-path-matcher.ts'
 
 /** The digest at the end of an entry: an int version and a long value. */

@@ -69,7 +69,11 @@ function mutationOf(body: TxnBody): Deed | null {
       return { type: 'deleted', by: 'request' }
     case Op.deleteContainer:
       return { type: 'deleted', by: 'servers' }
-    default:
+    case Op.check:
+    case Op.createSession:
+    case Op.closeSession:
+    case Op.error:
+    case Op.multi:
       return null
   }
 }

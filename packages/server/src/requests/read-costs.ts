@@ -2,6 +2,7 @@
 // So a write waits while the reads in front of it would take too much memory or time. Their cost is the expected size of the replies.
 
 import { type DataTree, NodeField } from '@tskeeper/core'
+import { OP_INFO, type OpInfo } from '@tskeeper/protocol/opcode-table'
 import { DecodeError, KeeperOp, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -23,17 +24,6 @@ const CHILD_COST = 64
 /** A longer setWatches is handled in slices, which is possible only while no later write has been admitted. */
 const SHORT_FRAME_MAX = 4096
 
-const SMALL: readonly number[] = [
-  Op.exists,
-  Op.getACL,
-  Op.whoAmI,
-  Op.ping,
-  Op.sync,
-  Op.addWatch,
-  Op.checkWatches,
-  Op.removeWatches,
-]
-const LISTS: readonly number[] = [Op.getChildren, Op.getChildren2, KeeperOp.filteredList]
 const PART = new MultiReadOpCursor()
 
 /**
@@ -53,11 +43,12 @@ export function estimateReadCost(
   writeBytesMax: number,
 ): number {
   if (frameLength > SHORT_FRAME_MAX) return READ_COST_MAX + 1
-  if (SMALL.includes(op)) return LEAST_COST
+  const reply = replyOf(op)
+  if (reply === 'small') return LEAST_COST
   let cost = 0
   try {
     if (op === Op.multiRead) while (PART.read(record)) cost += OP_COST + costOfOp(tree, connection, writeBytesMax)
-    else if (op === Op.getData || LISTS.includes(op)) {
+    else if (reply === 'data' || reply === 'children') {
       PART.readRecord(op, record)
       cost = costOfOp(tree, connection, writeBytesMax)
     } else return LARGE_COST
@@ -67,15 +58,21 @@ export function estimateReadCost(
   return Math.max(LEAST_COST, Math.min(LARGE_COST, cost))
 }
 
+/** Does not use `standsFor`, because the reply to `listWithData` also contains the children's data. */
+function replyOf(op: number): OpInfo['reply'] {
+  return OP_INFO.get(op === KeeperOp.filteredList ? Op.getChildren2 : op)?.reply ?? null
+}
+
 function costOfOp(tree: DataTree, connection: ClientConnection, writeBytesMax: number): number {
   const { op, view, pathStart, pathLength } = PART
   if (op === Op.exists || pathLength < 0) return 0
-  if (op !== Op.getData && !LISTS.includes(op)) return LARGE_COST
+  const reply = replyOf(op)
+  if (reply !== 'data' && reply !== 'children') return LARGE_COST
   const { nodes } = tree
   const node = tree.find(view, pathStart, pathLength)
   const isReadable = node !== 0 && connection.mayRead(nodes.getInt(node, NodeField.ACL_ID))
-  const size = isReadable ? nodes.getInt(node, op === Op.getData ? NodeField.DATA_LENGTH : NodeField.CHILD_COUNT) : 0
-  if (op === Op.getData) return Math.max(size, writeBytesMax)
+  const size = isReadable ? nodes.getInt(node, reply === 'data' ? NodeField.DATA_LENGTH : NodeField.CHILD_COUNT) : 0
+  if (reply === 'data') return Math.max(size, writeBytesMax)
   // The connection's own unanswered writes may add children.
   const { writeCount, opCount } = connection.queue
   return CHILD_COST * (size + writeCount + opCount)

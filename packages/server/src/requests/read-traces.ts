@@ -1,6 +1,7 @@
 // Times each read if request tracing is enabled. Otherwise the server uses the plain `ReadReplyWriter`, at no extra cost.
 
-import { DecodeError, Op, standsFor } from '@tskeeper/protocol/server'
+import { OP_INFO } from '@tskeeper/protocol/opcode-table'
+import { DecodeError, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -8,20 +9,6 @@ import type { RequestStageEnd, SlowRequest, SlowRequestCollector } from '../tele
 import type { ReadHandler } from './read-handler.ts'
 import { ReadReplyWriter } from './read-reply-writer.ts'
 import type { WatchResumption } from './watch-resumption.ts'
-
-/** Reads whose record begins with a path. */
-const OPS_WITH_PATH: ReadonlySet<number> = new Set([
-  Op.exists,
-  Op.getData,
-  Op.getACL,
-  Op.getChildren,
-  Op.getChildren2,
-  Op.getAllChildrenNumber,
-  Op.getEphemerals,
-  Op.addWatch,
-  Op.checkWatches,
-  Op.removeWatches,
-])
 
 export function createReadReplyWriter(
   reads: ReadHandler,
@@ -81,7 +68,9 @@ class TracedReadReplyWriter extends ReadReplyWriter {
 }
 
 function pathOf(request: RequestCursor): string | null {
-  if (!OPS_WITH_PATH.has(standsFor(request.op))) return null
+  const op = standsFor(request.op)
+  // A sync and a refused write read no node.
+  if (OP_INFO.get(op)?.request !== 'path' || op === Op.sync || isWriteOp(op)) return null
   request.rewind()
   try {
     return request.record.readString()

@@ -5,6 +5,7 @@
 // the next zxid, nothing is missing. In all other cases the caller must call `judge`, which inspects the remaining bytes.
 
 import { ZXID_MAX } from '@tskeeper/protocol/basics'
+import { isSinglePathTxnType } from '@tskeeper/protocol/opcode-table'
 import {
   adler32OfView,
   LOG_ENTRY_TRAILER,
@@ -19,7 +20,6 @@ import type { Disk, DiskFile } from '../disk/disk.ts'
 import { type DiskJob, io, runBlocking } from '../disk/disk-job.ts'
 import { CORRUPTION_REMEDY, CorruptLogError } from './corrupt-log-error.ts'
 import { inspectTail, type LogEnding, SECTOR_SIZE } from './torn-tail.ts'
-import { isSinglePathTxnType } from './transaction-fields.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** Bytes before the first entry. */

@@ -1,23 +1,7 @@
 // Reads single fields of an encoded transaction at offset `start`, without decoding the rest.
 
+import { isSinglePathTxnType } from '@tskeeper/protocol/opcode-table'
 import { type ByteWriter, ErrorCode, Op, TXN_HEADER_SIZE, txnType, utf8Read } from '@tskeeper/protocol/server'
-
-/** Whether a transaction of this type changes exactly one path, which is the first field of its record. */
-export function isSinglePathTxnType(type: number): boolean {
-  switch (type) {
-    case Op.setData:
-    case Op.create:
-    case Op.create2:
-    case Op.delete:
-    case Op.createContainer:
-    case Op.createTTL:
-    case Op.deleteContainer:
-    case Op.setACL:
-      return true
-    default:
-      return false
-  }
-}
 
 /** The path that the transaction changes. Null for multis, session transactions and errors. */
 export function txnPathOf({ bytes, view }: ByteWriter, start: number): string | null {

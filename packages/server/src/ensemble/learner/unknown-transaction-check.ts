@@ -1,3 +1,4 @@
+import { isMultiPartTxnType, isTxnType } from '@tskeeper/protocol/opcode-table'
 import { DecodeError, Op, TXN_HEADER_SIZE, TXN_TYPE_AT } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 
@@ -11,8 +12,7 @@ const EXIT_UNKNOWN_TRANSACTION = 1
 export function findUnknownTxnType(bytes: Uint8Array, start: number, end: number): number | null {
   const type = readInt(bytes, start + TXN_TYPE_AT)
   if (type === Op.multi) return unknownOpOf(bytes, start + TXN_HEADER_SIZE, end)
-  const isKnown = isMultiOpType(type) || type === Op.createSession || type === Op.closeSession || type === Op.error
-  return isKnown ? null : type
+  return isTxnType(type) ? null : type
 }
 
 /**
@@ -32,28 +32,10 @@ function unknownOpOf(bytes: Uint8Array, at: number, end: number): number | null 
     const length = end - offset < 8 ? -1 : readInt(bytes, offset + 4)
     if (length < 0 || length > end - offset - 8) throw new DecodeError('a multi with a truncated part', offset)
     const type = readInt(bytes, offset)
-    if (!isMultiOpType(type) && type !== Op.error) return type
+    if (!isMultiPartTxnType(type)) return type
     offset += 8 + length
   }
   return null
-}
-
-function isMultiOpType(type: number): boolean {
-  switch (type) {
-    case Op.create:
-    case Op.create2:
-    case Op.createContainer:
-    case Op.createTTL:
-    case Op.delete:
-    case Op.deleteContainer:
-    case Op.setData:
-    case Op.reconfig:
-    case Op.setACL:
-    case Op.check:
-      return true
-    default:
-      return false
-  }
 }
 
 function readInt(bytes: Uint8Array, at: number): number {

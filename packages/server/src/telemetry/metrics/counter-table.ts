@@ -1,6 +1,7 @@
 // The counters, in the order in which `mntr` prints them.
 
-import { Op, opName } from '@tskeeper/protocol/server'
+import { OP_INFO } from '@tskeeper/protocol/opcode-table'
+import { opName } from '@tskeeper/protocol/server'
 import type { CounterDefinition, CounterSetDefinition, MetricScope } from './metric-definition.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 
@@ -17,47 +18,29 @@ function neverCounted(name: string, reason: string): CounterDefinition {
   return { kind: 'counter', name, scope: 'never', meaning: reason, read: () => 0 }
 }
 
-/** The opcodes counted by each `op_count_*` metric. New sessions have no opcode and are counted from connect requests. */
-const OPERATIONS: Readonly<Record<string, readonly Op[]>> = {
-  add_watch: [Op.addWatch],
-  check: [Op.check],
-  check_watches: [Op.checkWatches],
-  close_session: [Op.closeSession],
-  create: [Op.create, Op.create2, Op.createContainer, Op.createTTL],
-  delete: [Op.delete],
-  exists: [Op.exists],
-  get_acl: [Op.getACL],
-  get_all_children_number: [Op.getAllChildrenNumber],
-  get_children: [Op.getChildren, Op.getChildren2],
-  get_data: [Op.getData],
-  get_ephemerals: [Op.getEphemerals],
-  multi: [Op.multi],
-  multi_read: [Op.multiRead],
-  ping: [Op.ping],
-  reconfig: [Op.reconfig],
-  remove_watches: [Op.removeWatches],
-  set_acl: [Op.setACL],
-  set_data: [Op.setData],
-  set_watches: [Op.setWatches, Op.setWatches2],
-  sync: [Op.sync],
-  who_am_i: [Op.whoAmI],
+/** The opcodes counted by each `op_count_*` metric, in alphabetical order of the metrics. */
+function opcodesByMetric(): [name: string, ops: number[]][] {
+  const groups = new Map<string, number[]>()
+  for (const [op, { metric }] of OP_INFO) if (metric !== null) groups.set(metric, [...(groups.get(metric) ?? []), op])
+  return [...groups].sort(([left], [right]) => (left < right ? -1 : 1))
 }
-const ALL_OPERATIONS = Object.values(OPERATIONS).flat()
 
 function newSessions({ connections, sessions }: ServerMetrics): number {
   return connections.connectRequests - sessions.revalidated
 }
 
 function operationCounters(): CounterDefinition[] {
+  const groups = opcodesByMetric()
+  const allOps = groups.flatMap(([, ops]) => ops)
   return [
     counter(
       'op_count_total',
       'every server',
       'client requests, including failed ones: the sum of the following counters',
-      (m) => m.requests.operations.sum(ALL_OPERATIONS) + newSessions(m),
+      (m) => m.requests.operations.sum(allOps) + newSessions(m),
     ),
     counter('op_count_create_session', 'every server', 'connect requests for new sessions', newSessions),
-    ...Object.entries(OPERATIONS).map(([name, ops]) =>
+    ...groups.map(([name, ops]) =>
       counter(`op_count_${name}`, 'every server', `requests \`${ops.map(opName).join('`, `')}\``, (m) =>
         m.requests.operations.sum(ops),
       ),

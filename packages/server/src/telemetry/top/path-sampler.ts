@@ -1,6 +1,7 @@
 // Samples the paths of requests for `top`. The first 256 requests are all taken, and later ones with growing gaps, so a
 // million requests give about 2,400 samples. The gaps are random, because clients repeat their requests in cycles.
 
+import { OP_INFO } from '@tskeeper/protocol/opcode-table'
 import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 
 /** Longer paths are truncated to their deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
@@ -14,12 +15,6 @@ const CHECKS_MAX = 16
 
 /** Used instead of `utf8Read`, whose concatenated strings are several times slower as map keys. */
 const decoder = new TextDecoder()
-
-const BEGINS_WITH_PATH: ReadonlySet<number> = new Set([
-  ...[Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.setACL, Op.sync],
-  ...[Op.exists, Op.getData, Op.getACL, Op.getChildren, Op.getChildren2, Op.getAllChildrenNumber, Op.getEphemerals],
-  ...[Op.addWatch, Op.checkWatches, Op.removeWatches],
-])
 
 /** A request whose frame begins at `frameStart` and ends with `record`. It may be malformed. */
 interface SampledRequest {
@@ -70,7 +65,7 @@ function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest
       at = next
     }
     at += OP_HEADER_BYTES
-  } else if (!BEGINS_WITH_PATH.has(op) && standsFor(op) === op) return null
+  } else if (OP_INFO.get(op)?.request !== 'path' && standsFor(op) === op) return null
   const length = intAt(at)
   if (length < 0 || at + 4 + length > end) return null
   const path = decoder.decode(bytes.subarray(at + 4, at + 4 + Math.min(length, SAMPLED_PATH_BYTES_MAX)))

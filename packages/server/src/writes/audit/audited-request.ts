@@ -1,4 +1,5 @@
 import { skipMultiOp } from '@tskeeper/core'
+import { OP_INFO, type OpInfo } from '@tskeeper/protocol/opcode-table'
 import {
   type Acl,
   ByteReader,
@@ -23,7 +24,7 @@ export interface AuditedOperation {
 
 /** One requested change, as the audit log records it. */
 export interface AuditedChange extends AuditedOperation {
-  readonly operation: 'create' | 'delete' | 'setData' | 'setAcl' | 'reconfig'
+  readonly operation: NonNullable<OpInfo['audit']>
   /** The requested path, without the suffix of a sequential node. Null if the request is malformed. */
   readonly znode: string | null
 }
@@ -39,20 +40,9 @@ const ZNODE_TYPES = [
   'persistent_sequential_with_ttl',
 ] as const
 
-const OPERATIONS: ReadonlyMap<number, AuditedChange['operation']> = new Map([
-  [Op.create, 'create'],
-  [Op.create2, 'create'],
-  [Op.createContainer, 'create'],
-  [Op.createTTL, 'create'],
-  [Op.delete, 'delete'],
-  [Op.setData, 'setData'],
-  [Op.setACL, 'setAcl'],
-  [Op.reconfig, 'reconfig'],
-])
-
 /** True if requests with this opcode are audited. */
 export function isAudited(op: number): boolean {
-  return op === Op.multi || OPERATIONS.has(standsFor(op))
+  return op === Op.multi || operationOf(standsFor(op)) !== null
 }
 
 /**
@@ -105,10 +95,14 @@ function changeOf(op: number, input: ByteReader): AuditedChange | null {
 }
 
 function opOf(op: number, request: { readonly path: string | null; readonly flags?: number }): AuditedChange | null {
-  const operation = OPERATIONS.get(op)
-  if (operation === undefined) return null
+  const operation = operationOf(op)
+  if (operation === null) return null
   const { path, flags } = request
   return { operation, znode: path, znodeType: flags === undefined ? null : (ZNODE_TYPES[flags] ?? null), acl: null }
+}
+
+function operationOf(op: number): OpInfo['audit'] {
+  return OP_INFO.get(op)?.audit ?? null
 }
 
 /** Apache's server writes the entries without a separator. */
