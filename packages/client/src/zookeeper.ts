@@ -236,7 +236,7 @@ export class ZooKeeper implements AsyncDisposable {
       (waiting) => waiting.slice(-1),
       () => unsubscribe(),
     )
-    const unsubscribe = this.#session.feed.onState((change) => {
+    const unsubscribe = this.#session.stateEmitter.onState((change) => {
       stream.push(change)
       if (isFinalState(this.state)) stream.end()
     })
@@ -251,8 +251,8 @@ export class ZooKeeper implements AsyncDisposable {
   on(name: 'state', listener: (change: StateChange) => void): () => void
   on(name: 'suspect', listener: (isSuspect: boolean) => void): () => void
   on(name: 'state' | 'suspect', listener: ((change: StateChange) => void) & ((isSuspect: boolean) => void)): () => void {
-    if (name === 'state') return this.#session.feed.onState(listener)
-    return name === 'suspect' ? this.#session.feed.onSuspect(listener) : () => {}
+    if (name === 'state') return this.#session.stateEmitter.onState(listener)
+    return name === 'suspect' ? this.#session.stateEmitter.onSuspect(listener) : () => {}
   }
 
   // ---- nodes

@@ -65,7 +65,7 @@ const FINAL_CODES = { expired: 'SESSION_EXPIRED', 'auth-failed': 'AUTH_FAILED', 
 const NO_LIMITS: OperationOptions = {}
 
 export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLossOwner {
-  readonly feed: StateEmitter
+  readonly stateEmitter: StateEmitter
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
   readonly pathWrites: WriteTracker = new WriteTracker()
@@ -81,7 +81,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
   readonly #waiting: UnsentRequestQueue
-  readonly #lost: RequestRecovery
+  readonly #requestRecovery: RequestRecovery
   readonly #connectErrors: ConnectErrorReporter
   #state: ClientState = 'connecting'
   #sessionId: bigint
@@ -125,7 +125,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.chroot = chroot
     this.#runtime = settings.runtime
     this.#logger = settings.logger
-    this.feed = new StateEmitter(settings.logger)
+    this.stateEmitter = new StateEmitter(settings.logger)
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
     this.#selector = new ServerSelector(servers, this, settings)
     this.#auth = new CredentialList(settings.auth)
@@ -137,7 +137,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#password = settings.session?.password ?? EMPTY_SESSION_PASSWORD
     this.#isGlobal = settings.session !== null
     this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => {
-      this.feed.emitSuspect(isSuspect)
+      this.stateEmitter.emitSuspect(isSuspect)
       if (isSuspect) this.#lossDetector.review()
     })
     this.#context = {
@@ -150,7 +150,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>
       this.#selector.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)
-    this.#lost = new RequestRecovery(this.#context.lastZxid, mayFindOther, (repeated) => {
+    this.#requestRecovery = new RequestRecovery(this.#context.lastZxid, mayFindOther, (repeated) => {
       this.#succeed()
       this.#waiting.prepend(repeated)
       this.#sendWaiting()
@@ -257,7 +257,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    * Returns false if the request must wait: for a connection, for the outcomes of unanswered writes, or for `ReadFence` or `WriteGuards`.
    */
   #trySend(request: AnyRequest): boolean {
-    if (this.#ready === null || !this.#lost.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
+    if (this.#ready === null || !this.#requestRecovery.admit(this.#ready, request) || this.#fence?.admit(request) !== true)
+      return false
     if (this.#guards?.admit(request) !== true) return false
     if (request.operation.op === Op.auth) request.succeed(undefined)
     else this.#ready.send(request)
@@ -273,7 +274,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    */
   canRemoveWatches(serverPath: string): boolean {
     if (this.#hasOldServers || this.#ready === null || this.watches.table.has(serverPath)) return false
-    return ![this.#ready, this.#lost, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
+    return ![this.#ready, this.#requestRecovery, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
   }
 
   /** Adds an identity. It waits behind requests that `WriteGuards` holds back, so that it cannot change their permissions or ACLs. */
@@ -367,19 +368,19 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.#isReconnecting = connection.unknown !== null
       if (!this.#isReconnecting) this.#suspend(error)
     } else if (this.#isReconnecting) this.#suspend(error)
-    this.#lost.takeFrom(connection, error)
+    this.#requestRecovery.takeFrom(connection, error)
     // A listener of the state may have closed the client.
-    if (this.#isOver) this.#lost.abandon()
+    if (this.#isOver) this.#requestRecovery.abandon()
     if (this.#closing !== null) return this.#finish('closed', error)
     if (this.#grantStage !== 'adopted') {
       this.#lossDetector.onAttemptFailed(connection)
-      this.#lost.onAttemptFailed(connection, error)
+      this.#requestRecovery.onAttemptFailed(connection, error)
       // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
       if (this.#selector.tryNextAddress(connection)) return
     }
     const hasWaitedTooLong = !hadSucceeded && this.#hasWaitedTooLong()
     if (hasWaitedTooLong && !this.#lossDetector.isCheckingExpiry) {
-      this.#lost.abandon()
+      this.#requestRecovery.abandon()
       this.#waiting.abandon('CONNECTION_LOSS', error)
     }
     this.#selector.tryNext(wasEstablished)
@@ -466,9 +467,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     })
     this.#renewal = new WatchRestorer(this.watches, this.settings, grant.isReadOnly)
     this.#renewal.start(connection)
-    this.#lost.recover(connection)
+    this.#requestRecovery.recover(connection)
     this.#sendWaiting()
-    if (!this.#lost.isQuerying) this.#succeed()
+    if (!this.#requestRecovery.isQuerying) this.#succeed()
     isQueueSent = true
     proceed()
   }
@@ -565,7 +566,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#lossDetector.reset()
     this.#selector.startOver()
     this.#setState('expired', cause)
-    this.#lost.abandon()
+    this.#requestRecovery.abandon()
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
     this.#sessionId = 0n
@@ -585,7 +586,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.#lossDetector.reset()
       this.#liveness.end()
       this.#setState(state, cause)
-      this.#lost.abandon()
+      this.#requestRecovery.abandon()
       connection?.abandonPending(FINAL_CODES[state], cause)
       this.#waiting.abandon(FINAL_CODES[state], cause)
       this.#auth.failAll(this.#terminalError('addAuth'))
@@ -600,7 +601,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     const previous = this.#state
     this.#state = state
     if (previous === 'suspended') this.deferred.run()
-    this.feed.emitState({ state, previous, sessionId: this.#sessionId, server: this.server, cause })
+    this.stateEmitter.emitState({ state, previous, sessionId: this.#sessionId, server: this.server, cause })
   }
 
   /** Queues a request until there is a connection, or fails it if the session is ending. */

@@ -35,7 +35,7 @@ export function untilConnected(session: Session, { signal, deadlineMs }: Connect
       else if (isFinalState(session.state)) settle(overError(session))
     }
     const timer = afterDeadline(session.settings.runtime, limitMs, () => settle(lateError(session, limitMs ?? 0)))
-    const unsubscribe = session.feed.onState(check)
+    const unsubscribe = session.stateEmitter.onState(check)
     const stopListening = whenAborted(signal, onAbort)
     session.start(limitMs)
     if (signal?.aborted === true) onAbort()
