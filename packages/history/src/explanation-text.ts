@@ -1,10 +1,10 @@
-// Formats a `NodeStory` as a few sentences.
+// Formats a `NodeExplanation` as a few sentences.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { shownData, shownText } from './data-preview.ts'
 import type { Gap } from './log-gaps.ts'
 import type { Change } from './node-change.ts'
-import type { NodeStory } from './node-explanation.ts'
+import type { NodeExplanation } from './node-explanation.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './pre-restore-history.ts'
 import type { ServerTrouble } from './server-incidents.ts'
 import { formatClientAddress, type SessionClient } from './session-clients.ts'
@@ -23,7 +23,7 @@ const timeText = (timeMs: number): string => `${MARK}t${timeMs}${MARK}`
 const durationText = (durationMs: number): string => `${MARK}d${durationMs}${MARK}`
 
 /** Formats an explanation as text and time fragments. Each sentence ends with a line break. */
-export function storyPieces(explanation: NodeStory): StoryPiece[] {
+export function storyPieces(explanation: NodeExplanation): StoryPiece[] {
   return markedText(explanation)
     .split(MARK)
     .map((piece, index) => {
@@ -33,7 +33,7 @@ export function storyPieces(explanation: NodeStory): StoryPiece[] {
     })
 }
 
-function markedText(explanation: NodeStory): string {
+function markedText(explanation: NodeExplanation): string {
   const { last, path, created, set, origin, reach, isPartlyHidden = false, hasEarlierGap = false } = explanation
   const name = shownText(path)
   if (explanation.areAclsUnknown === true)
@@ -74,7 +74,7 @@ function markedText(explanation: NodeStory): string {
   return `${sentences.join('\n')}\n`
 }
 
-function withoutChanges({ origin, replaced, reach }: NodeStory, name: string): string[] {
+function withoutChanges({ origin, replaced, reach }: NodeExplanation, name: string): string[] {
   const begin = reach === null ? 'The logs are empty' : `The logs, which begin at ${timeText(reach.timeMs)}, have no change of it`
   // Zxid 0 marks a reserved node that was never written.
   if (origin?.changed?.zxid === 0) return [`${name} exists: it is a built-in node.`, `${begin}.`]
@@ -101,7 +101,7 @@ function restoreText(replaced: ReplacedHistory): string {
 }
 
 /** The text for a node whose state in a snapshot disagrees with the logs. */
-function contradiction(explanation: NodeStory, name: string): string[] {
+function contradiction(explanation: NodeExplanation, name: string): string[] {
   const { origin, lastLogged: last = explanation.last } = explanation
   const logged = last === null ? '' : ` Its last logged change is from ${timeText(last.timeMs)} (${hexText(last.zxid)}).`
   return [
@@ -114,7 +114,7 @@ function gapText({ afterZxid, beforeZxid }: Gap): string {
   return `the transactions between ${hexText(afterZxid)} and ${hexText(beforeZxid)}`
 }
 
-function deletion(explanation: NodeStory, { timeMs, deed }: Change, name: string): string {
+function deletion(explanation: NodeExplanation, { timeMs, deed }: Change, name: string): string {
   const at = `${name} was deleted at ${timeText(timeMs)}`
   if (deed.type !== 'deleted') return at
   if (deed.by === 'servers') return `${at} by the servers: ${whyServers(explanation)}.`
@@ -122,7 +122,7 @@ function deletion(explanation: NodeStory, { timeMs, deed }: Change, name: string
   return `${at} with ${sessionOf(explanation)}, which ${endReasonOf(explanation)}`
 }
 
-function whyServers({ created, set }: NodeStory): string {
+function whyServers({ created, set }: NodeExplanation): string {
   const kind = created?.deed.type === 'created' ? created.deed.kind : null
   if (kind === 'container') return 'it was a container, and its last child was gone'
   if (kind !== 'ttl' || created?.deed.type !== 'created') return 'it was an empty container, or its time to live was over'
@@ -136,7 +136,7 @@ function lastMutation({ deed }: Change): string {
 }
 
 /** Names the author of a change, as in `by 10.0.0.7:41680 (digest:app), with session 0x1000a4f7b1c0000`. */
-function by(explanation: NodeStory, change: Change | null): string {
+function by(explanation: NodeExplanation, change: Change | null): string {
   if (change === null || change.sessionId === 0n) return 'by the servers'
   const { clients } = explanation
   const client = clients.findLast(({ sinceMs }) => sinceMs <= change.timeMs) ?? clients[0]
@@ -154,7 +154,7 @@ function clientName(client: SessionClient): string {
   return `${shownText(formatClientAddress(client))}${who === '' ? '' : ` (${shownText(who)})`}`
 }
 
-function sessionOf({ last, clients }: NodeStory): string {
+function sessionOf({ last, clients }: NodeExplanation): string {
   const id = last?.sessionId ?? 0n
   const client = clients.at(-1)
   return `the session ${hexText(id)}${client === undefined ? unknownClient(id) : ` of ${clientName(client)}`}`
@@ -166,7 +166,7 @@ function unknownClient(sessionId: bigint): string {
 }
 
 /** Completes the sentence "... the session, which ", and adds the likely causes of an expiry. */
-function endReasonOf(explanation: NodeStory): string {
+function endReasonOf(explanation: NodeExplanation): string {
   const { session, isEndedByOperator, troubles } = explanation
   if (isEndedByOperator) return 'an operator ended.'
   if (session?.ending !== 'expired') return 'its client closed.'
@@ -186,7 +186,7 @@ function endReasonOf(explanation: NodeStory): string {
 }
 
 /** Describes the client's last contact, according to the journal of its server. */
-function silence(explanation: NodeStory): string {
+function silence(explanation: NodeExplanation): string {
   const { clients, session, troubles } = explanation
   const client = clients.at(-1)
   if (client === undefined) return '.'
@@ -215,7 +215,10 @@ function silence(explanation: NodeStory): string {
 }
 
 /** Says whether the client reconnected. Ruling that out needs the journal of a standalone server that ran until the session ended. */
-function afterwards({ isExpiryNoted, areTroublesHidden, troubles, journals = [] }: NodeStory, server: number | null): string {
+function afterwards(
+  { isExpiryNoted, areTroublesHidden, troubles, journals = [] }: NodeExplanation,
+  server: number | null,
+): string {
   const hasRun = areTroublesHidden !== true && !troubles.some(({ type }) => type === 'stopped' || type === 'killed')
   if (server === 0 && isExpiryNoted === true && hasRun) return ', and it did not come back.'
   const read = journals.length > 1 ? `journals of servers ${journals.join(', ')} have` : `journal of ${serverName(server)} has`

@@ -4,11 +4,11 @@ import { epochStart } from '@tskeeper/protocol/basics'
 import type { ChangePage } from './change-page.ts'
 import { type Gap, intersectLogGaps, logGapsInRange } from './log-gaps.ts'
 import type { Change } from './node-change.ts'
-import type { NodeStory } from './node-explanation.ts'
+import type { NodeExplanation } from './node-explanation.ts'
 import type { HistoryPoint } from './point-in-time.ts'
-import type { AnswerItem, Question } from './query.ts'
+import type { AnswerItem, HistoryQuery } from './query.ts'
 
-export type Answer = readonly AnswerItem[]
+export type HistoryResult = readonly AnswerItem[]
 
 type Item<Name extends AnswerItem['item']> = Extract<AnswerItem, { readonly item: Name }>
 
@@ -16,17 +16,17 @@ type Item<Name extends AnswerItem['item']> = Extract<AnswerItem, { readonly item
 const Rank = { whole: 0, partial: 1, unexplained: 2, unreached: 3, denied: 4, outdated: 5, failed: 6 } as const
 
 /** Whether the answer is complete, so that no other member needs to be asked. */
-export function isWhole(query: Question, answer: Answer): boolean {
+export function isWhole(query: HistoryQuery, answer: HistoryResult): boolean {
   return rankOf(query, answer) === Rank.whole
 }
 
 /** `answers` must not be empty. If ranks are equal, the earlier answer wins. */
-export function combineAnswers(query: Question, answers: readonly Answer[]): Answer {
+export function combineAnswers(query: HistoryQuery, answers: readonly HistoryResult[]): HistoryResult {
   const ranked = answers.toSorted((left, right) => rankOf(query, left) - rankOf(query, right) || hiddenIn(left) - hiddenIn(right))
   const [best = []] = ranked
   // A member whose logs have a gap at the requested moment may still fill an earlier gap in the best answer.
   const end = rankOf(query, best) === Rank.partial ? itemsOf(best, 'moment').find(({ name }) => name !== 'since') : undefined
-  const fillsGaps = (answer: Answer): boolean =>
+  const fillsGaps = (answer: HistoryResult): boolean =>
     end !== undefined && rankOf(query, answer) === Rank.unreached && hasGapAt(answer, end.moment.zxid)
   const current = ranked.filter((answer) => rankOf(query, answer) < Rank.unreached || fillsGaps(answer))
   if (current.length < 2 || isWhole(query, best)) return best
@@ -44,12 +44,12 @@ export function combineAnswers(query: Question, answers: readonly Answer[]): Ans
 }
 
 /** Counts the hidden items. A member with gaps in its logs must hide more nodes, because it does not know their ACLs. */
-function hiddenIn(answer: Answer): number {
+function hiddenIn(answer: HistoryResult): number {
   return itemsOf(answer, 'denied').length + itemsOf(answer, 'unknown-acls').length
 }
 
 /** Whether the answer reports a gap that covers this zxid. */
-function hasGapAt(answer: Answer, zxid: number): boolean {
+function hasGapAt(answer: HistoryResult, zxid: number): boolean {
   const gaps = answer.flatMap((each): readonly Gap[] => {
     if (each.item === 'gap') return [each.gap]
     return (each.item === 'story' ? each.story.gaps : each.item === 'page' && each.page.gaps) || []
@@ -57,11 +57,11 @@ function hasGapAt(answer: Answer, zxid: number): boolean {
   return gaps.some(({ afterZxid, beforeZxid }) => afterZxid <= zxid && zxid < beforeZxid)
 }
 
-function itemsOf<Name extends AnswerItem['item']>(answer: Answer, name: Name): Item<Name>[] {
+function itemsOf<Name extends AnswerItem['item']>(answer: HistoryResult, name: Name): Item<Name>[] {
   return answer.filter((each): each is Item<Name> => each.item === name)
 }
 
-function rankOf(query: Question, answer: Answer): number {
+function rankOf(query: HistoryQuery, answer: HistoryResult): number {
   if (answer.length === 0 || answer.at(-1)?.item === 'failure') return Rank.failed
   const missing = itemsOf(answer, 'moment').filter(({ moment }) => moment.missing !== null)
   if (missing.some(({ moment }) => moment.missing === 'end')) return Rank.outdated
@@ -89,7 +89,7 @@ function rankOfPage({ gaps, hiddenCount, next, reach }: ChangePage): number {
   return gaps.length > 0 || hiddenCount > 0 || (next === null && !isFirst(reach)) ? Rank.partial : Rank.whole
 }
 
-function rankOfExplanation({ last, created, reach, isContradicted, areAclsUnknown, gaps = [] }: NodeStory): number {
+function rankOfExplanation({ last, created, reach, isContradicted, areAclsUnknown, gaps = [] }: NodeExplanation): number {
   if (areAclsUnknown === true) return Rank.unreached
   if (isContradicted === true) return Rank.unexplained
   if (last === null) return isFirst(reach) && gaps.length === 0 ? Rank.whole : Rank.unexplained
@@ -110,7 +110,7 @@ function before(beforeZxid: number): Gap {
 }
 
 /** `left` has the better rank. */
-function combineExplanations(left: NodeStory, right: NodeStory): NodeStory {
+function combineExplanations(left: NodeExplanation, right: NodeExplanation): NodeExplanation {
   if (right.isContradicted === true) return left.last === null && left.isContradicted !== true ? right : left
   if (left.isContradicted === true) return left
   const [leftZxid = -1, rightZxid = -1] = [left.last?.zxid, right.last?.zxid]
@@ -163,7 +163,7 @@ function combinePages(left: ChangePage, right: ChangePage): ChangePage {
 }
 
 /** Merges two answers to a `changes` query, which asked only for transactions after `afterZxid`. */
-function combineChanges(countMax: number | null, afterZxid: number, left: Answer, right: Answer): AnswerItem[] {
+function combineChanges(countMax: number | null, afterZxid: number, left: HistoryResult, right: HistoryResult): AnswerItem[] {
   const [one, other] = [changesIn(left, countMax), changesIn(right, countMax)]
   const older = other.reachZxid < one.reachZxid ? right : left
   const changes = unite(one.changes, other.changes).slice(0, countMax ?? undefined)
@@ -201,7 +201,7 @@ interface Changes {
   readonly knownZxid: number
 }
 
-function changesIn(answer: Answer, countMax: number | null): Changes {
+function changesIn(answer: HistoryResult, countMax: number | null): Changes {
   const changes = itemsOf(answer, 'change').map(({ change }) => change)
   const reachZxid = zxidOf(itemsOf(answer, 'reach')[0]?.reach ?? null)
   const cutZxid = changes.length === countMax ? (changes.at(-1)?.zxid ?? 0) : 0

@@ -5,7 +5,7 @@ import type { EncodedPathMatcher } from './encoded-path-matcher.ts'
 
 export type CreatedKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 
-export type Deed =
+export type NodeMutation =
   | {
       readonly type: 'created'
       readonly kind: CreatedKind
@@ -28,14 +28,14 @@ export interface Change {
   readonly path: string
   /** The session that made the request or that ended; 0 for a change by the servers. */
   readonly sessionId: bigint
-  readonly deed: Deed
+  readonly deed: NodeMutation
 }
 
 /** The transaction's changes to the paths that match `wanted`, in execution order. */
 export function nodeChangesOfTransaction({ header, body }: Transaction, wanted: EncodedPathMatcher): Change[] {
   const { zxid, time: timeMs, clientId: sessionId } = header
   const changes: Change[] = []
-  const add = (path: string | null, deed: Deed | null): void => {
+  const add = (path: string | null, deed: NodeMutation | null): void => {
     if (path !== null && deed !== null && wanted.includes(path)) changes.push({ zxid, timeMs, path, sessionId, deed })
   }
   if (body.type === Op.closeSession) {
@@ -51,7 +51,7 @@ function pathOf(body: TxnBody): string | null {
   return 'txn' in body && body.txn !== null && 'path' in body.txn ? body.txn.path : null
 }
 
-function mutationOf(body: TxnBody): Deed | null {
+function mutationOf(body: TxnBody): NodeMutation | null {
   switch (body.type) {
     case Op.create:
     case Op.create2:
@@ -78,6 +78,6 @@ function mutationOf(body: TxnBody): Deed | null {
   }
 }
 
-function created({ data, acl }: Pick<CreateTxn, 'data' | 'acl'>, kind: CreatedKind, ttlMs: number | null = null): Deed {
+function created({ data, acl }: Pick<CreateTxn, 'data' | 'acl'>, kind: CreatedKind, ttlMs: number | null = null): NodeMutation {
   return { type: 'created', kind, data, acl: acl ?? [], ttlMs }
 }

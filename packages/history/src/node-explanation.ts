@@ -33,7 +33,7 @@ const FIRST_ZXIDS: readonly number[] = [1, epochStart(1) + 1]
 const NOTHING_RECORDED = { clients: [], troubles: [], isEndedByOperator: false, overQuota: null } as const
 
 /** The explanation of a node's state, for `tskeeper why`. Servers of earlier releases omit the optional fields. */
-export interface NodeStory {
+export interface NodeExplanation {
   readonly path: string
   /** The last change; null if the logs have none. */
   readonly last: Change | null
@@ -84,7 +84,7 @@ export async function explainNode(
   path: string,
   until: Moment | null,
   reader: Reader | null = null,
-): Promise<NodeStory> {
+): Promise<NodeExplanation> {
   const untilZxid = until === null ? Number.POSITIVE_INFINITY : 'zxid' in until ? until.zxid : resolveMoment(source, until).zxid
   // Choose the snapshot before reading the logs, so that it is not newer than the logs. Use no snapshot for the config node, which can
   // change without a transaction.
@@ -152,7 +152,7 @@ async function lastChanges(
   history: NodeHistory,
   path: string,
   reader: Reader | null,
-): Promise<Pick<NodeStory, 'last' | 'set' | 'created' | 'hasEarlierGap'>> {
+): Promise<Pick<NodeExplanation, 'last' | 'set' | 'created' | 'hasEarlierGap'>> {
   let last: Change | null = null
   let set: Change | null = null
   let created: Change | null = null
@@ -184,12 +184,12 @@ function leadsTo({ deed, zxid, timeMs }: Change, node: NodeInSnapshot | null): b
 }
 
 /** Whether the explanation may be outdated or disagrees with a snapshot. */
-export function isIncomplete({ isContradicted = false, gaps = [] }: NodeStory): boolean {
+export function isIncomplete({ isContradicted = false, gaps = [] }: NodeExplanation): boolean {
   return isContradicted || gaps.length > 0
 }
 
 /** Adds journal entries to the explanation. Call it again to add the journals of further servers. */
-export function withJournal(explanation: NodeStory, entries: readonly ServerEntry[]): NodeStory {
+export function withJournal(explanation: NodeExplanation, entries: readonly ServerEntry[]): NodeExplanation {
   const { path, session } = explanation
   const last = explanation.lastLogged ?? explanation.last
   const id = session === null ? '' : hexText(session.id)

@@ -4,7 +4,7 @@ import type { ChangePage, ChangePageRequest } from './change-page.ts'
 import type { EnsemblePast } from './ensemble-events.ts'
 import type { ServerEntry } from './journal-reader.ts'
 import type { Change } from './node-change.ts'
-import type { NodeStory } from './node-explanation.ts'
+import type { NodeExplanation } from './node-explanation.ts'
 import type { LogGap } from './node-history.ts'
 import type { NodeVersion, NodeVersionRequest } from './node-version.ts'
 import type { PastNode } from './past-tree.ts'
@@ -15,7 +15,7 @@ import type { SessionLife } from './session-lifetime.ts'
 import type { NodeOrigin } from './snapshot-node-lookup.ts'
 import type { NodeDifference } from './tree-difference.ts'
 
-export type Question =
+export type HistoryQuery =
   /** All changes to a node or subtree. A null limit means no limit. */
   | {
       readonly ask: 'changes'
@@ -61,7 +61,7 @@ export type AnswerItem =
   /** Null if the version does not exist or the reader may not see it. */
   | { readonly item: 'version'; readonly version: NodeVersion | null }
   | { readonly item: 'ensemble'; readonly past: EnsemblePast }
-  | { readonly item: 'story'; readonly story: NodeStory }
+  | { readonly item: 'story'; readonly story: NodeExplanation }
   /**
    * Sent before the nodes or differences: the tree's zxid, and whether the tree is exact. `hasNode` means that an item for the queried node
    * follows, so that a truncated answer is not mistaken for a missing node.

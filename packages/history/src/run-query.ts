@@ -16,14 +16,18 @@ import { findNodeVersion } from './node-version.ts'
 import { type PastNode, PastTree, resolveTreeMoment } from './past-tree.ts'
 import type { Moment } from './point-in-time.ts'
 import { lastPreRestoreFolder } from './pre-restore-history.ts'
-import { type AnswerItem, QUERY_POINT_IN_TIME_FIELDS, type Question } from './query.ts'
+import { type AnswerItem, type HistoryQuery, QUERY_POINT_IN_TIME_FIELDS } from './query.ts'
 import { clientsOf } from './session-clients.ts'
 import { findOrigin } from './snapshot-node-lookup.ts'
 import { resolveQueryMoment } from './time-to-zxid.ts'
 import { compareMoments } from './tree-difference.ts'
 
 /** Runs a history query. A null `reader` is unrestricted. Throws `HistoryError`, `CorruptLogError` or `CorruptSnapshotError`. */
-export async function* answer(source: HistorySource, query: Question, reader: Reader | null = null): AsyncGenerator<AnswerItem> {
+export async function* answer(
+  source: HistorySource,
+  query: HistoryQuery,
+  reader: Reader | null = null,
+): AsyncGenerator<AnswerItem> {
   const path = query.ask === 'journal' || query.ask === 'ensemble' ? null : query.path
   // This check uses only the current tree, so a denial does not reveal whether the node ever existed.
   if (reader !== null && path !== null && !(await reader.present(path, path)).isVisible) yield { item: 'denied', path }
@@ -31,7 +35,7 @@ export async function* answer(source: HistorySource, query: Question, reader: Re
 }
 
 /** Resolves the times in a query to zxids. Yields each resolved moment, and returns the rewritten query. */
-async function* withZxids(source: HistorySource, query: Question): AsyncGenerator<AnswerItem, Question> {
+async function* withZxids(source: HistorySource, query: HistoryQuery): AsyncGenerator<AnswerItem, HistoryQuery> {
   const settle = query.ask === 'tree' || query.ask === 'difference' ? resolveTreeMoment : resolveQueryMoment
   const pinned = { ...query }
   for (const name of QUERY_POINT_IN_TIME_FIELDS) {
@@ -49,7 +53,7 @@ async function* withZxids(source: HistorySource, query: Question): AsyncGenerato
   return pinned
 }
 
-function queryItems(source: HistorySource, query: Question, reader: Reader | null): AsyncGenerator<AnswerItem> {
+function queryItems(source: HistorySource, query: HistoryQuery, reader: Reader | null): AsyncGenerator<AnswerItem> {
   switch (query.ask) {
     case 'changes':
       return queryChanges(source, query, reader)
@@ -70,7 +74,7 @@ function queryItems(source: HistorySource, query: Question, reader: Reader | nul
   }
 }
 
-type QueryOf<QueryKind extends Question['ask']> = Extract<Question, { readonly ask: QueryKind }>
+type QueryOf<QueryKind extends HistoryQuery['ask']> = Extract<HistoryQuery, { readonly ask: QueryKind }>
 
 async function* queryOnce(find: () => Promise<AnswerItem>): AsyncGenerator<AnswerItem> {
   yield await find()

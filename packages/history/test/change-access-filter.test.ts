@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ListInForce, Reader } from '../src/change-access-filter.ts'
 import { type ChangePage, type ChangePlace, readChangePage } from '../src/change-page.ts'
-import type { Question } from '../src/query.ts'
+import type { HistoryQuery } from '../src/query.ts'
 import { formatResultLine } from '../src/result-json.ts'
 import { answer } from '../src/run-query.ts'
 import { directoryWith, transaction } from './sample-directory.ts'
@@ -31,7 +31,7 @@ const set = (path: string, text: string) => ({ type: Op.setData, txn: { path, da
 const setAcl = (path: string, acl: readonly Acl[]): TxnBody => ({ type: Op.setACL, txn: { path, acl, version: 1 } })
 const remove = (path: string) => ({ type: Op.delete, txn: { path } }) as const
 
-const QUERIES: readonly Question[] = [
+const QUERIES: readonly HistoryQuery[] = [
   { ask: 'changes', path: '/a', isRecursive: false, since: null, until: null, countMax: null },
   { ask: 'story', path: '/a', until: null },
   { ask: 'page', path: '/a', isRecursive: false, start: { zxid: 9 }, countMax: 9, dataBytesMax: 99 },

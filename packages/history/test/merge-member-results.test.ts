@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { type Answer, combineAnswers } from '../src/merge-member-results.ts'
+import { combineAnswers, type HistoryResult } from '../src/merge-member-results.ts'
 
 const reach = { zxid: 1, timeMs: 0 }
 const change = (zxid: number) => ({ zxid, part: 0, deed: { type: 'deleted' } })
 const gap = (afterZxid: number, beforeZxid: number) => ({ afterZxid, beforeZxid })
-const answerOf = (item: object): Answer => [item] as Answer
+const answerOf = (item: object): HistoryResult => [item] as HistoryResult
 
 test('a member that lacks the last change can still fill the gap after it', () => {
   const answers = [

@@ -1,7 +1,7 @@
 // The output of `history --json` and `why --json`: one object per line, in the same formats as the shell's `--json`.
 
-import type { Change, Deed } from '@tskeeper/history/node-change'
-import type { NodeStory } from '@tskeeper/history/node-explanation'
+import type { Change, NodeMutation } from '@tskeeper/history/node-change'
+import type { NodeExplanation } from '@tskeeper/history/node-explanation'
 import type { LogGap } from '@tskeeper/history/node-history'
 import type { HistoryPoint } from '@tskeeper/history/point-in-time'
 import type { AnswerItem } from '@tskeeper/history/query'
@@ -15,7 +15,7 @@ export function changeJson(change: Change): string {
   return line({ change: changeFields(change) })
 }
 
-export function explanationJson({ path, last, session, clients }: NodeStory, text: string): string {
+export function explanationJson({ path, last, session, clients }: NodeExplanation, text: string): string {
   return line({ path, text, change: last && changeFields(last), session: session && sessionFields(session, clients) })
 }
 
@@ -23,7 +23,7 @@ function changeFields({ timeMs, zxid, sessionId, path, deed: mutation }: Change)
   return { timeMs, zxid: hexText(zxid), path, session: sessionId === 0n ? null : hexText(sessionId), ...mutationJson(mutation) }
 }
 
-function mutationJson(mutation: Deed): { readonly [key: string]: JsonValue } {
+function mutationJson(mutation: NodeMutation): { readonly [key: string]: JsonValue } {
   const { type } = mutation
   switch (type) {
     case 'created':

@@ -1,7 +1,7 @@
 // The text output of `history`: one line for each change and each session.
 
 import { shownData } from '@tskeeper/history/data-preview'
-import type { Change, Deed } from '@tskeeper/history/node-change'
+import type { Change, NodeMutation } from '@tskeeper/history/node-change'
 import type { LogGap } from '@tskeeper/history/node-history'
 import type { HistoryPoint } from '@tskeeper/history/point-in-time'
 import { isFromLeader, placeText } from '@tskeeper/history/pre-restore-history'
@@ -30,7 +30,7 @@ export function changeText(change: Change, hasPath: boolean): string {
   return `${timeText(timeMs)}  ${hexText(zxid).padEnd(ZXID_WIDTH)}  ${session.padEnd(SESSION_WIDTH)}  ${where}${mutationText(mutation)}\n`
 }
 
-function mutationText(mutation: Deed): string {
+function mutationText(mutation: NodeMutation): string {
   switch (mutation.type) {
     case 'created': {
       const kind = mutation.kind === 'ttl' ? `with ${durationText(mutation.ttlMs ?? 0)} to live` : mutation.kind
@@ -45,7 +45,7 @@ function mutationText(mutation: Deed): string {
   }
 }
 
-const deletionText: Readonly<Record<Extract<Deed, { type: 'deleted' }>['by'], string>> = {
+const deletionText: Readonly<Record<Extract<NodeMutation, { type: 'deleted' }>['by'], string>> = {
   request: 'deleted',
   session: 'deleted with its session',
   servers: 'deleted: the container was empty, or its time to live was over',

@@ -1,10 +1,10 @@
 // Runs a history query against a data directory or a running server. Both give answers in the same format.
 
-import type { Answer } from '@tskeeper/history/merge-member-results'
+import type { HistoryResult } from '@tskeeper/history/merge-member-results'
 import { isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
-import type { AnswerItem, Question } from '@tskeeper/history/query'
+import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
@@ -26,7 +26,7 @@ const UNKNOWN_ACLS =
 /** Yields the items of the answer. Throws a `CommandError` if the query fails. */
 export async function* queryHistory(
   location: HistoryLocation,
-  query: Question,
+  query: HistoryQuery,
   environment: Environment,
 ): AsyncGenerator<AnswerItem> {
   let isEndReported = false
@@ -49,9 +49,9 @@ export async function* queryHistory(
 
 async function itemsOf(
   location: HistoryLocation,
-  query: Question,
+  query: HistoryQuery,
   environment: Environment,
-): Promise<AsyncIterable<AnswerItem> | Answer> {
+): Promise<AsyncIterable<AnswerItem> | HistoryResult> {
   const admins = [...new Set(location.admin?.split(',').map((each) => each.trim()))]
   const [admin] = admins
   if (admin === undefined) return answer(openHistoryLocation(location, environment), query)

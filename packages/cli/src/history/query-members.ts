@@ -2,27 +2,27 @@
 // entries of the sessions involved.
 
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/merge-member-results'
+import { combineAnswers, type HistoryResult, isWhole } from '@tskeeper/history/merge-member-results'
 import { withJournal } from '@tskeeper/history/node-explanation'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import type { AnswerItem, Question } from '@tskeeper/history/query'
+import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { clientsOf } from '@tskeeper/history/session-clients'
 import { differingFields } from '@tskeeper/history/tree-difference'
 import { parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 
-export type QueryServerFn = (admin: string, question: Question) => AsyncIterable<AnswerItem>
+export type QueryServerFn = (admin: string, question: HistoryQuery) => AsyncIterable<AnswerItem>
 
 /** Calls `warn` for each server that fails. Throws a `CommandError` if all fail. */
 export async function queryMembersForHistory(
   admins: readonly string[],
-  query: Question,
+  query: HistoryQuery,
   queryServer: QueryServerFn,
   warn: (message: string) => void,
-): Promise<Answer> {
+): Promise<HistoryResult> {
   const absent = new Map<string, CommandError>()
-  const queryOne = async (admin: string, sentQuery: Question): Promise<AnswerItem[] | null> => {
+  const queryOne = async (admin: string, sentQuery: HistoryQuery): Promise<AnswerItem[] | null> => {
     const items: AnswerItem[] = []
     try {
       for await (const item of queryServer(admin, sentQuery)) items.push(item)
@@ -36,8 +36,8 @@ export async function queryMembersForHistory(
       return null
     }
   }
-  const queryInTurn = async (sentQuery: Question): Promise<Answer> => {
-    const responses: Answer[] = []
+  const queryInTurn = async (sentQuery: HistoryQuery): Promise<HistoryResult> => {
+    const responses: HistoryResult[] = []
     for (const admin of admins.filter((each) => !absent.has(each))) {
       const items = await queryOne(admin, sentQuery)
       if (items === null) continue
@@ -70,7 +70,7 @@ export async function queryMembersForHistory(
   })
 }
 
-function hasMoments(response: Answer): boolean {
+function hasMoments(response: HistoryResult): boolean {
   return response.every((each) => each.item !== 'failure' && (each.item !== 'moment' || each.moment.missing === null))
 }
 
@@ -79,9 +79,9 @@ function hasMoments(response: Answer): boolean {
  * of the moments.
  */
 async function compareTrees(
-  { path: top, from, to }: Extract<Question, { ask: 'difference' }>,
-  queryInTurn: (query: Question) => Promise<Answer>,
-): Promise<Answer | null> {
+  { path: top, from, to }: Extract<HistoryQuery, { ask: 'difference' }>,
+  queryInTurn: (query: HistoryQuery) => Promise<HistoryResult>,
+): Promise<HistoryResult | null> {
   const items: AnswerItem[] = []
   const trees: Extract<AnswerItem, { item: 'tree' }>[] = []
   const nodes = { from: new Map<string, PastNode>(), to: new Map<string, PastNode>() }

@@ -1,7 +1,7 @@
 // Sends a history query to the admin port of a running server.
 
 import type { ClientRequest, IncomingMessage } from 'node:http'
-import type { AnswerItem, Question } from '@tskeeper/history/query'
+import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -20,9 +20,13 @@ const PREFIX = '/history'
 const SILENT_TICKS_MAX = 5
 const TICK_MS = 1000
 /** The item that a complete response must contain, unless it is a refusal. By default it is the item with the query's name. */
-const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
+const REQUIRED_ITEMS: Partial<Record<HistoryQuery['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
-export async function* queryServerHistory(admin: string, query: Question, caller: AdminConnector): AsyncGenerator<AnswerItem> {
+export async function* queryServerHistory(
+  admin: string,
+  query: HistoryQuery,
+  caller: AdminConnector,
+): AsyncGenerator<AnswerItem> {
   const url = parseAdminUrl(admin, '--admin')
   url.pathname = PREFIX
   url.search = new URLSearchParams({ question: JSON.stringify(query) }).toString()

@@ -1,7 +1,7 @@
 // `tskeeper why`: explains who last changed a node, or why it was deleted.
 
 import { type StoryPiece, storyPieces } from '@tskeeper/history/explanation-text'
-import type { NodeStory } from '@tskeeper/history/node-explanation'
+import type { NodeExplanation } from '@tskeeper/history/node-explanation'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
@@ -45,7 +45,7 @@ export async function runWhy(args: readonly string[], environment: Environment):
 }
 
 /** Formats the explanation for a node, with times in the local time zone. */
-export function explanationText(explanation: NodeStory): string {
+export function explanationText(explanation: NodeExplanation): string {
   return storyPieces(explanation).map(pieceText).join('')
 }
 

@@ -3,7 +3,7 @@
 
 import { type Database, NodeField } from '@tskeeper/core'
 import type { ListInForce } from '@tskeeper/history/change-access-filter'
-import type { Question } from '@tskeeper/history/query'
+import type { HistoryQuery } from '@tskeeper/history/query'
 import { Perm, parentPath } from '@tskeeper/protocol/server'
 import type { CallerPermissions } from '../security/auth/access-control.ts'
 import { HistoryQueryQueue } from './history-query-queue.ts'
@@ -45,7 +45,7 @@ export class HistoryQueryGate {
   }
 
   /** Returns the answer in batches of lines, or a refusal. */
-  submit(historyQuery: Question, requester: HistoryCaller): AsyncIterable<string> | HistoryRefusal {
+  submit(historyQuery: HistoryQuery, requester: HistoryCaller): AsyncIterable<string> | HistoryRefusal {
     const { config, runtime, view, accessControl } = this.context
     const { access, ended } = requester
     const { threads } = runtime
@@ -79,7 +79,7 @@ function rightsOf({ access, isVisitor }: HistoryCaller, { accessControl }: Admin
   return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
 }
 
-function liveReader(historyQuery: Question, access: CallerPermissions, database: () => Database): LiveReader {
+function liveReader(historyQuery: HistoryQuery, access: CallerPermissions, database: () => Database): LiveReader {
   const requested = ('path' in historyQuery ? historyQuery.path : null) ?? '/'
   return {
     mayRead: (acl) => access.isGranted(acl, Perm.read),

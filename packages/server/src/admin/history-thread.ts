@@ -6,7 +6,7 @@
 import type { Present, Reader } from '@tskeeper/history/change-access-filter'
 import { HistoryError, openHistory } from '@tskeeper/history/history-source'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import type { AnswerItem, Question } from '@tskeeper/history/query'
+import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { formatResultLine } from '@tskeeper/history/result-json'
 import { answer } from '@tskeeper/history/run-query'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'
@@ -27,7 +27,7 @@ const PROMPT_COUNT = 50
 const REPLIES_MAX = 10_000
 
 export interface HistoryOrder {
-  readonly question: Question
+  readonly question: HistoryQuery
   readonly dataDir: string
   readonly dataLogDir: string
   /** Null for a reader who may read everything. */
@@ -177,7 +177,7 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
 }
 
 /** The nodes whose data or names an item reveals. */
-function pathsIn(item: AnswerItem, question: Question): string[] {
+function pathsIn(item: AnswerItem, question: HistoryQuery): string[] {
   switch (item.item) {
     case 'node':
       return [item.path]

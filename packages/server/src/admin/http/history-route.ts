@@ -2,7 +2,7 @@
 // `change-access-filter.ts` in the history package allows.
 
 import type { Moment } from '@tskeeper/history/point-in-time'
-import type { Question } from '@tskeeper/history/query'
+import type { HistoryQuery } from '@tskeeper/history/query'
 import { validatePath } from '@tskeeper/protocol/server'
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { HistoryQueryGate } from '../history-query-gate.ts'
@@ -24,7 +24,7 @@ export function historyHandler(admission: HistoryQueryGate): RouteHandler {
 }
 
 /** Returns null if the text is not a valid query. */
-function parseQuestion(text: string): Question | null {
+function parseQuestion(text: string): HistoryQuery | null {
   let value: unknown
   try {
     value = JSON.parse(text)

@@ -1,5 +1,5 @@
 import { combineAnswers, isWhole } from '@tskeeper/history/merge-member-results'
-import type { Question } from '@tskeeper/history/query'
+import type { HistoryQuery } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
 import type { MemberQueryClient } from '../members/member-query-client.ts'
@@ -13,7 +13,7 @@ import { type HistoryResultItem, historyResultOrThrow, queryLocalHistoryOrFailur
 export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'story'>(
   deps: ConsoleDeps,
   members: MemberQueryClient,
-  historyQuery: Question & { readonly ask: Kind },
+  historyQuery: HistoryQuery & { readonly ask: Kind },
   call: ApiCall,
 ): Promise<HistoryResultItem<Kind> & { readonly isUnreached: boolean }> {
   let result = await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCallOf(call))

@@ -1,6 +1,6 @@
 import { maskAcl } from '@tskeeper/core'
-import type { Answer } from '@tskeeper/history/merge-member-results'
-import type { AnswerItem, Question } from '@tskeeper/history/query'
+import type { HistoryResult } from '@tskeeper/history/merge-member-results'
+import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { formatResultLine, parseAnswerLine } from '@tskeeper/history/result-json'
 import type { ConsoleDeps, ReadOnlyCall } from '../api-call.ts'
 import { Refused } from '../refused-error.ts'
@@ -18,7 +18,7 @@ export type HistoryResultItem<Kind extends SingleItemQueryKind> = Extract<Answer
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
 export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
   deps: ConsoleDeps,
-  historyQuery: Question & { readonly ask: Kind },
+  historyQuery: HistoryQuery & { readonly ask: Kind },
   readOnlyCall: ReadOnlyCall,
 ): Promise<HistoryResultItem<Kind>> {
   return historyResultOrThrow(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall))
@@ -26,7 +26,7 @@ export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
 
 /** Answers a history query from another member, as lines. */
 export async function handleMemberHistoryQuery(deps: ConsoleDeps, readOnlyCall: ReadOnlyCall): Promise<string[]> {
-  const historyQuery = JSON.parse(readOnlyCall.query.get('question') ?? '') as Question
+  const historyQuery = JSON.parse(readOnlyCall.query.get('question') ?? '') as HistoryQuery
   if (historyQuery.ask !== 'page' && historyQuery.ask !== 'version' && historyQuery.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or an explanation.')
   checkedPath(historyQuery.path)
@@ -52,9 +52,9 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
 export async function queryLocalHistoryOrFailure(
   { historyQueryGate, accessControl }: ConsoleDeps,
-  historyQuery: Question,
+  historyQuery: HistoryQuery,
   { identities, remoteAddress, ended }: ReadOnlyCall,
-): Promise<Answer> {
+): Promise<HistoryResult> {
   const access = accessControl.of(identities, remoteAddress)
   if (historyQuery.ask !== 'journal' && historyQuery.ask !== 'ensemble') requireLogin(access)
   const lines = historyQueryGate.submit(historyQuery, { access, isVisitor: true, ended })
@@ -72,7 +72,10 @@ export async function queryLocalHistoryOrFailure(
   })
 }
 
-export function historyResultOrThrow<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): HistoryResultItem<Kind> {
+export function historyResultOrThrow<Kind extends SingleItemQueryKind>(
+  ask: Kind,
+  result: HistoryResult,
+): HistoryResultItem<Kind> {
   const item = result.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)
