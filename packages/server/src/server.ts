@@ -16,8 +16,10 @@ import { startQuorumPeer } from './ensemble/quorum-peer.ts'
 import type { Runtime, StartOptions } from './runtime/runtime.ts'
 import { startSaslIfConfigured, whyClientSaslUnavailable } from './security/sasl/start-sasl.ts'
 import type { PeerTls } from './security/tls/peer-tls.ts'
-import type { RunningServer } from './serving/running-server.ts'
+import type { RunningServer, ServerDeps } from './serving/running-server.ts'
+import type { ServerContext } from './sessions/server-context.ts'
 import { startStandaloneServer } from './standalone-server.ts'
+import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
 import type { Tracing } from './telemetry/tracing/tracing.ts'
 import type { AuditLog } from './writes/audit/audit-log.ts'
 
@@ -82,10 +84,14 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     if (!config.isDistributed) checkForMisplacedData({ disk, directories, logger })
     tracing = await tracingOf(config, server, options.runtime, logger)
     const slowRequests = tracing?.requests ?? null
-    threads = await threadsOf(config, options.runtime, logger)
-    const serverDeps = { ...options, logger, sasl, peerTls, auditLog, journal, ownFiles, threads, slowRequests }
+    const metrics = new ServerMetrics(slowRequests, options.runtime)
+    metrics.backgroundTasks.monitor('audit log', auditLog)
+    metrics.backgroundTasks.monitor('session journal', journal)
+    const context: ServerContext = { config, runtime: options.runtime, logger, metrics, journal, auditLog }
+    threads = await threadsOf(context)
+    const deps: ServerDeps = { ...context, sasl, peerTls, ownFiles, threads }
     journal?.recordRun({ event: 'start', server, version: SERVER_VERSION })
-    const running = await (config.isDistributed ? startQuorumPeer(config, serverDeps) : startStandaloneServer(config, serverDeps))
+    const running = await (config.isDistributed ? startQuorumPeer(deps) : startStandaloneServer(deps))
     if (slowRequests !== null) slowRequests.role = () => running.mode
     journal?.open()
     void running.closed.then((error) => {
@@ -100,7 +106,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   }
 }
 
-async function threadsOf(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<IoThreads | null> {
+async function threadsOf({ config, runtime, logger }: ServerContext): Promise<IoThreads | null> {
   if (config.ioThreads === null || config.ioThreads === 0) return null
   const { openIoThreads } = await import('./connections/threads/io-threads.ts')
   return openIoThreads(config, runtime, logger)

@@ -18,16 +18,15 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { estimateSnapshotBytes } from '@tskeeper/storage/snapshot/snapshot-space'
 import { checkSpaceToRestore, RestoreRefusedError } from './admin/backup-control.ts'
-import type { ServerConfig } from './config/server-config.ts'
 import { loadReplica } from './persistence/load-replica.ts'
 import type { Replica } from './persistence/replica.ts'
 import type { Runtime } from './runtime/runtime.ts'
 import { ServerEndpoints } from './serving/endpoints.ts'
+import { ListeningServer } from './serving/listening-server.ts'
 import type { RestoreTarget } from './serving/live-backup-control.ts'
 import type { RunningServer, ServerDeps } from './serving/running-server.ts'
-import { ServingStack } from './serving/serving-stack.ts'
+import { type ServingMode, ServingStack } from './serving/serving-stack.ts'
 import type { ServerMode } from './status/server-view.ts'
-import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
 import { ContainerReaper } from './writes/container-reaper.ts'
 import { ProposingPipeline } from './writes/proposing-pipeline.ts'
 import { standaloneReplication } from './writes/replication.ts'
@@ -37,15 +36,12 @@ const STANDALONE_SERVER_ID = 1
 /** The pause between two attempts to save the only copy of the tree. */
 const SAVE_RETRY_MS = 1000
 
-export async function startStandaloneServer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
-  const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.backgroundTasks.monitor('audit log', options.auditLog)
-  metrics.backgroundTasks.monitor('session journal', options.journal)
+export async function startStandaloneServer(deps: ServerDeps): Promise<RunningServer> {
   const onFailure = (error: Error): void => server?.fail(error)
-  const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
-  ensureClusterId(options.runtime, replica.directories.snapshotDirectory)
-  recordStandaloneUse(options.runtime.disk, replica.directories.snapshotDirectory)
-  const server: StandaloneServer = new StandaloneServer(config, options, metrics, replica, recovery)
+  const { replica, recovery } = await loadReplica({ ...deps, onFailure })
+  ensureClusterId(deps.runtime, replica.directories.snapshotDirectory)
+  recordStandaloneUse(deps.runtime.disk, replica.directories.snapshotDirectory)
+  const server: StandaloneServer = new StandaloneServer(deps, replica, recovery)
   await server.start()
   return server
 }
@@ -61,73 +57,41 @@ interface ServingComponents {
   readonly reaper: ContainerReaper
 }
 
-class StandaloneServer implements RunningServer {
-  readonly closed: Promise<Error | null>
-  private readonly config: ServerConfig
-  private readonly options: ServerDeps
-  private readonly metrics: ServerMetrics
+class StandaloneServer extends ListeningServer implements RunningServer {
+  private readonly deps: ServerDeps
   private readonly replica: Replica
   private readonly recovery: RecoveryResult<Database>
-  private readonly endpoints: ServerEndpoints
+  protected readonly endpoints: ServerEndpoints
   private serving: ServingComponents
   private stopping: Promise<void> | null = null
   /** True once the server was asked to stop. It then stops waiting for disk space to save its tree. */
   private isStopRequested = false
-  private settleClosed: (error: Error | null) => void = () => {}
 
-  constructor(
-    config: ServerConfig,
-    options: ServerDeps,
-    metrics: ServerMetrics,
-    replica: Replica,
-    recovery: RecoveryResult<Database>,
-  ) {
-    this.config = config
-    this.options = options
-    this.metrics = metrics
+  constructor(deps: ServerDeps, replica: Replica, recovery: RecoveryResult<Database>) {
+    super()
+    this.deps = deps
     this.replica = replica
     this.recovery = recovery
-    this.closed = new Promise((resolve) => {
-      this.settleClosed = resolve
-    })
     const restoreTarget: RestoreTarget = {
       serverId: 0,
       forwardToLeader: () => null,
       replaceDatabase: (database, request, onInstalled) => this.replaceDatabase(database, request, onInstalled),
     }
-    this.endpoints = new ServerEndpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
+    this.endpoints = new ServerEndpoints({ ...deps, replica, restoreTarget, moveLeader: null })
     this.serving = this.makeServingComponents()
   }
 
   private makeServingComponents(): ServingComponents {
-    const { config, metrics, replica, endpoints } = this
-    const { runtime, logger, auditLog, journal } = this.options
-    const { clock, timers } = runtime
+    const { deps, replica, endpoints } = this
+    const { metrics } = deps
+    const { clock, timers } = deps.runtime
     const { database } = replica
-    const { authentication, listener } = endpoints
     metrics.stateObserver?.standaloneStarted(replica)
-    const preparer = replica.newPreparer(authentication)
-    const stack: ServingStack<ProposingPipeline> = new ServingStack({
-      config,
-      runtime,
-      logger,
-      metrics,
-      authentication,
-      auditLog,
-      journal,
-      database,
-      serverId: STANDALONE_SERVER_ID,
-      local: null,
+    const preparer = replica.newPreparer(endpoints.authentication)
+    const mode: ServingMode<ProposingPipeline> = {
+      sessionIdPrefix: STANDALONE_SERVER_ID,
+      member: null,
       isReadOnly: false,
-      syncPathOf: null,
-      outstandingLimit: () => config.globalOutstandingLimit,
-      writeCapacity: () => replica.memory.writeCapacity(),
-      memberCount: () => 1,
-      warnings: endpoints.warnings,
-      words: endpoints,
-      threads: endpoints.threads,
-      onEnding: (connection) => listener.ended(connection),
-      onClosed: (connection) => listener.closed(connection),
       makeWritePath: (commits) =>
         new ProposingPipeline({
           database,
@@ -142,25 +106,10 @@ class StandaloneServer implements RunningServer {
           onCommitted: () => commits.sendReplies(),
           onFailure: (error) => this.fail(error),
         }),
-    })
-    const reaper = new ContainerReaper({ database, writes: stack.writes, runtime, logger, metrics, config })
+    }
+    const stack = new ServingStack({ ...deps, replica, endpoints }, mode)
+    const reaper = new ContainerReaper({ ...deps, database, writes: stack.writes })
     return { stack, reaper }
-  }
-
-  get clientPort(): number {
-    return this.endpoints.clientPort
-  }
-
-  get secureClientPort(): number {
-    return this.endpoints.secureClientPort
-  }
-
-  get consoleUrl(): string | null {
-    return this.endpoints.consoleUrl
-  }
-
-  get adminPort(): number | null {
-    return this.endpoints.ports.adminPort
   }
 
   get mode(): ServerMode | null {
@@ -172,7 +121,7 @@ class StandaloneServer implements RunningServer {
   }
 
   async start(): Promise<void> {
-    const { endpoints, replica, recovery, options } = this
+    const { endpoints, replica, recovery, deps } = this
     const { database } = replica
     if (recovery.lastZxid < 0) {
       throw new StartupError(
@@ -188,11 +137,11 @@ class StandaloneServer implements RunningServer {
     replica.startMaintenance()
     // A background snapshot saves the next start from replaying the same log.
     if (recovery.replayedCount > 0) replica.snapshots.begin()
-    options.logger.info(
+    deps.logger.info(
       `Serving on port ${endpoints.clientPort < 0 ? endpoints.secureClientPort : endpoints.clientPort}, last zxid 0x${database.lastZxid.toString(16)}, ${database.tree.nodeCount} nodes`,
     )
     // Test tools that start a server wait for this line, which Apache's server logs.
-    options.logger.info(`PrepRequestProcessor (sid:0) started, reconfigEnabled=${this.config.reconfigEnabled}`)
+    deps.logger.info(`PrepRequestProcessor (sid:0) started, reconfigEnabled=${this.deps.config.reconfigEnabled}`)
   }
 
   /** Adopts the sessions of the current database, and routes new connections to it. */
@@ -200,7 +149,7 @@ class StandaloneServer implements RunningServer {
     const { replica, endpoints } = this
     const { stack } = this.serving
     replica.dropOrphanedEphemerals()
-    stack.adoptSessions(replica.database, this.options.runtime.clock.monotonicMs())
+    stack.adoptSessions(replica.database, this.deps.runtime.clock.monotonicMs())
     // The watches of recovered sessions are unknown, so all recent changes are kept for them.
     replica.database.recent.keepOnlyFor(replica.database.sessions.keys())
     endpoints.serve(stack, 'serving')
@@ -232,7 +181,7 @@ class StandaloneServer implements RunningServer {
     request: RestoreRequest,
     onInstalled: (restoredAt: number) => void,
   ): Promise<void> {
-    const { replica, endpoints, options } = this
+    const { replica, endpoints, deps } = this
     checkSpaceToRestore(replica.snapshots, estimateSnapshotBytes(database.tree))
     await this.endServing()
     endpoints.closeConnections()
@@ -240,7 +189,7 @@ class StandaloneServer implements RunningServer {
     const plan = planRestore(database, replica.database, request)
     const last = Math.max(replica.database.lastZxid, database.lastZxid, plan.skipsEpochs ? epochEnd(plan.epoch) : 0)
     const zxid = isEpochStart(last + 1) ? last + 2 : last + 1
-    const nowMs = options.runtime.clock.nowMs()
+    const nowMs = deps.runtime.clock.nowMs()
     database.createReservedNodes()
     // The backup may contain the membership of another ensemble.
     database.setConfig('', 0, nowMs)
@@ -257,11 +206,11 @@ class StandaloneServer implements RunningServer {
     this.serving = this.makeServingComponents()
     this.prepareToServe()
     this.startTimers()
-    options.logger.info(`Serving again, last zxid 0x${zxid.toString(16)}, ${database.tree.nodeCount} nodes`)
+    deps.logger.info(`Serving again, last zxid 0x${zxid.toString(16)}, ${database.tree.nodeCount} nodes`)
   }
 
   private emptyReason(): string {
-    if (!this.config.dbAutocreate) return 'zookeeper.db.autocreate=false'
+    if (!this.deps.config.dbAutocreate) return 'zookeeper.db.autocreate=false'
     return `the history of this server was set aside when it was a member of an ensemble (${this.replica.directories.dataDir}/set-aside has the files and instructions to restore them)`
   }
 
@@ -273,7 +222,7 @@ class StandaloneServer implements RunningServer {
 
   private async shutDown(cause: Error | null = null): Promise<void> {
     const { endpoints, replica } = this
-    this.options.logger.info('Shutting down')
+    this.deps.logger.info('Shutting down')
     endpoints.stop()
     await this.endServing()
     replica.stop()
@@ -286,7 +235,7 @@ class StandaloneServer implements RunningServer {
   /** Stops the server. If the next start would not find the tree, saves it first. */
   private async end(error: Error | null): Promise<void> {
     const { replica } = this
-    const { logger, runtime } = this.options
+    const { logger, runtime } = this.deps
     replica.integrityMonitor.checkFiles()
     const reason = replica.integrityMonitor.swap ?? replica.integrityMonitor.corruption
     if (reason === null || !replica.treeMatchesDisk) return this.settleClosed(error)
@@ -307,7 +256,7 @@ class StandaloneServer implements RunningServer {
         if (this.isStopRequested) return this.settleClosed(new StartupError(problem, DATA_DIRECTORY_EXIT_CODE))
         const advice =
           'Its memory may have the only copy, so do not stop it: give it disk space and a dataDir that it can write to'
-        this.metrics.backgroundTasks.failed('repair', logger, `${problem}. ${advice}`)
+        this.deps.metrics.backgroundTasks.failed('repair', logger, `${problem}. ${advice}`)
       }
       await new Promise<void>((resolve) => runtime.timers.after(SAVE_RETRY_MS, resolve))
     }
@@ -316,8 +265,8 @@ class StandaloneServer implements RunningServer {
   /** Stops the server after a disk failure. No more writes may be acknowledged. */
   fail(error: Error): void {
     if (this.stopping !== null) return
-    this.metrics.failures.unrecoverable++
-    this.options.logger.error('Severe unrecoverable error, exiting: no write is acknowledged any more', { error })
+    this.deps.metrics.failures.unrecoverable++
+    this.deps.logger.error('Severe unrecoverable error, exiting: no write is acknowledged any more', { error })
     // If a data directory was replaced, the open log still works, so shut down gracefully and answer the accepted writes.
     const isOrderly =
       this.replica.log.failure === null && this.replica.treeMatchesDisk && this.replica.integrityMonitor.swap !== null

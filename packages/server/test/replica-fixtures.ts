@@ -52,6 +52,7 @@ export function openReplica(
     logger,
     metrics,
     journal: null,
+    auditLog: null,
     ownFiles: new PinnedFiles(disk, locateDirectories(config.dataDir, config.dataLogDir)),
     threads: null,
     onFailure: (error) => {

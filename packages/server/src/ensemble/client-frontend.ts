@@ -16,11 +16,12 @@ import type { OutputSlot } from '../connections/listener/client-output.ts'
 import { answerPingsEarly } from '../requests/out-of-order-pings.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { ServingStack } from '../serving/serving-stack.ts'
+import type { MemberApi } from '../sessions/serving-context.ts'
 import type { LeaseGrantor } from '../sessions/session-leases.ts'
 import type { LeaderSessionApi } from '../sessions/session-service.ts'
 import { ForwardedRequests, type RequestSender } from '../writes/forwarded-requests.ts'
 import { applyLogTail } from '../writes/learner-pipeline.ts'
-import { createLocalSessions, type MemberDeps, outstandingLimitOf, servingStackDepsOf } from './member-deps.ts'
+import { type MemberDeps, sessionIdPrefixOf } from './member-deps.ts'
 
 /** The longest time for which a stopping member waits for its clients to close their side. */
 const CLOSE_WAIT_MS = 100
@@ -37,13 +38,13 @@ export interface LeaderRoute {
   readonly grantor: LeaseGrantor
   /** Null if this server leads. */
   readonly leaderSessions: LeaderSessionApi | null
-  /** See `ServingStackDeps`. */
+  /** See `MemberApi`. */
   readonly receivedZxid?: () => number
   /** Absent if this server leads. See `PartitionEffects`. */
   readonly link?: { isListening(): boolean; leave(reason: string): void }
 }
 
-export class ClientFrontend {
+export class ClientFrontend implements MemberApi {
   readonly retained: RetainedConnections
   readonly partition: PartitionDetector
   private readonly deps: MemberDeps
@@ -92,28 +93,48 @@ export class ClientFrontend {
 
   private makeStack(): ServingStack<ForwardedRequests> {
     const { deps } = this
-    const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = deps.config.quorum
-    return new ServingStack({
-      ...servingStackDepsOf(deps),
-      onMoved: (connection) => this.moved(connection),
-      onReconfigured: (connection) => this.holdReply(connection),
-      receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
-      heartbeatZxidMax: () => (deps.config.forceSync ? Number.POSITIVE_INFINITY : deps.replica.log.readableZxid),
-      isBehindObserverMaster: () => this.retained.servedTerm?.isBehindObserverMaster === true,
-      hasKeeperLeader: () => this.retained.servedTerm?.hasKeeper === true,
-      local: areLocalSessionsEnabled ? createLocalSessions(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
+    return new ServingStack(deps, {
+      sessionIdPrefix: sessionIdPrefixOf(deps.serverId),
+      member: this,
       isReadOnly: false,
-      isPartitioned: () => this.partition.isPartitioned,
-      outstandingLimit: () => outstandingLimitOf(deps),
-      syncPathOf: (writes) => writes,
       makeWritePath: (commits) => new ForwardedRequests(commits, deps.runtime.clock, deps.metrics.slowRequests),
     })
+  }
+
+  // --- the member's state ----------------------------------------------------------------------
+
+  get memberCount(): number {
+    return this.deps.membership.committed.membership.members.size
+  }
+
+  get voterCount(): number {
+    return this.deps.membership.committed.voters.size
+  }
+
+  get isPartitioned(): boolean {
+    return this.partition.isPartitioned
+  }
+
+  get isBehindObserverMaster(): boolean {
+    return this.retained.servedTerm?.isBehindObserverMaster === true
+  }
+
+  get hasKeeperLeader(): boolean {
+    return this.retained.servedTerm?.hasKeeper === true
+  }
+
+  get receivedZxid(): number {
+    return this.leader?.receivedZxid?.() ?? 0
+  }
+
+  get heartbeatZxidMax(): number {
+    return this.deps.config.forceSync ? Number.POSITIVE_INFINITY : this.deps.replica.log.readableZxid
   }
 
   // --- the reply to a reconfig -----------------------------------------------------------------
 
   /** Holds a reconfig's reply until the new config is stored. Until then a restart may need the removed voters. */
-  private holdReply(connection: ClientConnection): void {
+  holdReply(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
     // A member may keep its role while its configuration directory hangs. So stop answering pings after `initLimit`, which makes the
@@ -203,7 +224,7 @@ export class ClientFrontend {
     current?.commits.sendReplies()
   }
 
-  private moved(connection: ClientConnection): void {
+  sessionMoved(connection: ClientConnection): void {
     if (this.leader === null) this.close(connection, 'moved')
     else {
       this.deps.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${FAILOVER_CLOSE_REASONS.moved}`)

@@ -17,13 +17,11 @@ import { isAwaitingLeader } from '@tskeeper/storage/directory/quarantine/history
 import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { localMember } from '../config/local-member.ts'
-import type { ServerConfig } from '../config/server-config.ts'
 import { isDataLossAccepted } from '../persistence/load-replica.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { ServerEndpoints } from '../serving/endpoints.ts'
 import type { ServerDeps } from '../serving/running-server.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { ArchiveMemberPolicy, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive-member-policy.ts'
 import { ClientFrontend } from './client-frontend.ts'
 import { DiskProbe } from './disk-probe.ts'
@@ -52,9 +50,7 @@ const LONE_TIMEOUT_TICKS = 2
 
 /** The state of a member when its process starts. */
 export interface PeerInitialState {
-  readonly config: ServerConfig
-  readonly options: ServerDeps
-  readonly metrics: ServerMetrics
+  readonly deps: ServerDeps
   readonly replica: Replica
   readonly recovery: RecoveryResult<Database>
   /** True if an operator has allowed this server's new disk to count towards a quorum. */
@@ -103,9 +99,9 @@ export class QuorumPeerComponents implements MemberRuntimeState {
   constructor(start: PeerInitialState, host: QuorumPeerCallbacks) {
     this.start = start
     this.host = host
-    const { config, options, metrics, replica, recovery } = start
+    const { deps, replica, recovery } = start
     this.replica = replica
-    const { runtime, logger, peerTls } = options
+    const { config, runtime, logger, peerTls } = deps
     const { directories } = replica
     const member = localMember(config)
     this.serverId = member.id
@@ -165,9 +161,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     this.ensembleRestore = this.makeEnsembleRestore()
     this.moves = new LeaderTransferTracker(host, runtime.timers)
     this.endpoints = new ServerEndpoints({
-      config,
-      ...options,
-      metrics,
+      ...deps,
       replica,
       restoreTarget: this.ensembleRestore,
       moveLeader: (targetId) => this.moves.move(targetId),
@@ -197,7 +191,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
   }
 
   get pauseMs(): number {
-    const isDiskFull = this.start.metrics.backgroundTasks.failures.has("leader's snapshot")
+    const isDiskFull = this.start.deps.metrics.backgroundTasks.failures.has("leader's snapshot")
     return Math.max(isDiskFull ? this.member.backoff.snapshotPauseMs : 0, this.policy.pauseMs)
   }
 
@@ -207,7 +201,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
-    return { role, committed, lastSeen, isArchive: this.start.config.quorum.isArchive }
+    return { role, committed, lastSeen, isArchive: this.start.deps.config.quorum.isArchive }
   }
 
   /**
@@ -215,17 +209,14 @@ export class QuorumPeerComponents implements MemberRuntimeState {
    * failed lookups.
    */
   async awaitClientAddress(): Promise<void> {
-    const { config } = this.start
+    const { config } = this.start.deps
     const hosts = [config.clientPortAddress, config.secureClientPortAddress]
     for (const { host } of localMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
   }
 
   private makeMemberDeps(): Omit<MemberDeps, 'endpoints'> {
-    const { serverId, membership, linkRuntime: runtime } = this
-    const { config, options, metrics, replica } = this.start
-    const { logger, auditLog, journal } = options
-    const onFailure = (error: Error): void => this.host.fail(error)
-    return { config, runtime, logger, metrics, replica, auditLog, journal, serverId, membership, onFailure }
+    const { replica, serverId, membership, linkRuntime: runtime } = this
+    return { ...this.start.deps, runtime, replica, serverId, membership, onFailure: (error) => this.host.fail(error) }
   }
 
   /** Returns the dependencies of a new role. */
@@ -258,17 +249,16 @@ export class QuorumPeerComponents implements MemberRuntimeState {
   }
 
   private makeLinkRuntime(): Runtime {
-    const { config, options } = this.start
-    const { sasl, logger } = options
+    const { config, runtime, logger, sasl } = this.start.deps
     const peers = sasl?.peers ?? null
     if (peers === null) return this.peerRuntime
     const timeoutMs = config.tickTimeMs * config.initLimit
-    return { ...options.runtime, network: new AuthenticatedNetwork(this.peerRuntime.network, peers, timeoutMs, logger) }
+    return { ...runtime, network: new AuthenticatedNetwork(this.peerRuntime.network, peers, timeoutMs, logger) }
   }
 
   private makeMembership(role: EnsembleMembership['role']): EnsembleMembership {
-    const { serverId, host } = this
-    const { config, options, replica } = this.start
+    const { serverId, host, replica } = this
+    const { config, runtime } = this.start.deps
     const committed = makeQuorumVerifier(config.membership ?? { members: new Map(), hierarchy: null, version: 0 })
     const lastSeen = config.lastSeenMembership === null ? committed : makeQuorumVerifier(config.lastSeenMembership)
     return new EnsembleMembership(committed, lastSeen, role, {
@@ -276,7 +266,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
       isReconfigEnabled: config.reconfigEnabled,
       isArchive: config.quorum.isArchive,
       replica,
-      clock: options.runtime.clock,
+      clock: runtime.clock,
       currentLeader: () => this.member.leaderId,
       changeTree: (change) => this.clients.changeTree(change),
       onChanged: (outcome) => {
@@ -293,7 +283,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   /** The members of a proposed configuration may authenticate too, because its commit may need their acknowledgements. */
   private followMembers(): void {
-    const { sasl, peerTls } = this.start.options
+    const { sasl, peerTls } = this.start.deps
     const hostsOf = (): string[] => {
       const { committed, lastSeen } = this.membership
       const members = [...committed.membership.members.values(), ...lastSeen.membership.members.values()]
@@ -307,7 +297,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   private makeEnsembleRestore(): EnsembleRestore {
     const { host } = this
-    const { config } = this.start
+    const { config } = this.start.deps
     return new EnsembleRestore({
       ...this.makeMemberDeps(),
       epochs: this.epochs,
@@ -321,8 +311,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   private makeElection(): ElectionService {
     const { host } = this
-    const { config, options } = this.start
-    const { runtime, logger, sasl } = options
+    const { config, runtime, logger, sasl } = this.start.deps
     return new ElectionService(
       this.serverId,
       this.configuration,
@@ -358,7 +347,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   private makeElectionOracle(): ElectionOracle | null {
     const { oracle, member } = this
-    const { tickTimeMs, initLimit } = this.start.config
+    const { tickTimeMs, initLimit } = this.start.deps.config
     if (oracle === null) return null
     return {
       isAllowed: () => oracle.isAllowed(),
@@ -370,15 +359,15 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
 /** Returns null, so that no files are written, if reconfiguration is disabled or the configuration did not come from a file. */
 function membershipStoreOf(
-  { config, options, metrics, replica }: PeerInitialState,
+  { deps: { config, runtime, logger, metrics }, replica }: PeerInitialState,
   serverId: number,
   host: QuorumPeerCallbacks,
 ): MembershipStore | null {
   const { configPath, dataDir, membership } = config
   if (!config.reconfigEnabled || configPath === null || membership === null) return null
   const deps = {
-    ...options.runtime,
-    logger: options.logger,
+    ...runtime,
+    logger,
     backgroundTasks: metrics.backgroundTasks,
     configPath,
     dataDir,

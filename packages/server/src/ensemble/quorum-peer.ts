@@ -13,15 +13,14 @@ import { asError } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import type { MoveLeader } from '../admin/leader-control.ts'
-import type { ServerConfig } from '../config/server-config.ts'
 import { acceptLoss, loadReplica } from '../persistence/load-replica.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { ServerEndpoints } from '../serving/endpoints.ts'
+import { ListeningServer } from '../serving/listening-server.ts'
 import type { RoleView } from '../serving/live-server-view.ts'
 import type { RunningServer, ServerDeps } from '../serving/running-server.ts'
 import type { ServerMode } from '../status/server-view.ts'
-import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { LeaderRole } from './leader/leader-role.ts'
 import { LearnerRole } from './learner/learner-role.ts'
 import { peerViewOf } from './peer-admin-view.ts'
@@ -34,19 +33,16 @@ const READ_ONLY_DELAY_MS = 2000
 /** The longest time for which a stopping server waits for other members, to answer its clients and to transfer leadership. */
 const STOP_TIMEOUT_MS = 2000
 
-export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
-  const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.backgroundTasks.monitor('audit log', options.auditLog)
-  metrics.backgroundTasks.monitor('session journal', options.journal)
+export async function startQuorumPeer(deps: ServerDeps): Promise<RunningServer> {
   const onFailure = (error: Error): void => peer?.fail(error)
   // Check for the file `initialize` now, because writing the first snapshot deletes it. The permission that it grants must last
   // until this server serves clients.
-  const { initializeFiles } = locateDirectories(config.dataDir, config.dataLogDir)
-  const isNewDiskApproved = initializeFiles.some((path) => options.runtime.disk.exists(path))
-  const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
+  const { initializeFiles } = locateDirectories(deps.config.dataDir, deps.config.dataLogDir)
+  const isNewDiskApproved = initializeFiles.some((path) => deps.runtime.disk.exists(path))
+  const { replica, recovery } = await loadReplica({ ...deps, onFailure })
   if (recovery.isSnapshotNeeded) replica.snapshots.writeFirst()
   replica.dropOrphanedEphemerals()
-  const peer: QuorumPeer = new QuorumPeer({ config, options, metrics, replica, recovery, isNewDiskApproved })
+  const peer: QuorumPeer = new QuorumPeer({ deps, replica, recovery, isNewDiskApproved })
   try {
     await peer.start()
   } catch (error) {
@@ -56,14 +52,11 @@ export async function startQuorumPeer(config: ServerConfig, options: ServerDeps)
   return peer
 }
 
-class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
-  readonly closed: Promise<Error | null>
-  private readonly config: ServerConfig
-  private readonly options: ServerDeps
-  private readonly metrics: ServerMetrics
+class QuorumPeer extends ListeningServer implements RunningServer, QuorumPeerCallbacks {
+  private readonly deps: ServerDeps
   private readonly replica: Replica
   private readonly components: QuorumPeerComponents
-  private readonly endpoints: ServerEndpoints
+  protected readonly endpoints: ServerEndpoints
   readonly member: MemberLifecycle
   role: Role | null = null
   /** The monotonic time at which this server began to look for a leader. */
@@ -74,43 +67,22 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   private stopping: Promise<void> | null = null
   private settleLoaded: () => void = () => {}
   private settleStopped: () => void = () => {}
-  private settleClosed: (error: Error | null) => void = () => {}
 
   constructor(start: PeerInitialState) {
-    const { config, options, metrics, replica } = start
-    this.config = config
-    this.options = options
-    this.metrics = metrics
+    super()
+    const { deps, replica } = start
+    this.deps = deps
     this.replica = replica
-    this.closed = new Promise((resolve) => {
-      this.settleClosed = resolve
-    })
     this.components = new QuorumPeerComponents(start, this)
     this.member = this.components.member
     this.endpoints = this.components.endpoints
     this.endpoints.view.role = this.roleView()
   }
 
-  get clientPort(): number {
-    return this.endpoints.clientPort
-  }
-
-  get secureClientPort(): number {
-    return this.endpoints.secureClientPort
-  }
-
-  get consoleUrl(): string | null {
-    return this.endpoints.consoleUrl
-  }
-
-  get adminPort(): number | null {
-    return this.endpoints.ports.adminPort
-  }
-
   get mode(): ServerMode | null {
     const { view } = this.endpoints
     // With leaderServes=no, a leader serves no clients but still has a mode.
-    const isLeadingOnly = !this.config.quorum.leaderServes && view.leader !== null
+    const isLeadingOnly = !this.deps.config.quorum.leaderServes && view.leader !== null
     const isArchiving = !this.components.policy.servesClients && this.role?.contact != null
     return view.servingState === 'not serving' && !isLeadingOnly && !isArchiving ? null : view.mode
   }
@@ -139,8 +111,8 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
       newDiskPermission.poll(this.replica.integrityMonitor.snapshotQueue, () => this.role?.contact != null),
     )
     this.components.membershipStore?.retry()
-    this.options.peerTls?.start(this.metrics)
-    this.options.logger.info(
+    this.deps.peerTls?.start(this.deps.metrics)
+    this.deps.logger.info(
       `Server ${serverId} of ${membership.committed.membership.members.size}, clients on port ${this.clientPort}, last zxid 0x${this.replica.database.lastZxid.toString(16)}`,
     )
     this.member.startElection()
@@ -164,7 +136,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   }
 
   acceptLoss(): void {
-    this.store(() => acceptLoss(this.replica, this.config))
+    this.store(() => acceptLoss(this.replica, this.deps.config))
   }
 
   setUnlogged(isUnlogged: boolean): void {
@@ -194,21 +166,21 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
 
   scheduleElection(delayMs: number): void {
     this.pause?.cancel()
-    this.pause = this.options.runtime.timers.after(delayMs, () => this.member.startElection())
+    this.pause = this.deps.runtime.timers.after(delayMs, () => this.member.startElection())
   }
 
   looking(hasData: boolean): void {
     this.assumeAtRest()
-    this.metrics.quorum.lookings++
-    this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
+    this.deps.metrics.quorum.lookings++
+    this.lookingSinceMs = this.deps.runtime.clock.monotonicMs()
     this.endpoints.view.role = this.roleView()
     this.components.joinState.startPolling()
-    if (this.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
+    if (this.deps.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
   }
 
   /** Checks the invariants between roles, because votes and new roles describe the data only by its last zxid and epochs. */
   private assumeAtRest(): void {
-    const observer = this.metrics.stateObserver
+    const observer = this.deps.metrics.stateObserver
     if (observer === null) return
     const { window, log, lastZxid, isUnloaded } = this.replica
     const { epochs, membership } = this.components
@@ -228,8 +200,8 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   private awaitReadOnly(): void {
     if (this.readOnly !== null || !this.components.policy.servesClients) return
     this.pause?.cancel()
-    const delayMs = Math.max(READ_ONLY_DELAY_MS, this.config.tickTimeMs)
-    this.pause = this.options.runtime.timers.after(delayMs, () => {
+    const delayMs = Math.max(READ_ONLY_DELAY_MS, this.deps.config.tickTimeMs)
+    this.pause = this.deps.runtime.timers.after(delayMs, () => {
       this.readOnly = new ReadOnlyService(this.components.makeRoleDeps())
       this.endpoints.view.role = { ...this.roleView(), mode: 'read-only', isLearner: false }
     })
@@ -244,7 +216,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   /** Adopts a newer configuration that another member has sent during an election. */
   adoptConfiguration(membership: Membership): boolean {
     // Not during startup: adopting may move the client port, which is not open yet. The first election sends the configuration again.
-    if (!this.config.reconfigEnabled || this.member.isStarting) return false
+    if (!this.deps.config.reconfigEnabled || this.member.isStarting) return false
     const config = makeQuorumVerifier(membership)
     if (!runOrFailServer({ onFailure: (error) => this.fail(error) }, () => this.components.membership.adopt(config), false))
       return false
@@ -255,8 +227,8 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   // --- roles -----------------------------------------------------------------------------------
 
   beginRoleSoon(state: PeerState, leaderId: number): void {
-    this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
-    this.options.runtime.timers.soon(() => this.member.beginRole(state, leaderId))
+    this.lookingSinceMs = this.deps.runtime.clock.monotonicMs()
+    this.deps.runtime.timers.soon(() => this.member.beginRole(state, leaderId))
   }
 
   startRole(state: PeerState, leaderId: number): void {
@@ -264,10 +236,10 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     const isLeading = state === PeerState.leading
     this.endReadOnly()
     joinState.stopPolling()
-    this.metrics.quorum.electionTimeMs.record(this.sinceLookingMs())
+    this.deps.metrics.quorum.electionTimeMs.record(this.sinceLookingMs())
     this.assumeAtRest()
-    this.metrics.stateObserver?.assume(!isLeading || membership.committed.voters.has(serverId), 'only a voter leads')
-    this.metrics.stateObserver?.assume(isLeading === (leaderId === serverId), 'exactly the elected server leads')
+    this.deps.metrics.stateObserver?.assume(!isLeading || membership.committed.voters.has(serverId), 'only a voter leads')
+    this.deps.metrics.stateObserver?.assume(isLeading === (leaderId === serverId), 'exactly the elected server leads')
     const deps = this.components.makeRoleDeps()
     const isObserver = state === PeerState.observing
     const make = (): Role => (isLeading ? new LeaderRole(deps) : new LearnerRole({ ...deps, leaderId, isObserver }))
@@ -282,7 +254,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     const { leaderId } = this.member
     const { serverId, membership, joinState, policy } = this.components
     const waitingFor = (): string | null => policy.waitingFor ?? joinState.waitingFor(role)
-    const { isArchive } = this.config.quorum
+    const { isArchive } = this.deps.config.quorum
     const { screening } = this.components.election
     return peerViewOf({ serverId, isArchive, membership, screening, state, role, leaderId, waitingFor })
   }
@@ -292,19 +264,20 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   }
 
   report(text: string): void {
-    this.options.logger.warn(text)
+    this.deps.logger.warn(text)
   }
 
   reportViolation(invariant: string): void {
-    reportInvariantViolation({ metrics: this.metrics, logger: this.options.logger }, invariant)
+    reportInvariantViolation(this.deps, invariant)
   }
 
   private sinceLookingMs(): number {
-    return this.options.runtime.clock.monotonicMs() - this.lookingSinceMs
+    return this.deps.runtime.clock.monotonicMs() - this.lookingSinceMs
   }
 
   serve(epoch: number, duty: ServingStartTask): void {
-    const { metrics, replica } = this
+    const { replica } = this
+    const { metrics } = this.deps
     const { joinState, epochs, serverId, newDiskPermission } = this.components
     const leader = this.member.leaderId ?? serverId
     metrics.quorum.unavailableTimeMs.record(this.sinceLookingMs())
@@ -318,8 +291,8 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     )
     metrics.stateObserver?.assume(this.readOnly === null, 'read-only mode ends before a server serves in a quorum')
     if (duty === 'end sessions') this.endInheritedSessions()
-    this.options.journal?.record({ event: 'joined', leader, epoch })
-    metrics.backgroundTasks.succeeded("leader's snapshot", this.options.logger)
+    this.deps.journal?.record({ event: 'joined', leader, epoch })
+    metrics.backgroundTasks.succeeded("leader's snapshot", this.deps.logger)
     if (duty === 'snapshot' || replica.snapshots.isOverdue) replica.snapshots.begin()
     this.components.ensembleRestore.synchronised(epoch)
     this.components.moves.synchronised(leader)
@@ -328,14 +301,14 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   /** Expires all existing sessions in the next turn of the event loop, when the leader begins to accept writes. */
   private endInheritedSessions(): void {
     const ids = [...this.replica.database.sessions.keys()]
-    this.options.runtime.timers.soon(() => {
+    this.deps.runtime.timers.soon(() => {
       for (const id of ids) this.expireSession(id, () => {})
     })
   }
 
   /** Called when the role has ended. */
   ended(): void {
-    this.metrics.stateObserver?.assume(this.role !== null, 'a role ends once')
+    this.deps.metrics.stateObserver?.assume(this.role !== null, 'a role ends once')
     this.role = null
     if (this.member.phase === 'stopping') return this.settleStopped()
     this.components.ensembleRestore.roleEnded()
@@ -352,7 +325,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   }
 
   restartElectionSoon(): void {
-    this.options.runtime.timers.soon(() => this.member.restartElection())
+    this.deps.runtime.timers.soon(() => this.member.restartElection())
   }
 
   // --- stopping --------------------------------------------------------------------------------
@@ -364,13 +337,13 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
 
   private async shutDown(): Promise<void> {
     this.member.stop()
-    this.options.logger.info('Shutting down')
+    this.deps.logger.info('Shutting down')
     this.endReadOnly()
     this.endpoints.stop()
     const { role } = this
     const { clients, election } = this.components
     if (role !== null) {
-      const timeoutTimer = this.options.runtime.timers.after(STOP_TIMEOUT_MS, () => role.end(SHUTDOWN_REASON))
+      const timeoutTimer = this.deps.runtime.timers.after(STOP_TIMEOUT_MS, () => role.end(SHUTDOWN_REASON))
       await new Promise<void>((resolve) => {
         this.settleStopped = resolve
         role.finish()
@@ -390,7 +363,7 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
     leadingPort.stop()
     election.stop()
     this.components.membershipStore?.stop()
-    this.options.peerTls?.stop()
+    this.deps.peerTls?.stop()
     clients.drop()
     moves.stop()
     ensembleRestore.stop()
@@ -401,13 +374,13 @@ class QuorumPeer implements RunningServer, QuorumPeerCallbacks {
   fail(error: Error): void {
     if (this.member.phase === 'stopping') {
       // The role can no longer end cleanly, so the shutdown must not wait for it.
-      this.options.logger.error('An error occurred during shutdown', { error })
+      this.deps.logger.error('An error occurred during shutdown', { error })
       this.role?.abandon()
       this.settleStopped()
       return
     }
-    this.metrics.failures.unrecoverable++
-    this.options.logger.error('Severe unrecoverable error, exiting', { error })
+    this.deps.metrics.failures.unrecoverable++
+    this.deps.logger.error('Severe unrecoverable error, exiting', { error })
     this.member.stop()
     this.stopping = Promise.resolve()
     this.role?.abandon()

@@ -10,9 +10,9 @@ import { ServingStack } from '../serving/serving-stack.ts'
 import type { OutstandingRequestView } from '../status/server-view.ts'
 import type { CommitStage } from '../writes/commit-stage.ts'
 import { applyLogTail } from '../writes/learner-pipeline.ts'
-import type { SyncRequestHandler, WritePath } from '../writes/write-path.ts'
+import type { WritePath } from '../writes/write-path.ts'
 import type { ReplyContext } from '../writes/write-replies.ts'
-import { createLocalSessions, servingStackDepsOf } from './member-deps.ts'
+import { sessionIdPrefixOf } from './member-deps.ts'
 import type { RoleDeps } from './role.ts'
 
 export class ReadOnlyService {
@@ -21,17 +21,13 @@ export class ReadOnlyService {
 
   constructor(deps: RoleDeps) {
     this.deps = deps
-    const { config, runtime, logger, endpoints, clients } = deps
+    const { runtime, logger, endpoints, clients } = deps
     clients.closeAll('readOnly')
     clients.drop()
-    this.stack = new ServingStack({
-      ...servingStackDepsOf(deps),
-      // No audit log: clients cannot change anything, and the end of the transaction log may never be committed.
-      auditLog: null,
-      local: createLocalSessions(deps, 'pass'),
+    this.stack = new ServingStack(deps, {
+      sessionIdPrefix: sessionIdPrefixOf(deps.serverId),
+      member: null,
       isReadOnly: true,
-      outstandingLimit: () => config.globalOutstandingLimit,
-      syncPathOf: (path) => path,
       makeWritePath: (commits) => new ReadOnlyPath(commits, runtime.clock),
     })
     // Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
@@ -52,7 +48,7 @@ export class ReadOnlyService {
 }
 
 /** Refuses every write, because there is no quorum. Sessions are local in this mode, so they begin and end without a transaction. */
-class ReadOnlyPath implements WritePath, SyncRequestHandler {
+class ReadOnlyPath implements WritePath {
   readonly inProcess = 0
   readonly largeRequestBytes = 0
   private readonly commits: CommitStage

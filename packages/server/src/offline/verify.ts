@@ -232,6 +232,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
       ownFiles: new PinnedFiles(disk, directories),
       threads: null,
       journal: null,
+      auditLog: null,
       onFailure: ({ message }) => warn(message),
     })
     const {

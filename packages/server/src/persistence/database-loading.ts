@@ -11,15 +11,13 @@ import {
   type SnapshotTarget,
   TreeWalk,
 } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type RecoveryResult, recoverUpToCorruption } from '@tskeeper/storage/directory/recovery'
-import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
-import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { ServerContext } from '../sessions/server-context.ts'
 import { findUnprotectedSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024
@@ -29,13 +27,12 @@ const MISMATCH_CAUSES =
   "Harmless causes are logs of Apache's server with non-ASCII paths, a large session that ended during a snapshot of Apache's server " +
   'or of tskeeper before 0.8.0, and a start that removed ephemeral nodes without a session.'
 
-export interface DatabaseDeps {
-  readonly config: ServerConfig
-  readonly runtime: Runtime
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
+export interface ReplicaDeps extends ServerContext {
   /** Null unless I/O threads read the tree. */
   readonly threads: IoThreads | null
+  readonly ownFiles: PinnedFiles
+  /** Called when the disk has failed, or is no longer the server's own. The server must stop. */
+  readonly onFailure: (error: Error) => void
 }
 
 export interface LoadedDatabase extends RecoveryResult<Database> {
@@ -45,7 +42,7 @@ export interface LoadedDatabase extends RecoveryResult<Database> {
 
 /** Loads the newest snapshot and replays the logs up to any corruption. In an ensemble the replayed transactions also fill `window`. */
 export async function recoverDatabase(
-  deps: DatabaseDeps,
+  deps: ReplicaDeps,
   directories: DataDirectories,
   window: CommittedWindow,
   record: DiskIntegrityRecord | null,
@@ -123,7 +120,7 @@ export function missingFirstSnapshotWarning(database: Database): string {
 }
 
 /** Creates an empty database that reports to the server's log and metrics. */
-export function newDatabase({ config, runtime, metrics, logger, threads }: DatabaseDeps): Database {
+export function newDatabase({ config, runtime, metrics, logger, threads }: ReplicaDeps): Database {
   const database = new Database({
     hashSeed: runtime.random.below(0x100000000) | 0,
     isDigestEnabled: config.isDigestEnabled,

@@ -32,7 +32,6 @@ import {
 } from '@tskeeper/storage/directory/epoch-files'
 import type { LogLocationCheck } from '@tskeeper/storage/directory/log-location'
 import { reconcileLogsBehindSnapshot } from '@tskeeper/storage/directory/logs-behind-snapshot'
-import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/quarantine/history-switch'
 import {
   CORRUPT_FOLDER_SUFFIX,
@@ -50,7 +49,7 @@ import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../status/server-view.ts'
 import { replacedDirectoryError } from './data-directory-errors.ts'
-import { type DatabaseDeps, lastChangeTimeOf, missingFirstSnapshotWarning, recoverDatabase } from './database-loading.ts'
+import { lastChangeTimeOf, missingFirstSnapshotWarning, type ReplicaDeps, recoverDatabase } from './database-loading.ts'
 import { DiskRecordWriter } from './disk-record-writer.ts'
 import { DiskUsage } from './disk-usage.ts'
 import { FileScrubber } from './file-scrubber.ts'
@@ -67,12 +66,6 @@ export interface RepairableReplica {
   readonly snapshots: SnapshotService
   /** False while the tree is being replaced or loaded. */
   readonly treeMatchesDisk: boolean
-}
-
-export interface DiskIntegrityMonitorDeps extends DatabaseDeps {
-  readonly ownFiles: PinnedFiles
-  /** Called when the disk has failed, or is no longer the server's own. The server must stop. */
-  readonly onFailure: (error: Error) => void
 }
 
 interface Repair {
@@ -92,7 +85,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   readonly snapshotQueue: DiskQueue = new DiskQueue()
   readonly logQueue: DiskQueue
   readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
-  private readonly deps: DiskIntegrityMonitorDeps
+  private readonly deps: ReplicaDeps
   private readonly inspected: InspectedDisk
   private readonly scrubber: FileScrubber
   /** The startup check of the log directory's location. Null once the disk has been found intact. */
@@ -107,7 +100,7 @@ export class DiskIntegrityMonitor implements TxnLogListener {
   /** For each new log file that is not yet renamed, maps its first zxid to the last zxid of the previous log. */
   private readonly predecessors = new Map<number, number>()
 
-  constructor(deps: DiskIntegrityMonitorDeps, directories: DataDirectories, logLocation: LogLocationCheck) {
+  constructor(deps: ReplicaDeps, directories: DataDirectories, logLocation: LogLocationCheck) {
     const { config, runtime, logger, metrics, ownFiles } = deps
     const { disk, clock } = runtime
     const local = config.isDistributed ? localMember(config) : null

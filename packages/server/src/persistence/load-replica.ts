@@ -10,9 +10,10 @@ import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
 import { incompleteDataError } from './data-directory-errors.ts'
+import type { ReplicaDeps } from './database-loading.ts'
 import { registerDiskFullCleanup } from './disk-full-cleanup.ts'
 import { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
-import { Replica, type ReplicaDeps } from './replica.ts'
+import { Replica } from './replica.ts'
 
 /**
  * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data is incomplete. A member must

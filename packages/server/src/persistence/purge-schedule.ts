@@ -2,31 +2,25 @@
 // by one, so it must end as soon as the history changes: its choice may then include files that a start needs.
 
 import { findRetainedFiles, historySegmentRetentionHoursJob } from '@tskeeper/history/retention'
-import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
 import { removeExpiredQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import type { ServerConfig } from '../config/server-config.ts'
-import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { TimerHandle } from '../runtime/runtime.ts'
+import type { ServerContext } from '../sessions/server-context.ts'
 
 const HOUR_MS = 60 * 60 * 1000
 /** The delay after an interrupted purge. */
 const RETRY_MS = 60_000
 
-export interface PurgeDeps {
-  readonly runtime: Runtime
-  readonly config: ServerConfig
+export interface PurgeDeps extends ServerContext {
   readonly directories: DataDirectories
   readonly queue: DiskQueue
   /** True while the in-memory database does not match the files on disk. */
   readonly isReplacing: () => boolean
   /** False while any file is corrupt, because recovery may then need the older files. */
   readonly mayPurge: () => boolean
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
 }
 
 export class PurgeSchedule {

@@ -12,7 +12,6 @@ import {
   type SnapshotTarget,
   TransactionPreparer,
 } from '@tskeeper/core'
-import type { EventJournal } from '@tskeeper/history/event-journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import {
@@ -44,9 +43,9 @@ import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { logEntryReadLimitBytes, OversizedTxnWarnings, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
-import { newDatabase } from './database-loading.ts'
+import { newDatabase, type ReplicaDeps } from './database-loading.ts'
 import { freeSpaceForSnapshot } from './disk-full-cleanup.ts'
-import { DiskIntegrityMonitor, type DiskIntegrityMonitorDeps } from './disk-integrity-monitor.ts'
+import { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 import { RestorableRangeMonitor } from './restorable-range-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
@@ -56,11 +55,6 @@ const EXTENDED_WINDOW_MS = 15_000
 
 export const OPEN_ROOT_ACL_WARNING =
   'The root is open: everybody may change, download and replace all data. To close it, run "setAcl / world:anyone:r", and then "tskeeper doctor --security"'
-
-export interface ReplicaDeps extends DiskIntegrityMonitorDeps {
-  /** Null if the journal is disabled. */
-  readonly journal: EventJournal | null
-}
 
 /** The old history, whose files must be quarantined. */
 interface ReplacedHistory {
@@ -124,13 +118,12 @@ export class Replica {
     this.window = window
     this.log = this.openLog()
     window.readableZxid = () => this.log.readableZxid
-    const { runtime, config, logger, metrics, onFailure } = deps
+    const { runtime, logger } = deps
     this.oversizedTxnWarnings = new OversizedTxnWarnings(runtime.clock, logger)
     this.memory = memory
     this.history = new RestorableRangeMonitor(deps, this)
     this.snapshots = new SnapshotService({
-      runtime,
-      config,
+      ...deps,
       directories,
       database: () => {
         assert(!this.isUnloaded, 'an unloaded database must not be written to a snapshot')
@@ -144,9 +137,6 @@ export class Replica {
       onStored: (path, zxid) => integrityMonitor.snapshotStored(path, zxid),
       mayPurge: () => integrityMonitor.loss === null && integrityMonitor.corruption === null,
       memory: this.memory,
-      logger,
-      metrics,
-      onFailure,
     })
     this.watchMetrics()
     this.loaded()

@@ -10,8 +10,9 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import type { ServerContext } from '../sessions/server-context.ts'
 import type { RestorableTimeRange } from '../telemetry/metrics/metric-readings.ts'
-import type { DiskIntegrityMonitor, DiskIntegrityMonitorDeps } from './disk-integrity-monitor.ts'
+import type { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 
 /** Records when the archive began. Without it, a young archive would look like one that has lost its oldest files. */
 const START_FILE = 'archiveStart'
@@ -36,7 +37,7 @@ interface WatchedReplica {
 export class RestorableRangeMonitor {
   /** Resolves when the latest scan of the files has finished. */
   searched: Promise<void> = Promise.resolve()
-  private readonly deps: DiskIntegrityMonitorDeps
+  private readonly deps: ServerContext
   private readonly replica: WatchedReplica
   private readonly search: RestorableRangeSearch
   private last: RestorableTimeRange | null = null
@@ -46,7 +47,7 @@ export class RestorableRangeMonitor {
   /** The content of `START_FILE`, which may be deleted together with the history. */
   private startText: string | null = null
 
-  constructor(deps: DiskIntegrityMonitorDeps, replica: WatchedReplica) {
+  constructor(deps: ServerContext, replica: WatchedReplica) {
     const { disk, directories } = replica.integrityMonitor.store
     this.deps = deps
     this.replica = replica

@@ -1,40 +1,33 @@
 import { addIdentity, type Identity } from '@tskeeper/core'
 import { copyStringUnshared } from '@tskeeper/history/truncate-text'
-import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
+import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslRequest } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { SaslFailure, SaslStepResult } from '../security/auth/sasl-authenticator.ts'
-import type { SessionJournal } from '../sessions/session-journal.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
 
 /** Limits on the number and total id length of a connection's identities, because every ACL check scans them. */
 const IDENTITIES_MAX = 1000
 const IDENTITIES_LENGTH_MAX = 64 * 1024
 const TOO_MANY_IDENTITIES = `a connection may have at most ${IDENTITIES_MAX} identities, with at most ${IDENTITIES_LENGTH_MAX} characters in total`
 
-export interface ClientAuthenticationDeps {
-  readonly authentication: Authentication
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
-  /** Null if the server keeps no journal. */
-  readonly journal: SessionJournal | null
-}
-
 /** Handles auth and SASL requests, and closes unauthenticated connections if authentication is mandatory. */
 export class ClientAuthentication {
-  private readonly deps: ClientAuthenticationDeps
+  private readonly context: ServingContext
+  private readonly authentication: Authentication
 
-  constructor(deps: ClientAuthenticationDeps) {
-    this.deps = deps
+  constructor(context: ServingContext) {
+    this.context = context
+    this.authentication = context.endpoints.authentication
   }
 
   /** Returns false, and closes the connection, if authentication is mandatory and the client has not authenticated. */
   isAdmitted(connection: ClientConnection, xid: number): boolean {
-    const { mandatory } = this.deps.authentication
+    const { mandatory } = this.authentication
     if (mandatory.isSatisfied(connection.identities)) return true
-    this.deps.logger.warn(
+    this.context.logger.warn(
       `Closing ${connection.name}: clients must authenticate with ${mandatory.schemes.join(' or ')}, and this one did not`,
     )
     this.writeHeader(connection, xid, 0, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH)
@@ -44,7 +37,8 @@ export class ClientAuthentication {
 
   /** Handles an auth packet. */
   authenticate(connection: ClientConnection, { xid, record }: RequestCursor): void {
-    const { logger, metrics, authentication } = this.deps
+    const { authentication } = this
+    const { logger, metrics } = this.context
     let added: readonly Identity[] | null = null
     let scheme: string | null = null
     try {
@@ -68,7 +62,7 @@ export class ClientAuthentication {
 
   /** Handles one token of a SASL exchange. */
   exchangeSasl(connection: ClientConnection, { xid, record }: RequestCursor): void {
-    const { authentication } = this.deps
+    const { authentication } = this
     if (authentication.sasl === null) {
       // Without a SASL configuration, Apache's server also answers with a null token.
       this.writeHeader(connection, xid, 0, ErrorCode.OK, NULL_TOKEN)
@@ -96,14 +90,15 @@ export class ClientAuthentication {
     const { token, identities } = step
     if (identities !== null) {
       if (!this.addIdentities(connection, identities)) return this.refuseSasl(connection, xid, { failure: TOO_MANY_IDENTITIES })
-      this.deps.logger.info(`Authentication success for scheme sasl from ${connection.name}: ${identities[0]?.id}`)
+      this.context.logger.info(`Authentication success for scheme sasl from ${connection.name}: ${identities[0]?.id}`)
     }
     this.writeHeader(connection, xid, 0, ErrorCode.OK, token?.length ?? NULL_TOKEN, token ?? NO_BYTES)
     return true
   }
 
   private refuseSasl(connection: ClientConnection, xid: number, { failure, isRepeat, isTemporary }: SaslFailure): boolean {
-    const { logger, metrics, authentication } = this.deps
+    const { authentication } = this
+    const { logger, metrics } = this.context
     metrics.security.authFailures++
     logger[isRepeat === true ? 'debug' : 'warn'](`Authentication failed for scheme: sasl from ${connection.name}: ${failure}`)
     // After a temporary failure, close without a reply: clients give up after a refusal, but reconnect after a close.
@@ -128,7 +123,7 @@ export class ClientAuthentication {
     const length = identities.reduce((sum, { id }) => sum + id.length, 0)
     if (identities.length > IDENTITIES_MAX || length > IDENTITIES_LENGTH_MAX) return false
     connection.replaceIdentities(identities)
-    this.deps.journal?.loggedIn(connection, before)
+    this.context.sessionJournal?.loggedIn(connection, before)
     return true
   }
 
@@ -149,7 +144,7 @@ export class ClientAuthentication {
     if (body !== undefined) out.writeInt(body)
     if (bytes.length > 0) out.writeBytes(bytes)
     connection.statistics.sent++
-    this.deps.metrics.connections.packetsSent++
+    this.context.metrics.connections.packetsSent++
   }
 }
 

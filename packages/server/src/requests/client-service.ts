@@ -7,56 +7,56 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection, ConnectionService } from '../connections/listener/client-connection.ts'
 import { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
-import type { FanOut, ServedReads } from '../runtime/network.ts'
-import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
-import type { Clock, Timers } from '../runtime/runtime.ts'
-import { RequestLimits, type RequestLimitsDeps } from './request-limits.ts'
-import { RequestReader, type RequestReaderDeps } from './request-reader.ts'
-import { RequestRouter, type RequestRouterDeps } from './request-router.ts'
+import type { IoThreads } from '../connections/threads/io-threads.ts'
+import type { ServedReads } from '../runtime/network.ts'
+import { Scheduler } from '../runtime/scheduler.ts'
+import type { SessionHandshakeHandler } from '../sessions/handshake.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
+import type { SessionService } from '../sessions/session-service.ts'
+import { ClickHouseReadHandler } from './clickhouse-keeper/clickhouse-read-handler.ts'
+import { LongTransactionGate } from './long-transaction-gate.ts'
+import { ReadHandler } from './read-handler.ts'
+import { RequestLimits } from './request-limits.ts'
+import { RequestReader } from './request-reader.ts'
+import { RequestRouter } from './request-router.ts'
 import { RequestTimestamps } from './request-timestamps.ts'
-import { StaleRequestDetector, type StaleRequestDetectorDeps } from './stale-requests.ts'
-
-export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestDetectorDeps {
-  readonly clock: Clock
-  readonly timers: Timers
-  readonly warnings: RateLimitedWarnings
-  /** Sends events that have thousands of recipients; null to write them to each connection separately. */
-  readonly fanOut: FanOut | null
-  /** The I/O threads, which must be told when the tree changes; null if there are none. */
-  readonly threads: TreeChangeNotifier | null
-  readonly removeWatcher: (connection: ClientConnection) => void
-  /** Called when the server starts to close a connection, whose last replies may still be unsent. */
-  readonly onEnding: (connection: ClientConnection) => void
-  readonly onClosed: (connection: ClientConnection) => void
-}
-
-/** See `IoThreads`. */
-export interface TreeChangeNotifier {
-  beginChange(): void
-  endChange(): void
-}
+import { StaleRequestDetector } from './stale-requests.ts'
 
 export class ClientService implements ConnectionService {
   readonly flusher: ReplyFlusher
-  private readonly deps: ClientServiceDeps
+  private readonly context: ServingContext
+  private readonly sessions: SessionService
+  private readonly onCleanupDue: () => void
+  /** Must be told when the tree changes. */
+  private readonly threads: IoThreads | null
+  private readonly reads: ReadHandler
+  private readonly gate: LongTransactionGate
   private readonly times: RequestTimestamps
   private readonly limits: RequestLimits
   private readonly stale: StaleRequestDetector
   private readonly router: RequestRouter
   private readonly reader: RequestReader
 
-  constructor(deps: ClientServiceDeps) {
-    this.deps = deps
-    this.flusher = new ReplyFlusher(deps.metrics, deps, deps.fanOut)
-    this.times = new RequestTimestamps(deps.clock, deps.metrics)
-    this.limits = new RequestLimits(deps, (connection, ended) => this.reader.continue(connection, ended))
-    this.stale = new StaleRequestDetector(deps)
-    this.router = new RequestRouter(deps, this.limits, this.times)
-    this.reader = new RequestReader(deps, this.router, this.limits, this.stale, this.times, this.flusher)
+  /** `onCleanupDue` is called when a closed connection may have left work for `Database.cleanUp`. */
+  constructor(context: ServingContext, sessions: SessionService, handshake: SessionHandshakeHandler, onCleanupDue: () => void) {
+    const { config, runtime, metrics, database, endpoints } = context
+    this.context = context
+    this.sessions = sessions
+    this.onCleanupDue = onCleanupDue
+    this.threads = endpoints.threads
+    this.reads = config.hasKeeperExtensions ? new ClickHouseReadHandler(context) : new ReadHandler(context)
+    this.gate = new LongTransactionGate(database, Scheduler.of(runtime))
+    // I/O threads send the events of their own clients.
+    this.flusher = new ReplyFlusher(metrics, runtime, this.threads === null ? (runtime.fanOut ?? null) : null)
+    this.times = new RequestTimestamps(runtime.clock, metrics)
+    this.limits = new RequestLimits(context, (connection, ended) => this.reader.continue(connection, ended))
+    this.stale = new StaleRequestDetector(context)
+    this.router = new RequestRouter(context, sessions, handshake, this.reads, this.limits, this.times)
+    this.reader = new RequestReader(context, this.router, this.limits, this.stale, this.times, this.flusher, this.gate)
   }
 
   get isInLongTransaction(): boolean {
-    return this.deps.gate.isClosed
+    return this.gate.isClosed
   }
 
   /** The number of requests that have been accepted but not answered. */
@@ -68,21 +68,26 @@ export class ClientService implements ConnectionService {
   stop(): void {
     this.router.stop()
     this.limits.stop()
-    this.deps.sessions.connects.clear()
+    this.sessions.connects.clear()
   }
 
   /** Call before applying a batch of writes, or one slice of a long transaction. */
   committing(nowMs: number): void {
     this.times.nowMs = nowMs
-    this.deps.threads?.beginChange()
+    this.threads?.beginChange()
   }
 
   /** Call after applying a batch of writes. Sends the replies, and resumes the connections that were waiting. */
   committed(): void {
     this.flusher.flushAll()
-    this.deps.threads?.endChange()
-    this.deps.gate.open()
+    this.threads?.endChange()
+    this.gate.open()
     this.reader.continueAll()
+  }
+
+  /** See `SessionLeasesDeps.onRequest`. */
+  confirmationRequested(): () => void {
+    return this.limits.echoSent()
   }
 
   /** Writes all buffered replies to the sockets. */
@@ -101,7 +106,7 @@ export class ClientService implements ConnectionService {
   }
 
   inputEnded(connection: ClientConnection): void {
-    this.deps.sessions.connects.inputEnded(connection)
+    this.sessions.connects.inputEnded(connection)
     this.reader.endInput(connection)
   }
 
@@ -126,46 +131,48 @@ export class ClientService implements ConnectionService {
   }
 
   refuse(connection: ClientConnection, reason: string): void {
-    this.deps.warnings.closed('warn', connection, `Closing ${connection.name}: ${reason}`)
-    this.deps.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
+    this.context.endpoints.warnings.closed('warn', connection, `Closing ${connection.name}: ${reason}`)
+    this.context.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
     connection.destroy()
   }
 
   mayRead(connection: ClientConnection, aclId: number): boolean {
-    return this.deps.reads.mayReadAcl(aclId, connection.identities)
+    return this.reads.mayReadAcl(aclId, connection.identities)
   }
 
   ending(connection: ClientConnection): void {
     this.limits.dropQueue(connection)
-    this.deps.onEnding(connection)
+    this.context.endpoints.listener.ended(connection)
   }
 
   closed(connection: ClientConnection): void {
     const { session } = connection
-    this.deps.sessions.connects.drop(connection)
-    this.deps.removeWatcher(connection)
+    this.sessions.connects.drop(connection)
+    this.context.database.watches.removeWatcher(connection)
+    this.onCleanupDue()
     this.countEnd(connection)
     this.limits.dropQueue(connection)
     if (session !== null) {
       if (session.attachment === connection) {
         session.attachment = null
-        this.deps.journal?.gone(
+        this.context.sessionJournal?.gone(
           connection,
           session,
           connection.hasClientLeft || connection.closingSinceMs < 0 ? 'client' : 'server',
         )
-        this.deps.sessions.detached(session)
+        this.sessions.detached(session)
       }
-      this.deps.logger.debug(`Connection ${connection.name} of session ${hexText(session.id)} is gone`)
+      this.context.logger.debug(`Connection ${connection.name} of session ${hexText(session.id)} is gone`)
     }
-    this.deps.onClosed(connection)
+    this.context.endpoints.listener.closed(connection)
   }
 
   private countEnd(connection: ClientConnection): void {
-    const { clock, metrics } = this.deps
+    const { runtime, metrics } = this.context
     const { connections } = metrics
     if (!connection.isClosedByClient) connections.dropped++
-    if (connection.closingSinceMs >= 0) connections.socketClosingTimeMs.record(clock.monotonicMs() - connection.closingSinceMs)
+    if (connection.closingSinceMs >= 0)
+      connections.socketClosingTimeMs.record(runtime.clock.monotonicMs() - connection.closingSinceMs)
     this.stale.countDropped(connection)
   }
 }

@@ -37,13 +37,15 @@ import {
 import type { ServerConfig } from '../config/server-config.ts'
 import { ChildrenCache, UNSLICED_CHILD_LIST_BYTES_MAX } from '../connections/children-cache.ts'
 import { IncrementalNodeList, REPLY_CHUNK_BYTES } from '../connections/incremental-node-list.ts'
-import type { DeferredReplyPart, IncrementalReplies } from '../connections/incremental-replies.ts'
+import { type DeferredReplyPart, IncrementalReplies } from '../connections/incremental-replies.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
+import { Scheduler } from '../runtime/scheduler.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
-import type { OversizedChildList } from '../telemetry/oversized-child-lists.ts'
+import { type OversizedChildList, oversizedChildListWarning } from '../telemetry/oversized-child-lists.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
 import { IncrementalMultiRead, type MultiReadBounds, type MultiReadOpHandler } from './incremental-multi-read.ts'
 import {
@@ -62,8 +64,6 @@ export const OP_THROTTLED = -127
 
 const ANY_MODE = WATCH_STANDARD | WATCH_PERSISTENT | WATCH_RECURSIVE
 
-type ReadLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'multiReadMaxOps' | 'multiReadMaxResponseBytes'>
-
 /** The operations that a multiRead may contain, and their answers. */
 export interface MultiReadDialect extends MultiReadBounds {
   readonly ops: readonly number[]
@@ -81,36 +81,31 @@ export interface MultiReadDialect extends MultiReadBounds {
 
 export class ReadHandler {
   readonly incrementalReplies: IncrementalReplies
-  protected readonly limits: ReadLimits
+  protected readonly context: ServingContext
+  protected readonly config: ServerConfig
   protected readonly multiReadBytesMax: number
   protected readonly database: Database
   private readonly schemes: AclSchemes
-  private readonly isAclSkipped: boolean
+  private readonly skipAcl: boolean
   private readonly childrenCache: ChildrenCache
   protected readonly traffic: NamespaceTraffic
   protected readonly part: MultiReadOpCursor = new MultiReadOpCursor()
   private readonly apacheDialect: MultiReadDialect
-  private readonly onOversized: (list: OversizedChildList) => void
 
-  constructor(
-    database: Database,
-    schemes: AclSchemes,
-    isAclSkipped: boolean,
-    childrenCacheSize: number,
-    traffic: NamespaceTraffic,
-    incrementalReplies: IncrementalReplies,
-    limits: ReadLimits,
-    onOversized: (list: OversizedChildList) => void,
-  ) {
+  constructor(context: ServingContext) {
+    const { config, runtime, logger, metrics, database, endpoints } = context
+    this.context = context
+    this.config = config
     this.database = database
-    this.schemes = schemes
-    this.isAclSkipped = isAclSkipped
-    this.childrenCache = new ChildrenCache(database.tree, { countMax: childrenCacheSize, bytesMax: CACHED_BYTES_MAX })
-    this.traffic = traffic
-    this.incrementalReplies = incrementalReplies
-    this.limits = limits
-    this.onOversized = onOversized
-    this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, limits.juteMaxBuffer)
+    this.schemes = endpoints.authentication.schemes
+    this.skipAcl = config.skipAcl
+    this.childrenCache = new ChildrenCache(database.tree, {
+      countMax: config.maxGetChildrenResponseCacheSize,
+      bytesMax: CACHED_BYTES_MAX,
+    })
+    this.traffic = metrics.requests.readTraffic
+    this.incrementalReplies = new IncrementalReplies(Scheduler.of(runtime), logger)
+    this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, config.juteMaxBuffer)
     this.apacheDialect = {
       ops: [Op.getData, Op.getChildren],
       readsChildren: false,
@@ -251,10 +246,15 @@ export class ReadHandler {
       this.traffic.record(view, 0, bytes.length, pathLength + otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count))
       const replyBytes = REPLY_HEADER_SIZE - LENGTH_BYTES + list.byteCount + otherBytes
       // Clients do not announce their packet size limit. An operator who raises the servers' limit is expected to raise theirs, too.
-      const limitBytes = Math.max(FRAME_LENGTH_MAX_DEFAULT, this.limits.juteMaxBuffer)
-      if (replyBytes > limitBytes) this.onOversized({ path, childCount: list.count, replyBytes, limitBytes })
+      const limitBytes = Math.max(FRAME_LENGTH_MAX_DEFAULT, this.config.juteMaxBuffer)
+      if (replyBytes > limitBytes) this.reportOversized({ path, childCount: list.count, replyBytes, limitBytes })
     }
     return { list, onComplete }
+  }
+
+  private reportOversized(list: OversizedChildList): void {
+    const { runtime, logger, metrics } = this.context
+    if (metrics.requests.oversizedLists.record(list, runtime.clock.monotonicMs())) logger.warn(oversizedChildListWarning(list))
   }
 
   private getAcl(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
@@ -265,8 +265,8 @@ export class ReadHandler {
     if (node === 0) return ErrorCode.NO_NODE
     const list = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
     const { identities } = connection
-    if (!isAllowedByAcl(list, Perm.read | Perm.admin, identities, this.schemes, this.isAclSkipped)) return ErrorCode.NO_AUTH
-    const isAdmin = isAllowedByAcl(list, Perm.admin, identities, this.schemes, this.isAclSkipped)
+    if (!isAllowedByAcl(list, Perm.read | Perm.admin, identities, this.schemes, this.skipAcl)) return ErrorCode.NO_AUTH
+    const isAdmin = isAllowedByAcl(list, Perm.admin, identities, this.schemes, this.skipAcl)
     const visible = isAdmin ? list : maskAcl(list)
     out.writeInt(visible.length)
     for (const acl of visible) writeAcl(out, acl)
@@ -318,7 +318,7 @@ export class ReadHandler {
     dialect: MultiReadDialect,
   ): number {
     const { part, incrementalReplies } = this
-    const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
+    const { multiReadMaxOps, multiReadMaxResponseBytes } = this.config
     const count = countMultiReadOps(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
     if (count > dialect.opCountMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
@@ -459,7 +459,7 @@ export class ReadHandler {
   /** Whether this ACL grants read access to a client with these identities. */
   mayReadAcl(aclId: number, identities: readonly Identity[]): boolean {
     if (aclId === OPEN_ACL_ID) return true
-    return isAllowedByAcl(this.database.acls.list(aclId), Perm.read, identities, this.schemes, this.isAclSkipped)
+    return isAllowedByAcl(this.database.acls.list(aclId), Perm.read, identities, this.schemes, this.skipAcl)
   }
 }
 

@@ -7,10 +7,8 @@
 import { Ring } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { PauseReason } from '../connections/listener/socket-pause-state.ts'
-import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
-import type { SessionLeases } from '../sessions/session-leases.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { WritePath } from '../writes/write-path.ts'
+import type { TimerHandle } from '../runtime/runtime.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
 import { WriteBudget } from './write-budget.ts'
 
 /** A connection may have writes of this total cost in flight even if the budget is exhausted, so light clients are never throttled. */
@@ -26,24 +24,6 @@ const OVERDUE_CHECK_MS = 50
 /** Delays an echo (the latency probe of `WriteBudget`), so that it cannot overtake the proposals of earlier writes. */
 const ECHO_DELAY_MS = 5
 
-export interface RequestLimitsDeps {
-  readonly clock: Clock
-  readonly timers: Timers
-  readonly metrics: ServerMetrics
-  readonly writes: WritePath
-  readonly leases: SessionLeases
-  /** See `MemoryGuard`. */
-  readonly writeCapacity: () => number
-  /** When more requests than this are in progress, the server pauses every connection that has a write in progress. */
-  readonly outstandingLimit: () => number
-  /** With this many requests in progress, no further ones are handled. 0 or less means no limit. */
-  readonly requestThrottleLimit: number
-  /** Frames longer than this count as large. -1 disables the check. */
-  readonly largeFrameThreshold: number
-  /** The most bytes of large requests that may be in progress at once. */
-  readonly largeFrameBytesMax: number
-}
-
 /** Removes the pause reason from a connection, and handles its buffered requests. */
 type Resume = (connection: ClientConnection, ended: PauseReason) => void
 
@@ -52,7 +32,10 @@ export class RequestLimits {
   isThrottled = false
   /** The number of reads that wait behind writes. Reads that wait only for a blocked client are excluded. */
   deferredReads = 0
-  private readonly deps: RequestLimitsDeps
+  private readonly context: ServingContext
+  private readonly globalOutstandingLimit: number
+  private readonly requestThrottleLimit: number
+  private readonly largeRequestThreshold: number
   private readonly resume: Resume
   private readonly budget: WriteBudget
   /** The connections whose next write waits for the budget, in the order of their turns. */
@@ -71,11 +54,14 @@ export class RequestLimits {
   /** Connections whose requests wait because of `requestThrottleLimit`, in the order in which they are handled. */
   private readonly throttled = new Ring<ClientConnection>()
 
-  constructor(deps: RequestLimitsDeps, resume: Resume) {
-    this.deps = deps
+  constructor(context: ServingContext, resume: Resume) {
+    this.context = context
+    const { config, metrics, leases, memory } = context
+    this.globalOutstandingLimit = config.globalOutstandingLimit
+    this.requestThrottleLimit = config.requestThrottleLimit
+    this.largeRequestThreshold = config.largeRequestThreshold
     this.resume = resume
-    this.budget = new WriteBudget(deps.metrics.flow, deps.leases.hasGrantor, deps.writeCapacity)
-    deps.leases.onRequest = () => this.echoSent()
+    this.budget = new WriteBudget(metrics.flow, leases.hasGrantor, () => memory.writeCapacity())
   }
 
   stop(): void {
@@ -85,12 +71,18 @@ export class RequestLimits {
 
   /** The number of requests that have been accepted but not answered. */
   get outstanding(): number {
-    return this.deps.writes.inProcess + this.deferredReads
+    return this.context.writes.inProcess + this.deferredReads
+  }
+
+  /** This server's share of `globalOutstandingLimit`, so that the followers together cannot overload the leader. */
+  private get outstandingLimit(): number {
+    const voterCount = this.context.member?.voterCount ?? 1
+    return voterCount > 2 ? Math.max(1, Math.floor(this.globalOutstandingLimit / (voterCount - 1))) : this.globalOutstandingLimit
   }
 
   /** Call after accepting a request that is not answered at once. Updates `isThrottled`. */
   check(): void {
-    const { requestThrottleLimit } = this.deps
+    const { requestThrottleLimit } = this
     if (requestThrottleLimit > 0 && this.outstanding >= requestThrottleLimit) this.isThrottled = true
   }
 
@@ -101,7 +93,7 @@ export class RequestLimits {
 
   /** Call after handling input. Above `globalOutstandingLimit`, pauses the connection until its writes are answered. */
   inputHandled(connection: ClientConnection): void {
-    if (connection.queue.writeCount === 0 || this.outstanding <= this.deps.outstandingLimit()) return
+    if (connection.queue.writeCount === 0 || this.outstanding <= this.outstandingLimit) return
     if (this.pause(connection, PauseReason.OUTSTANDING_LIMIT)) this.unread.add(connection)
   }
 
@@ -109,13 +101,13 @@ export class RequestLimits {
   private pause(connection: ClientConnection, reason: PauseReason): boolean {
     if (connection.pause.has(reason)) return false
     connection.pause.add(reason)
-    this.deps.metrics.throttle.waits++
+    this.context.metrics.throttle.waits++
     return true
   }
 
   /** The connection that has waited longest for `requestThrottleLimit`, if there is capacity for its requests now; else null. */
   nextThrottled(): ClientConnection | null {
-    if (this.outstanding >= this.deps.requestThrottleLimit) return null
+    if (this.outstanding >= this.requestThrottleLimit) return null
     this.isThrottled = false
     return this.throttled.shift()
   }
@@ -123,7 +115,7 @@ export class RequestLimits {
   /** Call after a batch of writes. Resumes connections as far as the budget and `globalOutstandingLimit` allow. */
   batchAnswered(nowMs: number): void {
     const isNewRound = this.budget.update(nowMs)
-    if (this.unread.size > 0 && this.outstanding <= this.deps.outstandingLimit() / 2)
+    if (this.unread.size > 0 && this.outstanding <= this.outstandingLimit / 2)
       for (const connection of [...this.unread]) this.readAgain(connection)
     if (this.held.size > 0) this.giveTurns(nowMs, isNewRound)
   }
@@ -161,7 +153,7 @@ export class RequestLimits {
     connection.pause.add(PauseReason.WRITE_BUDGET)
     connection.statistics.heldSinceMs = nowMs
     this.held.add(connection)
-    this.deps.metrics.throttle.writesHeld++
+    this.context.metrics.throttle.writesHeld++
     this.watchOverdue()
     return true
   }
@@ -182,20 +174,21 @@ export class RequestLimits {
   }
 
   private scheduleEcho(): void {
-    this.echoTimer ??= this.deps.timers.after(ECHO_DELAY_MS, () => {
+    this.echoTimer ??= this.context.runtime.timers.after(ECHO_DELAY_MS, () => {
       this.echoTimer = null
-      this.deps.leases.requestConfirmation()
+      this.context.leases.requestConfirmation()
     })
   }
 
-  private echoSent(): () => void {
-    const { clock } = this.deps
+  /** Uses a request for the leader's confirmation as an echo. Returns the callback for its reply. */
+  echoSent(): () => void {
+    const { clock } = this.context.runtime
     const returned = this.budget.echoSent(clock.monotonicMs())
     return () => {
       const nowMs = clock.monotonicMs()
       returned(nowMs)
       // Release the budget of abandoned writes here, because a failover drops them without a commit that would release it.
-      this.budget.settle(this.deps.writes)
+      this.budget.settle(this.context.writes)
       this.giveTurns(nowMs, this.budget.update(nowMs))
     }
   }
@@ -233,10 +226,10 @@ export class RequestLimits {
   }
 
   private watchOverdue(): void {
-    this.overdueTimer ??= this.deps.timers.after(OVERDUE_CHECK_MS, () => {
+    this.overdueTimer ??= this.context.runtime.timers.after(OVERDUE_CHECK_MS, () => {
       this.overdueTimer = null
-      const nowMs = this.deps.clock.monotonicMs()
-      this.budget.settle(this.deps.writes)
+      const nowMs = this.context.runtime.clock.monotonicMs()
+      this.budget.settle(this.context.writes)
       for (const connection of this.held) if (isOverdue(connection, nowMs)) this.overdue.add(connection)
       this.giveTurns(nowMs, this.budget.update(nowMs))
       if (this.held.size > 0) this.watchOverdue()
@@ -267,7 +260,7 @@ export class RequestLimits {
     this.missedTurn.delete(connection)
     if (queue.writeCost > 0) {
       this.budget.abandoned(queue.writeCost)
-      this.budget.settle(this.deps.writes)
+      this.budget.settle(this.context.writes)
     }
     this.deferredReads -= isBlocked ? queue.readsBeforeWrite : queue.frameCount
     queue.clear()
@@ -275,19 +268,20 @@ export class RequestLimits {
 
   /** Reserves capacity for a write of this length. Returns the reason if there is none, and null otherwise. */
   refusalOfLength(length: number): string | null {
-    const { largeFrameThreshold } = this.deps
-    return length <= largeFrameThreshold || largeFrameThreshold < 0 ? null : this.refusalOfLarge(length)
+    const { largeRequestThreshold } = this
+    return length <= largeRequestThreshold || largeRequestThreshold < 0 ? null : this.refusalOfLarge(length)
   }
 
   private refusalOfLarge(length: number): string | null {
-    const { writes, metrics, largeFrameBytesMax } = this.deps
+    const { writes, metrics } = this.context
+    const { largeRequestMaxBytes } = this.context.config
     const heldBytes = writes.largeRequestBytes
-    if (heldBytes + length <= largeFrameBytesMax) {
+    if (heldBytes + length <= largeRequestMaxBytes) {
       writes.addLargeRequest(length)
       return null
     }
     metrics.throttle.largeRequestsRejected++
-    return `no capacity for a large request of ${length} bytes, because other large requests hold ${heldBytes} bytes; the limit (largeRequestMaxBytes) is ${largeFrameBytesMax}`
+    return `no capacity for a large request of ${length} bytes, because other large requests hold ${heldBytes} bytes; the limit (largeRequestMaxBytes) is ${largeRequestMaxBytes}`
   }
 }
 

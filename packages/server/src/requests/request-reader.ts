@@ -5,17 +5,15 @@
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
-import { type FourLetterWordService, handleFourLetterWord } from '../connections/listener/four-letter-word-service.ts'
+import { handleFourLetterWord } from '../connections/listener/four-letter-word-service.ts'
 import type { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
 import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/socket-pause-state.ts'
-import type { RequestTimeBudget } from '../connections/request-time-budget.ts'
+import { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { ServedReads } from '../runtime/network.ts'
-import type { Clock } from '../runtime/runtime.ts'
-import type { LocalSessions } from '../sessions/local-sessions.ts'
-import type { SessionLeases } from '../sessions/session-leases.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import { Scheduler } from '../runtime/scheduler.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
 import type { LongTransactionGate } from './long-transaction-gate.ts'
 import { areReadsTooCostly, LARGE_READS_BEFORE_WRITE_MAX } from './read-costs.ts'
 import type { RequestLimits } from './request-limits.ts'
@@ -35,22 +33,11 @@ const OPS_BEFORE_WRITE_MAX = 2048
 /** With this many requests in progress, the server counts as busy. */
 const BUSY_REQUESTS_MIN = 64
 
-export interface RequestReaderDeps {
-  readonly clock: Clock
-  readonly metrics: ServerMetrics
-  readonly words: FourLetterWordService
-  readonly timeBudget: RequestTimeBudget
-  readonly gate: LongTransactionGate
-  readonly leases: SessionLeases
-  readonly tracker: SessionTracker<ClientConnection>
-  /** Null if local sessions are disabled. */
-  readonly local: LocalSessions | null
-  /** Longest frame that is accepted, in bytes. */
-  readonly frameLengthMax: number
-}
-
 export class RequestReader {
-  private readonly deps: RequestReaderDeps
+  private readonly context: ServingContext
+  private readonly juteMaxBuffer: number
+  private readonly timeBudget: RequestTimeBudget
+  private readonly gate: LongTransactionGate
   private readonly router: RequestRouter
   private readonly limits: RequestLimits
   private readonly stale: StaleRequestDetector
@@ -61,14 +48,18 @@ export class RequestReader {
   private readonly deferredRead = new RequestCursor()
 
   constructor(
-    deps: RequestReaderDeps,
+    context: ServingContext,
     router: RequestRouter,
     limits: RequestLimits,
     stale: StaleRequestDetector,
     times: RequestTimestamps,
     flusher: ReplyFlusher,
+    gate: LongTransactionGate,
   ) {
-    this.deps = deps
+    this.context = context
+    this.juteMaxBuffer = context.config.juteMaxBuffer
+    this.timeBudget = new RequestTimeBudget(Scheduler.of(context.runtime))
+    this.gate = gate
     this.router = router
     this.limits = limits
     this.stale = stale
@@ -80,7 +71,7 @@ export class RequestReader {
   read(connection: ClientConnection, bytes: Uint8Array, view: DataView, length: number): void {
     if (!connection.isOpen) return
     this.begin(connection)
-    this.deps.timeBudget.begin(connection, this.times.nowMs, length)
+    this.timeBudget.begin(connection, this.times.nowMs, length)
     const { input } = connection
     let start = 0
     if (input.size > 0) start = this.completeFrame(connection, bytes, length)
@@ -99,7 +90,7 @@ export class RequestReader {
     this.begin(connection)
     if (count === 0) return
     const { statistics } = connection
-    const { connections } = this.deps.metrics
+    const { connections } = this.context.metrics
     statistics.received += count
     statistics.measuredRequests += count
     statistics.measuredBytesIn += receivedBytes
@@ -125,7 +116,7 @@ export class RequestReader {
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
     if (mayHandle) {
-      this.deps.timeBudget.begin(connection, this.times.nowMs, 0)
+      this.timeBudget.begin(connection, this.times.nowMs, 0)
       this.handleInput(connection)
       this.finish(connection)
     } else this.updatePause(connection)
@@ -146,11 +137,11 @@ export class RequestReader {
     connection.lastHeardMs = times.nowMs
     if (session === null) return
     this.trackerOf(session).touch(session, times.nowMs)
-    this.deps.leases.heard(session, times.nowMs)
+    this.context.leases.heard(session, times.nowMs)
   }
 
   private trackerOf(session: Session<ClientConnection>): SessionTracker<ClientConnection> {
-    const { local, tracker } = this.deps
+    const { local, tracker } = this.context
     return session.isLocal && local !== null ? local.tracker : tracker
   }
 
@@ -176,7 +167,7 @@ export class RequestReader {
     // Waiting for the next event loop turn keeps `waitingSinceMs` if it is set, but does not set it.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
     else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
-    pause.apply(connection.socket, input.size, this.deps.frameLengthMax)
+    pause.apply(connection.socket, input.size, this.juteMaxBuffer)
   }
 
   // --- frames ----------------------------------------------------------------------------------
@@ -203,7 +194,7 @@ export class RequestReader {
     const length = view.getInt32(start)
     const wordBytes = this.bytesOfWord(connection, length)
     if (wordBytes >= 0) return 4 + wordBytes - size
-    if (length < 0 || (length > this.deps.frameLengthMax && !mayBeLong(connection, view, start, start + size))) return 0
+    if (length < 0 || (length > this.juteMaxBuffer && !mayBeLong(connection, view, start, start + size))) return 0
     return 4 + length - size
   }
 
@@ -221,8 +212,8 @@ export class RequestReader {
 
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
-    const { request, limits, router, times } = this
-    const { frameLengthMax, gate, leases, timeBudget } = this.deps
+    const { request, limits, router, times, juteMaxBuffer, gate, timeBudget } = this
+    const { leases } = this.context
     const { pause, queue } = connection
     pause.remove(PauseReason.WRITE_WAITS)
     let at = start
@@ -233,11 +224,11 @@ export class RequestReader {
       const wordBytes = this.bytesOfWord(connection, length)
       if (wordBytes >= 0) {
         if (end - frameStart < wordBytes) break
-        handleFourLetterWord(this.deps.words, this.deps.metrics, connection, length, bytes.slice(frameStart, end))
+        handleFourLetterWord(this.context.endpoints, this.context.metrics, connection, length, bytes.slice(frameStart, end))
         return end
       }
-      if (length < 0 || (length > frameLengthMax && !mayBeLong(connection, view, at, end))) {
-        connection.refuse(`a frame of ${length} bytes is not allowed; the limit (jute.maxbuffer) is ${frameLengthMax}`)
+      if (length < 0 || (length > juteMaxBuffer && !mayBeLong(connection, view, at, end))) {
+        connection.refuse(`a frame of ${length} bytes is not allowed; the limit (jute.maxbuffer) is ${juteMaxBuffer}`)
         break
       }
       if (end - frameStart < length) break
@@ -274,12 +265,12 @@ export class RequestReader {
   /** Lets other connections run: reserves an output slot, which blocks this connection until the scheduler closes the slot. */
   private yieldThread(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
-    this.deps.timeBudget.resumeLater(() => slot.close())
+    this.timeBudget.resumeLater(() => slot.close())
   }
 
   /** Updates the counters once per run of requests. */
   private countHandled({ statistics }: ClientConnection, count: number, bytes: number): void {
-    const { connections } = this.deps.metrics
+    const { connections } = this.context.metrics
     this.times.handledCount += count
     connections.packetsReceived += count
     connections.bytesReceived += bytes
@@ -289,14 +280,14 @@ export class RequestReader {
   }
 
   private bytesOfWord(connection: ClientConnection, word: number): number {
-    return connection.state === ConnectionState.FRESH ? this.deps.words.bytesOf(word) : -1
+    return connection.state === ConnectionState.FRESH ? this.context.endpoints.bytesOf(word) : -1
   }
 
   private mayHandle(connection: ClientConnection): boolean {
     if (connection.state === ConnectionState.CONNECTING || !connection.isOpen) return false
     if (connection.hasGathered(OUTPUT_FLUSH_BYTES)) {
       connection.flush()
-      this.deps.timeBudget.flushed()
+      this.timeBudget.flushed()
     }
     // No more replies are made while they cannot be sent.
     return !connection.isBlocked
@@ -310,7 +301,7 @@ export class RequestReader {
     if (size >= 4) {
       const word = view.getInt32(start)
       if (this.bytesOfWord(connection, word) >= 0) {
-        handleFourLetterWord(this.deps.words, this.deps.metrics, connection, word, bytes.slice(start + 4, limit))
+        handleFourLetterWord(this.context.endpoints, this.context.metrics, connection, word, bytes.slice(start + 4, limit))
         return
       }
     }
@@ -346,9 +337,9 @@ export class RequestReader {
    */
   private answerDeferred(connection: ClientConnection): void {
     const { queue } = connection
-    const { deferredRead } = this
-    const { clock, gate, leases, timeBudget } = this.deps
-    const nowMs = clock.monotonicMs()
+    const { deferredRead, gate, timeBudget } = this
+    const { runtime, leases } = this.context
+    const nowMs = runtime.clock.monotonicMs()
     // If the lease has ended, the replies to these reads are held in the output until it is renewed.
     if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.blockIfExpired(connection, nowMs)
     timeBudget.begin(connection, nowMs, 0)
@@ -360,7 +351,7 @@ export class RequestReader {
           this.yieldThread(connection)
           return
         }
-      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_BEFORE_WRITE_MAX * this.deps.frameLengthMax) {
+      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_BEFORE_WRITE_MAX * this.juteMaxBuffer) {
         connection.refuse('the replies to the reads between its writes have become too large. Send fewer reads at once')
         return
       }

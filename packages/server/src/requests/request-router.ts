@@ -2,18 +2,12 @@
 // then the read waits, because a client must see its own writes. Writes go to the `WritePath` of the server's role.
 
 import { estimateMultiOps, KEEPER_EXTENSIONS_IDENTITY, type Session } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/protocol/basics'
 import { DecodeError, ErrorCode, isClientOp, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
-import type { Authentication } from '../security/auth/authentication.ts'
 import type { SessionHandshakeHandler } from '../sessions/handshake.ts'
-import type { LocalSessions } from '../sessions/local-sessions.ts'
-import type { SessionJournal } from '../sessions/session-journal.ts'
+import type { ServingContext } from '../sessions/serving-context.ts'
 import type { SessionService } from '../sessions/session-service.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { AuditTrail } from '../writes/audit/audit-trail.ts'
-import type { SyncRequestHandler, WritePath } from '../writes/write-path.ts'
 import { ClientAuthentication } from './client-authentication.ts'
 import { createsEphemeral } from './ephemeral-requests.ts'
 import { OP_THROTTLED, type ReadHandler } from './read-handler.ts'
@@ -21,49 +15,43 @@ import type { ReadReplyWriter } from './read-reply-writer.ts'
 import { createReadReplyWriter } from './read-traces.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestTimestamps } from './request-timestamps.ts'
-import type { WatchResumption } from './watch-resumption.ts'
-
-export interface RequestRouterDeps {
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
-  readonly authentication: Authentication
-  /** Null if the server keeps no audit log. */
-  readonly audit: AuditTrail | null
-  /** Null if the server keeps no journal. */
-  readonly journal: SessionJournal | null
-  readonly reads: ReadHandler
-  readonly resumption: WatchResumption
-  readonly writes: WritePath
-  readonly sessions: SessionService
-  readonly handshake: SessionHandshakeHandler
-  /** Null if local sessions are disabled. */
-  readonly local: LocalSessions | null
-  /** Null on a standalone server, which answers a sync like a read. */
-  readonly syncs: SyncRequestHandler | null
-  readonly lastZxid: () => number
-  /** Requests that have waited longer than this are refused. 0 or less means no limit. */
-  readonly throttledOpWaitTimeMs: number
-}
+import { WatchResumption } from './watch-resumption.ts'
 
 export class RequestRouter {
-  private readonly deps: RequestRouterDeps
+  private readonly context: ServingContext
+  private readonly sessions: SessionService
+  private readonly handshake: SessionHandshakeHandler
+  private readonly reads: ReadHandler
   private readonly limits: RequestLimits
   private readonly times: RequestTimestamps
   private readonly authentication: ClientAuthentication
+  private readonly isAuthenticationMandatory: boolean
   private readonly readReplies: ReadReplyWriter
   private readonly lateAfterMs: number
   /** `Op.sync` if syncs are forwarded, otherwise a number that matches no operation. */
   private readonly forwardedSync: number
   private isServing = true
 
-  constructor(deps: RequestRouterDeps, limits: RequestLimits, times: RequestTimestamps) {
-    this.deps = deps
+  constructor(
+    context: ServingContext,
+    sessions: SessionService,
+    handshake: SessionHandshakeHandler,
+    reads: ReadHandler,
+    limits: RequestLimits,
+    times: RequestTimestamps,
+  ) {
+    const { config, metrics, database, endpoints, writes } = context
+    this.context = context
+    this.sessions = sessions
+    this.handshake = handshake
+    this.reads = reads
     this.limits = limits
     this.times = times
-    this.authentication = new ClientAuthentication(deps)
-    this.readReplies = createReadReplyWriter(deps.reads, deps.resumption, deps.metrics, deps.lastZxid)
-    this.lateAfterMs = deps.throttledOpWaitTimeMs > 0 ? deps.throttledOpWaitTimeMs : Number.POSITIVE_INFINITY
-    this.forwardedSync = deps.syncs === null ? NO_SYNC : Op.sync
+    this.authentication = new ClientAuthentication(context)
+    this.isAuthenticationMandatory = endpoints.authentication.mandatory.isEnforced
+    this.readReplies = createReadReplyWriter(reads, new WatchResumption(context), metrics, () => database.lastZxid)
+    this.lateAfterMs = config.throttledOpWaitTimeMs > 0 ? config.throttledOpWaitTimeMs : Number.POSITIVE_INFINITY
+    this.forwardedSync = writes.submitSync === undefined ? NO_SYNC : Op.sync
   }
 
   /** Stops handling requests. */
@@ -83,7 +71,7 @@ export class RequestRouter {
       return
     }
     const op = connection.hasKeeperFlags === true ? standsFor(request.op) : request.op
-    const { metrics } = this.deps
+    const { metrics } = this.context
     metrics.requests.operations.count(op)
     if (metrics.pathSampler !== null) metrics.pathSampler.count(request)
     if (this.times.waitedMs > this.lateAfterMs && mayBeLate(op)) this.refuseLate(connection, request)
@@ -95,7 +83,7 @@ export class RequestRouter {
 
   private connect(connection: ClientConnection, request: RequestCursor): void {
     try {
-      this.deps.handshake.connect(connection, request.record)
+      this.handshake.connect(connection, request.record)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       connection.refuse(`a malformed connect request: ${error.message}`)
@@ -112,16 +100,16 @@ export class RequestRouter {
 
   /** Queues the request behind the connection's pending writes. */
   private defer(connection: ClientConnection, request: RequestCursor): void {
-    const { metrics, reads } = this.deps
+    const { metrics } = this.context
     const writeBytesMax = Math.max(metrics.flow.unapplied.bytes, this.limits.largestWriteCost)
-    connection.queue.pushFrame(request, reads.costOf(connection, request, writeBytesMax))
+    connection.queue.pushFrame(request, this.reads.costOf(connection, request, writeBytesMax))
     this.limits.deferredReads++
     this.limits.check()
   }
 
   /** Answers a request that was deferred. */
   answerDeferred(connection: ClientConnection, request: RequestCursor): void {
-    const { metrics, sessions } = this.deps
+    const { metrics } = this.context
     const { nowMs } = this.times
     this.limits.deferredReads--
     request.readHeader()
@@ -131,7 +119,7 @@ export class RequestRouter {
     connection.identities = connection.queue.takeIdentities() ?? identities
     this.readReplies.reply(connection, request, nowMs)
     connection.identities = identities
-    if (request.op === Op.closeSession && connection.session !== null) sessions.closedLocally(connection, connection.session)
+    if (request.op === Op.closeSession && connection.session !== null) this.sessions.closedLocally(connection, connection.session)
     const latencyMs = nowMs - request.arrivedMs
     metrics.requests.latency.record(latencyMs)
     metrics.requests.readLatencyMs.record(latencyMs)
@@ -141,7 +129,7 @@ export class RequestRouter {
   /** Answers a request that has waited too long with an error, keeping the order of replies. */
   private refuseLate(connection: ClientConnection, request: RequestCursor): void {
     if (!this.isServed(connection, request)) return
-    this.deps.metrics.throttle.throttledOps++
+    this.context.metrics.throttle.throttledOps++
     const late = lateRequest(request)
     if (connection.queue.size === 0) this.answer(connection, late)
     else this.defer(connection, late)
@@ -160,7 +148,7 @@ export class RequestRouter {
   private forwardSync(connection: ClientConnection, request: RequestCursor): void {
     connection.queue.pushMark()
     request.sessionId = connection.session?.id ?? 0n
-    this.deps.syncs?.submitSync(connection, request)
+    this.context.writes.submitSync?.(connection, request)
     this.limits.check()
   }
 
@@ -169,7 +157,7 @@ export class RequestRouter {
    */
   private isServed(connection: ClientConnection, { xid }: RequestCursor): boolean {
     if (connection.session === null || connection.session.isClosing) return false
-    return !this.deps.authentication.mandatory.isEnforced || this.authentication.isAdmitted(connection, xid)
+    return !this.isAuthenticationMandatory || this.authentication.isAdmitted(connection, xid)
   }
 
   // --- writes ----------------------------------------------------------------------------------
@@ -178,7 +166,7 @@ export class RequestRouter {
     const { xid } = request
     if (!this.authentication.isAdmitted(connection, xid)) return
     if (!isClientOp(op)) {
-      this.deps.logger.warn(`Closing ${connection.name}: it sent operation ${op}, which is not a client operation`)
+      this.context.logger.warn(`Closing ${connection.name}: it sent operation ${op}, which is not a client operation`)
       this.authentication.writeHeader(connection, xid, -1, ErrorCode.UNIMPLEMENTED)
       connection.end()
       return
@@ -192,21 +180,21 @@ export class RequestRouter {
       return
     }
     if (session.isLocal && this.isAnsweredLocally(connection, session, request)) return
-    if (op === Op.closeSession) this.deps.sessions.close(connection, session, request)
+    if (op === Op.closeSession) this.sessions.close(connection, session, request)
     else this.submit(connection, session.id, request)
     this.limits.check()
   }
 
   private submit(connection: ClientConnection, sessionId: bigint, request: RequestCursor): void {
-    const { audit, metrics, writes } = this.deps
+    const { auditTrail, metrics, writes } = this.context
     const cost = this.limits.admitWrite(request.frameLength, this.times.nowMs)
     connection.queue.pushMark(request.op === Op.multi ? estimateMultiOps(request.record) : 0, cost)
     request.sessionId = sessionId
     const mayUseKeeper = connection.hasKeeperFlags === true && request.op === Op.multi
     request.identities = mayUseKeeper ? [...connection.identities, KEEPER_EXTENSIONS_IDENTITY] : connection.identities
     request.timeMs = this.times.wallClockMs()
-    if (audit !== null) {
-      audit.requested(connection, request)
+    if (auditTrail !== null) {
+      auditTrail.requested(connection, request)
       request.rewind()
     }
     const { preparedBytes } = metrics.flow
@@ -216,14 +204,14 @@ export class RequestRouter {
 
   /** Answers a local session's closeSession or ephemeral create without a transaction. Returns false if the request needs one. */
   private isAnsweredLocally(connection: ClientConnection, session: Session<ClientConnection>, request: RequestCursor): boolean {
-    const { local, sessions } = this.deps
+    const { local } = this.context
     if (request.op !== Op.closeSession) {
       const rule = local?.ephemerals ?? 'pass'
       const isEphemeral = rule !== 'pass' && createsEphemeral(request.op, request.record)
       request.rewind()
       if (!isEphemeral) return false
       if (rule === 'upgrade') {
-        sessions.upgrade(connection, session)
+        this.sessions.upgrade(connection, session)
         return false
       }
     }
@@ -232,7 +220,7 @@ export class RequestRouter {
       return true
     }
     this.answer(connection, request)
-    if (request.op === Op.closeSession && connection.session !== null) sessions.closedLocally(connection, connection.session)
+    if (request.op === Op.closeSession && connection.session !== null) this.sessions.closedLocally(connection, connection.session)
     return true
   }
 }

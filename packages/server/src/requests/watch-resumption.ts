@@ -11,6 +11,7 @@ import {
 } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, decodeResumePoint, Perm } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { MemberApi, ServingContext } from '../sessions/serving-context.ts'
 
 /**
  * Limits how many pages of recent changes the server reads for all clients together, to about a fifth of the thread's time.
@@ -24,19 +25,18 @@ const FREE_PAGES = 2
 export class WatchResumption {
   private readonly database: Database
   private readonly schemes: AclSchemes
-  private readonly isAclSkipped: boolean
-  private readonly knowsOutcomes: () => boolean
+  private readonly skipAcl: boolean
+  private readonly member: MemberApi | null
   /** The connections that have used their free pages. */
   private readonly served = new WeakSet<ClientConnection>()
   private pageCredit = 0
   private creditedMs = Number.NEGATIVE_INFINITY
 
-  /** `knowsOutcomes` is false if a write from a session's old connection could still be applied after the session has moved here. */
-  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: () => boolean) {
-    this.knowsOutcomes = knowsOutcomes
+  constructor({ config, database, endpoints, member }: ServingContext) {
     this.database = database
-    this.schemes = schemes
-    this.isAclSkipped = isAclSkipped
+    this.schemes = endpoints.authentication.schemes
+    this.skipAcl = config.skipAcl
+    this.member = member
     // The tree is exactly at `lastZxid`, because a server serves clients only after it has replayed all transactions.
     database.recent.settle(database.lastZxid)
   }
@@ -45,9 +45,11 @@ export class WatchResumption {
   writeOutcomes(connection: ClientConnection, input: ByteReader, out: ByteWriter): void {
     const { session, identities } = connection
     const since = decodeResumePoint(input.readLong())
-    if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
+    // Behind an observer master, a write from a session's old connection could still be applied after the session has moved here.
+    const knowsOutcomes = this.member?.isBehindObserverMaster !== true
+    if (since === null || session === null || !knowsOutcomes || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
-      isAllowedByAcl(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
+      isAllowedByAcl(acl, Perm.read | Perm.create, identities, this.schemes, this.skipAcl)
     const start = out.position
     this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
     connection.canRecoverWrites = out.position > start && input.remaining() > 0 && input.readBoolean()
@@ -63,7 +65,7 @@ export class WatchResumption {
       since: Number(since),
       persistent: readPaths(input),
       recursive: readPaths(input),
-      mayRead: (acl) => isAllowedByAcl(acl, Perm.read, identities, this.schemes, this.isAclSkipped),
+      mayRead: (acl) => isAllowedByAcl(acl, Perm.read, identities, this.schemes, this.skipAcl),
     }
     const earned = Math.max(0, nowMs - this.creditedMs) * PAGES_PER_MS
     this.pageCredit = Math.min(this.database.recent.pageCountMax, this.pageCredit + earned)

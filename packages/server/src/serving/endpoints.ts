@@ -15,7 +15,6 @@ import type { ClientTls } from '../connections/client-tls.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { ClientListener } from '../connections/listener/client-listener.ts'
 import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
-import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
 import { NotServingService } from '../connections/listener/not-serving-service.ts'
 import { StreamedFourLetterWordReply } from '../connections/listener/streamed-four-letter-word-reply.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
@@ -30,7 +29,7 @@ import { SlicedText } from '../runtime/sliced-text.ts'
 import { AccessControl } from '../security/auth/access-control.ts'
 import { exposedBackupCommands, readAuthOptions, UNPROTECTED_BACKUPS_ADVICE } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
-import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
+import type { ClientEndpoints } from '../sessions/serving-context.ts'
 import type { ServingState } from '../status/server-view.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
 import { PauseDetector } from '../telemetry/metrics/pause-detector.ts'
@@ -38,25 +37,20 @@ import { PercentileRotator } from '../telemetry/metrics/percentile-rotator.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { LiveBackupControl, type RestoreTarget } from './live-backup-control.ts'
 import { LiveServerView } from './live-server-view.ts'
+import type { ServerDeps } from './running-server.ts'
 import type { ServingStack } from './serving-stack.ts'
 
 /** The wildcard address in an ensemble's configuration. */
 const ANY_ADDRESS = '0.0.0.0'
 
-export interface ServerEndpointsDeps {
-  readonly config: ServerConfig
-  readonly runtime: Runtime
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
+export interface ServerEndpointsDeps extends ServerDeps {
   readonly replica: Replica
-  readonly sasl: SaslAuthenticators | null
-  readonly threads: IoThreads | null
   readonly restoreTarget: RestoreTarget
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
 }
 
-export class ServerEndpoints implements FourLetterWordService {
+export class ServerEndpoints implements ClientEndpoints {
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null
   readonly authentication: Authentication
@@ -88,14 +82,7 @@ export class ServerEndpoints implements FourLetterWordService {
     this.percentiles = new PercentileRotator(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
     this.diskStallMonitor = new DiskStallMonitor(runtime, logger)
-    this.view = new LiveServerView({
-      config,
-      runtime,
-      metrics,
-      replica,
-      listener: () => this.listener,
-      adminPort: () => this.ports.adminPort,
-    })
+    this.view = new LiveServerView({ ...deps, listener: () => this.listener, adminPort: () => this.ports.adminPort })
     const accessControl = new AccessControl(
       config,
       this.authentication,
@@ -103,13 +90,7 @@ export class ServerEndpoints implements FourLetterWordService {
       () => replica.isUnloaded,
     )
     this.accessControl = accessControl
-    const data = new LiveBackupControl({
-      replica,
-      runtime,
-      logger,
-      target: deps.restoreTarget,
-      nodeLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
-    })
+    const data = new LiveBackupControl({ ...deps, target: deps.restoreTarget })
     this.data = data
     this.console = logger instanceof RecentLogBuffer ? this.openConsole(logger) : null
     const descriptors = descriptorBudget(runtime.openFiles?.() ?? null, {

@@ -1,5 +1,5 @@
 import { type Database, EphemeralChecksums, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
-import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { hexText } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
 import { io } from '@tskeeper/storage/disk/disk-job'
 import { readRange } from '@tskeeper/storage/disk/read-file'
@@ -14,7 +14,8 @@ import {
   type RestoreTargetInfo,
 } from '../admin/backup-control.ts'
 import type { Replica } from '../persistence/replica.ts'
-import type { Runtime } from '../runtime/runtime.ts'
+import type { ServerContext } from '../sessions/server-context.ts'
+import { logEntryReadLimitBytes } from '../writes/transaction-limits.ts'
 
 /** The number of bytes of a snapshot to read at a time. */
 const CHUNK_BYTES = 256 * 1024
@@ -50,13 +51,9 @@ interface Delivery extends RestoreOptions {
   readonly onInstalled: (installed: RestoreZxids) => void
 }
 
-export interface LiveBackupControlDeps {
+export interface LiveBackupControlDeps extends ServerContext {
   readonly replica: Replica
-  readonly runtime: Runtime
-  readonly logger: Logger
   readonly target: RestoreTarget
-  /** The size in bytes of the largest node data that members can read. */
-  readonly nodeLengthMax: number
 }
 
 export class LiveBackupControl implements BackupControl {
@@ -129,7 +126,7 @@ export class LiveBackupControl implements BackupControl {
     const { memory } = this.deps.replica
     let loadedBytes = 0
     try {
-      return await loadSnapshotStream(this.inTurns(chunks), target, this.deps.nodeLengthMax, (count) => {
+      return await loadSnapshotStream(this.inTurns(chunks), target, logEntryReadLimitBytes(this.deps.config), (count) => {
         loadedBytes += count
         if (memory.takeSpare(count * MEMORY_PER_BYTE, loadedBytes * MEMORY_PER_BYTE)) return
         throw new RestoreRefusedError(

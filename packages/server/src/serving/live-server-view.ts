@@ -6,18 +6,16 @@ import { DISK_HANG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { isDiskHung } from '@tskeeper/storage/disk/free-bytes'
-
 import { generateUrlSafeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
 import { FourLetterWordWhitelist } from '../config/four-letter-word-whitelist.ts'
-import type { ServerConfig } from '../config/server-config.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { findUnprotectedSystemNodes } from '../persistence/system-node-acls.ts'
 import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/system-info.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
-import type { Runtime } from '../runtime/runtime.ts'
+import type { ServerContext } from '../sessions/server-context.ts'
 import type {
   AdminPlace,
   ConnectionView,
@@ -45,10 +43,7 @@ const HISTORY_WAIT_MS = 300
 const FILES_WAIT_MS = 1200
 const QUEUED_JOBS_MAX = 32
 
-export interface LiveServerViewDeps {
-  readonly config: ServerConfig
-  readonly runtime: Runtime
-  readonly metrics: ServerMetrics
+export interface LiveServerViewDeps extends ServerContext {
   readonly replica: Replica
   readonly listener: () => ClientListener
   readonly adminPort: () => number | null

@@ -1,4 +1,3 @@
-import type { EventJournal } from '@tskeeper/history/event-journal'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -6,9 +5,8 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { StartOptions } from '../runtime/runtime.ts'
 import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import type { PeerTls } from '../security/tls/peer-tls.ts'
+import type { ServerContext } from '../sessions/server-context.ts'
 import type { ServerMode } from '../status/server-view.ts'
-import type { SlowRequestCollector } from '../telemetry/tracing/slow-requests.ts'
-import type { AuditLog } from '../writes/audit/audit-log.ts'
 
 /** The handle of a running server, which `startServer` returns to a program that embeds it. */
 export interface RunningServer {
@@ -41,21 +39,15 @@ export interface RunningServer {
   readonly moveLeader?: MoveLeader
 }
 
-/** The options of `startServer`, and the objects that must exist before the server is created. */
-export interface ServerDeps extends StartOptions {
+/** The objects that must exist before the server is created. */
+export interface ServerDeps extends ServerContext {
   /** Null without a JAAS configuration file. */
   readonly sasl: SaslAuthenticators | null
-  /** Null if the configuration does not enable the audit log. */
-  readonly auditLog: AuditLog | null
-  /** Null if the journal is disabled. */
-  readonly journal: EventJournal | null
   readonly ownFiles: PinnedFiles
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null
   /** Null if connections between servers are not encrypted. */
   readonly peerTls: PeerTls | null
-  /** Null unless the server traces requests. */
-  readonly slowRequests: SlowRequestCollector | null
 }
 
 /**

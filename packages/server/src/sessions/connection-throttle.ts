@@ -1,25 +1,19 @@
-/** The values of the `connection...` settings. */
-export interface ConnectionThrottleOptions {
-  /** Size of the bucket, at least 1. */
-  readonly maxTokens: number
-  /** The bucket gains `fillCount` tokens every `fillTimeMs`. */
-  readonly fillTimeMs: number
-  readonly fillCount: number
-  /** The minimum time between two changes of the drop probability. If it is negative, the probability stays 0. */
-  readonly freezeTimeMs: number
-  /** Steps by which the drop probability goes up and down. */
-  readonly dropIncrease: number
-  readonly dropDecrease: number
-  /**
-   * The drop probability falls while the bucket is nearly full, which means that at most this fraction of its tokens is missing.
-   */
-  readonly decreaseRatio: number
-  /** Whether the cost of a request depends on its kind of session. Otherwise each costs one token. */
-  readonly isWeighted: boolean
-  readonly globalSessionWeight: number
-  readonly localSessionWeight: number
-  readonly renewedSessionWeight: number
-}
+import type { ServerConfig } from '../config/server-config.ts'
+
+export type ConnectionThrottleSettings = Pick<
+  ServerConfig,
+  | 'connectionMaxTokens'
+  | 'connectionTokenFillTimeMs'
+  | 'connectionTokenFillCount'
+  | 'connectionFreezeTimeMs'
+  | 'connectionDropIncrease'
+  | 'connectionDropDecrease'
+  | 'connectionDecreaseRatio'
+  | 'isConnectionWeightEnabled'
+  | 'connectionGlobalSessionWeight'
+  | 'connectionLocalSessionWeight'
+  | 'connectionRenewSessionWeight'
+>
 
 /** The session that a client asks for: a new global one, a new local one, or an existing one. */
 export type RequestedSessionKind = 'global' | 'local' | 'renewed'
@@ -29,12 +23,13 @@ export type RequestedSessionKind = 'global' | 'local' | 'renewed'
  * spreads out. The drop probability rises while the bucket lacks the tokens for a new session, and falls while the bucket is
  * nearly full.
  *
- * With weights, `maxTokens` and `fillCount` are measured in new global sessions.
+ * With weights, the cost of a request depends on its kind of session, and the bucket's size and refills are measured in new global
+ * sessions. Otherwise each request costs one token.
  */
 export class ConnectionThrottle {
   /** The probability that the next connect request is dropped at random, from 0 to 1. */
   dropProbability = 0
-  private readonly options: ConnectionThrottleOptions
+  private readonly config: ConnectionThrottleSettings
   private readonly random: () => number
   /** The cost of a new global session, in tokens. */
   private readonly unit: number
@@ -45,12 +40,12 @@ export class ConnectionThrottle {
   private adaptedMs: number
 
   /** `random` returns numbers in [0, 1). */
-  constructor(options: ConnectionThrottleOptions, nowMs: number, random: () => number) {
-    this.options = options
+  constructor(config: ConnectionThrottleSettings, nowMs: number, random: () => number) {
+    this.config = config
     this.random = random
-    this.unit = options.isWeighted ? options.globalSessionWeight : 1
-    this.maxTokens = options.maxTokens * this.unit
-    this.fillCount = options.fillCount * this.unit
+    this.unit = config.isConnectionWeightEnabled ? config.connectionGlobalSessionWeight : 1
+    this.maxTokens = config.connectionMaxTokens * this.unit
+    this.fillCount = config.connectionTokenFillCount * this.unit
     this.tokens = this.maxTokens
     this.filledMs = nowMs
     this.adaptedMs = nowMs
@@ -63,7 +58,7 @@ export class ConnectionThrottle {
   /** Whether to serve a connect request that arrives at the monotonic time `nowMs`. If so, it takes its tokens. */
   admit(kind: RequestedSessionKind, nowMs: number): boolean {
     this.fill(nowMs)
-    if (this.options.freezeTimeMs >= 0) this.adapt(nowMs)
+    if (this.config.connectionFreezeTimeMs >= 0) this.adapt(nowMs)
     if (this.dropProbability > 0 && this.random() < this.dropProbability) return false
     const cost = this.costOf(kind)
     if (this.tokens < cost) return false
@@ -73,26 +68,27 @@ export class ConnectionThrottle {
 
   /** Adds whole tokens only. The time left over counts towards the next refill. */
   private fill(nowMs: number): void {
-    const { fillTimeMs } = this.options
-    const count = Math.floor(((nowMs - this.filledMs) * this.fillCount) / fillTimeMs)
+    const { connectionTokenFillTimeMs } = this.config
+    const count = Math.floor(((nowMs - this.filledMs) * this.fillCount) / connectionTokenFillTimeMs)
     if (count <= 0) return
     this.tokens = Math.min(this.tokens + count, this.maxTokens)
     // A full bucket earns no credit for later.
-    this.filledMs = this.tokens === this.maxTokens ? nowMs : this.filledMs + (count * fillTimeMs) / this.fillCount
+    this.filledMs = this.tokens === this.maxTokens ? nowMs : this.filledMs + (count * connectionTokenFillTimeMs) / this.fillCount
   }
 
+  /** Changes the drop probability, at most once per freeze time. */
   private adapt(nowMs: number): void {
-    const { freezeTimeMs, dropIncrease, dropDecrease, decreaseRatio } = this.options
-    if (nowMs - this.adaptedMs <= freezeTimeMs) return
+    const { connectionFreezeTimeMs, connectionDropIncrease, connectionDropDecrease, connectionDecreaseRatio } = this.config
+    if (nowMs - this.adaptedMs <= connectionFreezeTimeMs) return
     this.adaptedMs = nowMs
-    if (this.tokens < this.unit) this.dropProbability = Math.min(this.dropProbability + dropIncrease, 1)
-    else if (this.missingTokens <= this.maxTokens * decreaseRatio)
-      this.dropProbability = Math.max(this.dropProbability - dropDecrease, 0)
+    if (this.tokens < this.unit) this.dropProbability = Math.min(this.dropProbability + connectionDropIncrease, 1)
+    else if (this.missingTokens <= this.maxTokens * connectionDecreaseRatio)
+      this.dropProbability = Math.max(this.dropProbability - connectionDropDecrease, 0)
   }
 
   private costOf(kind: RequestedSessionKind): number {
-    const { isWeighted, localSessionWeight, renewedSessionWeight } = this.options
-    if (!isWeighted || kind === 'global') return this.unit
-    return kind === 'local' ? localSessionWeight : renewedSessionWeight
+    const { isConnectionWeightEnabled, connectionLocalSessionWeight, connectionRenewSessionWeight } = this.config
+    if (!isConnectionWeightEnabled || kind === 'global') return this.unit
+    return kind === 'local' ? connectionLocalSessionWeight : connectionRenewSessionWeight
   }
 }

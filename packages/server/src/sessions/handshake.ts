@@ -3,6 +3,8 @@
 
 import {
   hasSessionMoved,
+  isNeverUsedTree,
+  isZxidLostByRestore,
   LOCAL_SESSION_OWNER,
   negotiateTimeout,
   passwordMatches,
@@ -16,12 +18,13 @@ import {
 import { hexText } from '@tskeeper/protocol/basics'
 import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
-import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
+import type { Clock } from '../runtime/runtime.ts'
 import { FutureZxidRefusals } from '../telemetry/future-zxid-refusals.ts'
 import type { WritePath } from '../writes/write-path.ts'
 import type { PendingConnectRequest } from './connect-queue.ts'
-import type { ConnectionThrottle } from './connection-throttle.ts'
-import type { LeaderSessionApi, SessionService, SessionServiceDeps } from './session-service.ts'
+import { ConnectionThrottle } from './connection-throttle.ts'
+import type { ServingContext } from './serving-context.ts'
+import type { LeaderSessionApi, SessionService } from './session-service.ts'
 
 /** The requests that a resumed session must wait for. */
 type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
@@ -34,28 +37,6 @@ interface PendingRevalidation {
   olderRequests: OlderRequests
 }
 
-export interface SessionHandshakeHandlerDeps extends SessionServiceDeps {
-  readonly warnings: RateLimitedWarnings
-  /** The longest timeout that each session has had. */
-  readonly loggedTimeouts: ReadonlyMap<bigint, number>
-  /** The server's number, the top byte of its session ids. */
-  readonly serverId: number
-  /** Null when connections are not throttled. */
-  readonly throttle: ConnectionThrottle | null
-  /** The server accepts only clients that allow read-only mode. */
-  readonly isReadOnly: boolean
-  /** The ids of all existing sessions, on any server. They are not assigned again. */
-  readonly idsInUse: SessionIdsInUse
-  /** While true, no client is admitted: it would conclude that its nodes were deleted, or that its session had expired. */
-  readonly awaitsRestore: () => boolean
-  /** See `PartitionDetector`. */
-  readonly isPartitioned?: (() => boolean) | undefined
-  /** The last applied zxid. */
-  readonly lastZxid: () => number
-  /** Whether a client that has seen `zxid` may rely on changes that a restore has undone. See `isZxidLostByRestore`. */
-  readonly isFromLostRange: (zxid: number) => boolean
-}
-
 /** ClickHouse reconnects many times a second, so the warning about its settings is logged at most this often. */
 const EXTENSION_WARNING_INTERVAL_MS = 60_000
 /** The position of the password's length in a connect request. */
@@ -63,9 +44,14 @@ const PASSWORD_LENGTH_AT = 24
 
 export class SessionHandshakeHandler {
   readonly refusedZxids: FutureZxidRefusals = new FutureZxidRefusals()
-  private readonly deps: SessionHandshakeHandlerDeps
+  private readonly context: ServingContext
+  private readonly clock: Clock
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource
+  /** The ids of all existing sessions, on any server. They are not assigned again. */
+  private readonly idsInUse: SessionIdsInUse
+  /** Null when connections are not throttled. */
+  private readonly throttle: ConnectionThrottle | null
   /** The connections that wait for the leader to revalidate their session, by session id, oldest first. */
   private readonly pendingRevalidations = new Map<bigint, PendingRevalidation[]>()
   /** The connections whose clients have seen writes that a restore has lost. Their sessions end when they are resumed. */
@@ -73,25 +59,34 @@ export class SessionHandshakeHandler {
   /** The earliest monotonic time for the next warning about ClickHouse's protocol extensions. */
   private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: SessionHandshakeHandlerDeps, sessions: SessionService) {
-    this.deps = deps
+  constructor(context: ServingContext, sessions: SessionService) {
+    this.context = context
+    this.clock = context.runtime.clock
     this.sessions = sessions
-    this.ids = new SessionIdSource(deps.serverId, deps.clock.nowMs())
+    const { config, runtime, database, tracker, local } = context
+    this.ids = new SessionIdSource(context.sessionIdPrefix, this.clock.nowMs())
+    this.idsInUse = { has: (id) => tracker.has(id) || database.sessions.has(id) || local?.tracker.has(id) === true }
+    this.throttle =
+      config.connectionMaxTokens > 0
+        ? new ConnectionThrottle(config, this.clock.monotonicMs(), () => runtime.random.next())
+        : null
   }
 
+  /** While true, no client is admitted: it would conclude that its nodes were deleted, or that its session had expired. */
   get awaitsRestore(): boolean {
-    return this.deps.awaitsRestore()
+    return this.context.config.awaitsRestore === true && isNeverUsedTree(this.context.database)
   }
 
   logIfWaiting(): void {
-    if (this.awaitsRestore) this.deps.logger.warn('No client is admitted until tskeeper restore has run (awaitRestore=true)')
+    if (this.awaitsRestore) this.context.logger.warn('No client is admitted until tskeeper restore has run (awaitRestore=true)')
   }
 
   // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
-    const { deps } = this
-    if (this.sessions.isLeaderless || deps.awaitsRestore()) return this.turnAway(connection)
+    const { config, metrics, database, member, local, isReadOnly } = this.context
+    const { warnings } = this.context.endpoints
+    if (this.sessions.isLeaderless || this.awaitsRestore) return this.turnAway(connection)
     const extension = keeperExtensionIn(request)
     if (extension !== null) {
       this.refuseExtension(connection, extension)
@@ -105,39 +100,44 @@ export class SessionHandshakeHandler {
     connection.hasReadOnlyByte = request.remaining() > 0
     const isReadOnlyWelcome = connection.hasReadOnlyByte && request.readBoolean()
     // A local session exists nowhere else, so its client may return.
-    if (deps.isPartitioned?.() === true && deps.local?.tracker.get(sessionId) == null) return this.turnAway(connection)
-    deps.metrics.connections.connectRequests++
-    if (deps.throttle !== null && !this.isAdmitted(connection, deps.throttle, sessionId === 0n)) return
-    if (lastZxidSeen > deps.lastZxid()) {
-      this.refusedZxids.record(lastZxidSeen, deps.clock.monotonicMs())
-      deps.warnings.closed(
+    if (member?.isPartitioned === true && local?.tracker.get(sessionId) == null) return this.turnAway(connection)
+    metrics.connections.connectRequests++
+    if (this.throttle !== null && !this.isAdmitted(connection, this.throttle, sessionId === 0n)) return
+    if (lastZxidSeen > database.lastZxid) {
+      this.refusedZxids.record(lastZxidSeen, this.clock.monotonicMs())
+      warnings.closed(
         'info',
         connection,
-        `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${deps.lastZxid().toString(16)} client must try another server`,
+        `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${database.lastZxid.toString(16)} client must try another server`,
       )
       connection.destroy()
       return
     }
-    if (deps.isReadOnly && !isReadOnlyWelcome) {
-      deps.warnings.closed('info', connection, `Refusing session request from not-read-only client ${connection.name}`)
+    if (isReadOnly && !isReadOnlyWelcome) {
+      warnings.closed('info', connection, `Refusing session request from not-read-only client ${connection.name}`)
       connection.destroy()
       return
     }
-    const timeoutMs = negotiateTimeout(wantedTimeoutMs, deps.limits)
+    const timeoutMs = negotiateTimeout(wantedTimeoutMs, { minMs: config.minSessionTimeoutMs, maxMs: config.maxSessionTimeoutMs })
     this.sessions.waits.watch()
-    if (sessionId !== 0n && deps.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
+    if (sessionId !== 0n && this.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
     if (sessionId === 0n) this.begin(connection, timeoutMs)
     else this.resume(connection, sessionId, password, timeoutMs)
   }
 
+  /** Whether a client that has seen `zxid` may rely on changes that a restore has undone. */
+  private isFromLostRange(zxid: number): boolean {
+    return isZxidLostByRestore(this.context.database, zxid)
+  }
+
   private turnAway(connection: ClientConnection): void {
-    this.deps.metrics.connections.closedWhileNotServing++
+    this.context.metrics.connections.closedWhileNotServing++
     connection.destroy()
   }
 
   private refuseExtension(connection: ClientConnection, extension: string): void {
-    const { clock, logger } = this.deps
-    const nowMs = clock.monotonicMs()
+    const { logger } = this.context
+    const nowMs = this.clock.monotonicMs()
     if (nowMs >= this.nextExtensionWarningMs) {
       this.nextExtensionWarningMs = nowMs + EXTENSION_WARNING_INTERVAL_MS
       logger.warn(
@@ -149,69 +149,70 @@ export class SessionHandshakeHandler {
 
   /** Asks the connection throttle. A refused connection is closed without a response. */
   private isAdmitted(connection: ClientConnection, throttle: ConnectionThrottle, isNew: boolean): boolean {
-    const { clock, warnings, metrics } = this.deps
-    const isAdmitted = throttle.admit(this.weightClassOf(isNew), clock.monotonicMs())
+    const { endpoints, metrics } = this.context
+    const isAdmitted = throttle.admit(this.weightClassOf(isNew), this.clock.monotonicMs())
     metrics.connections.tokenDeficit.record(throttle.missingTokens)
     metrics.connections.dropProbability = throttle.dropProbability
     if (isAdmitted) return true
     metrics.connections.rejected++
-    warnings.closed('info', connection, `Closing ${connection.name}: refused by the connection throttle`)
+    endpoints.warnings.closed('info', connection, `Closing ${connection.name}: refused by the connection throttle`)
     connection.destroy()
     return false
   }
 
   private weightClassOf(isNew: boolean): 'global' | 'local' | 'renewed' {
     if (!isNew) return 'renewed'
-    return this.deps.local === null ? 'global' : 'local'
+    return this.context.local === null ? 'global' : 'local'
   }
 
   private begin(connection: ClientConnection, timeoutMs: number): void {
-    const { local, idsInUse } = this.deps
+    const { local } = this.context
     if (local === null) {
       connection.state = ConnectionState.CONNECTING
-      const start = (): void => this.sessions.createGlobal(connection, this.ids.next(idsInUse), timeoutMs, true)
+      const start = (): void => this.sessions.createGlobal(connection, this.ids.next(this.idsInUse), timeoutMs, true)
       this.sessions.connects.add({ connection, sessionId: 0n, timeoutMs, start }, false)
       return
     }
-    connection.session = local.begin(this.ids.next(idsInUse), timeoutMs, connection)
+    connection.session = local.begin(this.ids.next(this.idsInUse), timeoutMs, connection)
     this.accept(connection, connection.session, true)
     connection.statistics.sent++
   }
 
   private resume(connection: ClientConnection, sessionId: bigint, password: Uint8Array | null, timeoutMs: number): void {
-    const { loggedTimeouts, clock, metrics } = this.deps
+    const { database, metrics } = this.context
     metrics.sessions.revalidated++
     // The password is checked first, so that a client without it cannot disconnect the session's owner.
     if (!passwordMatches(sessionId, password)) {
       this.refuse(connection)
       return
     }
-    this.deps.idleTimes?.heard(sessionId, clock.monotonicMs())
-    const localSession = this.deps.local?.resume(sessionId, timeoutMs) ?? null
+    this.context.idleTimes?.heard(sessionId, this.clock.monotonicMs())
+    const localSession = this.context.local?.resume(sessionId, timeoutMs) ?? null
     if (localSession !== null) {
       this.attachSession(connection, localSession)
       return
     }
-    if (this.deps.isReadOnly) {
+    if (this.context.isReadOnly) {
       // A read-only server cannot reach the ensemble, where the session may still be alive. Close without a response, because
       // "expired" would make the client abandon the session.
       connection.destroy()
       return
     }
     const attempt: PendingConnectRequest = { connection, sessionId, timeoutMs, start: () => this.resumeGlobal(attempt) }
-    if (!this.sessions.connects.add(attempt, loggedTimeouts.has(sessionId))) this.sessions.keepAlive([attempt])
+    if (!this.sessions.connects.add(attempt, database.sessions.has(sessionId))) this.sessions.keepAlive([attempt])
   }
 
   private resumeGlobal({ connection, sessionId, timeoutMs }: PendingConnectRequest): void {
     const { leaderSessions } = this.sessions
-    const { tracker, clock } = this.deps
+    const { tracker } = this.context
     if (leaderSessions !== null) {
       this.requestRevalidation(leaderSessions, connection, sessionId, timeoutMs)
       return
     }
     const session = tracker.get(sessionId)
     if (session === null) this.refuse(connection)
-    else if (tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, clock.monotonicMs())) this.attachSession(connection, session)
+    else if (tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, this.clock.monotonicMs()))
+      this.attachSession(connection, session)
     else this.refuseWhenOver(connection)
   }
 
@@ -224,22 +225,22 @@ export class SessionHandshakeHandler {
     connection.state = ConnectionState.CONNECTING
     // Close the old connection first, because revalidation makes the leader accept the session's writes from this server again. The old
     // connection must submit no more writes: its client may have resent them through another server.
-    const session = this.deps.tracker.get(sessionId)
+    const session = this.context.tracker.get(sessionId)
     if (session !== null) this.closeOldConnection(session, connection)
     const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
     standIn.attachment = connection
-    standIn.confirmedMs = this.deps.clock.monotonicMs()
+    standIn.confirmedMs = this.clock.monotonicMs()
     this.sessions.waits.addPlaceholder(standIn)
-    const pendingRevalidation: PendingRevalidation = { connection, placeholder: standIn, olderRequests: this.deps.writes }
+    const pendingRevalidation: PendingRevalidation = { connection, placeholder: standIn, olderRequests: this.context.writes }
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [pendingRevalidation])
     else pendingForSession.push(pendingRevalidation)
     leaderSessions.revalidate(sessionId, timeoutMs)
     // Wait only for the requests in progress now; waiting for later ones would take a second commit on a busy server. Later requests belong
     // to other sessions, unless an earlier revalidation of this session is pending and its connection opens.
-    if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.deps.writes)
+    if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.context.writes)
     // Delay the session's earlier connections until this reply closes them, or their writes would be logged after this resumption.
-    else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
+    else for (const earlier of pendingForSession) earlier.olderRequests = this.context.writes
   }
 
   /** Handles the leader's reply to a session revalidation. */
@@ -260,8 +261,8 @@ export class SessionHandshakeHandler {
       return
     }
     connection.localResumptionZxid = resumptionZxid
-    const { tracker, clock } = this.deps
-    const nowMs = clock.monotonicMs()
+    const { tracker } = this.context
+    const nowMs = this.clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     // `resume` fails if a closeSession from an older connection of this client is in progress.
     if (tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, nowMs))
@@ -278,15 +279,15 @@ export class SessionHandshakeHandler {
     connection: ClientConnection,
     session: Session<ClientConnection>,
     confirmedMs = Number.NEGATIVE_INFINITY,
-    older: OlderRequests = this.deps.writes,
+    older: OlderRequests = this.context.writes,
   ): void {
     this.closeOldConnection(session, connection)
     session.attachment = connection
     connection.session = session
-    this.deps.leases.begin(session, confirmedMs)
+    this.context.leases.begin(session, confirmedMs)
     // The new timeout may be shorter than the old one.
     if (!session.isLocal) this.sessions.expiry.watch(session)
-    const { writes } = this.deps
+    const { writes } = this.context
     const isRecorded = session.isLocal || writes.sessionResumed?.(session) !== false
     if (isRecorded && older.inProcess === 0) {
       this.open(connection, session)
@@ -300,7 +301,7 @@ export class SessionHandshakeHandler {
   private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
     const previous = session.attachment
     if (previous === null || previous === connection) return
-    this.deps.warnings.closed(
+    this.context.endpoints.warnings.closed(
       'info',
       previous,
       `Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`,
@@ -311,7 +312,7 @@ export class SessionHandshakeHandler {
   }
 
   private detachIfUnused(sessionId: bigint): void {
-    const session = this.deps.tracker.get(sessionId)
+    const session = this.context.tracker.get(sessionId)
     if (session?.attachment === null) this.sessions.detached(session)
   }
 
@@ -333,7 +334,7 @@ export class SessionHandshakeHandler {
     // Close the connection if its session moved again during the handshake (rule `close-at-resumption`). Leaders of other releases send no
     // resumption zxid, so the check is skipped.
     if (connection.localResumptionZxid > 0 && hasSessionMoved(connection)) {
-      this.deps.warnings.closed(
+      this.context.endpoints.warnings.closed(
         'info',
         connection,
         `Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`,
@@ -346,8 +347,9 @@ export class SessionHandshakeHandler {
       this.sessions.expireNow(session, 'whose client has seen writes that a restore has lost')
       return
     }
-    const { clock, loggedTimeouts, idleTimes } = this.deps
-    if (!session.isLocal) idleTimes?.resumed(session.id, loggedTimeouts.get(session.id) ?? session.timeoutMs, clock.monotonicMs())
+    const { database, idleTimes } = this.context
+    if (!session.isLocal)
+      idleTimes?.resumed(session.id, database.sessions.get(session.id) ?? session.timeoutMs, this.clock.monotonicMs())
     this.accept(connection, session, false)
     connection.statistics.sent++
   }
@@ -358,7 +360,7 @@ export class SessionHandshakeHandler {
    */
   private refuseWhenOver(connection: ClientConnection): void {
     connection.state = ConnectionState.CONNECTING
-    this.deps.writes.whenApplied(() => {
+    this.context.writes.whenApplied(() => {
       if (connection.isOpen) this.refuse(connection)
     })
   }
@@ -372,8 +374,8 @@ export class SessionHandshakeHandler {
   created(connection: ClientConnection, arrivedMs: number): void {
     if (!connection.isOpen || connection.session === null) return
     this.accept(connection, connection.session, true)
-    const nowMs = this.deps.clock.monotonicMs()
-    connection.statistics.replied(Op.createSession, 0, this.deps.lastZxid(), nowMs - arrivedMs, nowMs)
+    const nowMs = this.clock.monotonicMs()
+    connection.statistics.replied(Op.createSession, 0, this.context.database.lastZxid, nowMs - arrivedMs, nowMs)
     connection.continueInput()
   }
 
@@ -381,11 +383,11 @@ export class SessionHandshakeHandler {
   private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
     connection.state = ConnectionState.OPEN
     // If the session's lease has expired, hold back the response until the lease is renewed.
-    this.deps.leases.blockIfExpired(connection, this.deps.clock.monotonicMs())
+    this.context.leases.blockIfExpired(connection, this.clock.monotonicMs())
     connection.socket.serveReads?.()
-    writeResponse(connection, session, this.deps.isReadOnly)
-    this.deps.metrics.connections.packetsSent++
-    this.deps.journal?.connected(connection, session, isNew)
+    writeResponse(connection, session, this.context.isReadOnly)
+    this.context.metrics.connections.packetsSent++
+    this.context.sessionJournal?.connected(connection, session, isNew)
   }
 
   /**
@@ -394,9 +396,9 @@ export class SessionHandshakeHandler {
    * its requests.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
-    this.deps.idleTimes?.forget(sessionId)
+    this.context.idleTimes?.forget(sessionId)
     for (const { connection } of this.pendingRevalidations.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
-    const connection = this.deps.tracker.get(sessionId)?.attachment ?? null
+    const connection = this.context.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
     connection.lastResumptionZxid = zxid
     return connection.state === ConnectionState.OPEN ? connection : null

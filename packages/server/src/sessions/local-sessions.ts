@@ -2,46 +2,49 @@
 // to another server. In read-only mode, all sessions are local.
 
 import { LOCAL_SESSION_OWNER, type Session, SessionTracker } from '@tskeeper/core'
-import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { hexText } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../config/server-config.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { Clock, Timers } from '../runtime/runtime.ts'
+import type { IoThreads } from '../connections/threads/io-threads.ts'
+import type { ServerContext } from './server-context.ts'
 import { SessionExpiry } from './session-expiry.ts'
 
 /** When a local session creates an ephemeral node, the server refuses it, upgrades the session, or treats the request like any write. */
 export type LocalEphemeralPolicy = 'refuse' | 'upgrade' | 'pass'
 
-export interface LocalSessionsDeps {
-  readonly tickMs: number
-  readonly clock: Clock
-  readonly timers: Timers
-  readonly logger: Logger
-  readonly ephemerals: LocalEphemeralPolicy
-  /** Called after a session has expired. */
-  readonly onExpired: () => void
+/** Null if every session is global. */
+export function localEphemeralPolicyOf(
+  { isDistributed, quorum }: ServerConfig,
+  isReadOnly: boolean,
+): LocalEphemeralPolicy | null {
+  if (isReadOnly) return 'pass'
+  if (!isDistributed || !quorum.areLocalSessionsEnabled) return null
+  return quorum.areLocalSessionsUpgraded ? 'upgrade' : 'refuse'
 }
 
 export class LocalSessions {
   readonly tracker: SessionTracker<ClientConnection>
   readonly ephemerals: LocalEphemeralPolicy
-  private readonly deps: LocalSessionsDeps
+  private readonly context: ServerContext
   private readonly expiry: SessionExpiry
 
-  constructor(deps: LocalSessionsDeps) {
-    const { clock, timers, tickMs } = deps
-    this.deps = deps
-    this.ephemerals = deps.ephemerals
-    this.tracker = new SessionTracker<ClientConnection>(tickMs)
-    this.expiry = new SessionExpiry(this.tracker, clock, timers, (session) => this.expired(session))
+  constructor(context: ServerContext, ephemerals: LocalEphemeralPolicy, threads: IoThreads | null) {
+    this.context = context
+    this.ephemerals = ephemerals
+    this.tracker = new SessionTracker<ClientConnection>(context.config.tickTimeMs)
+    this.expiry = new SessionExpiry({
+      tracker: this.tracker,
+      runtime: context.runtime,
+      threads,
+      journal: null,
+      available: () => Number.POSITIVE_INFINITY,
+      onExpired: (session) => this.expired(session),
+    })
     this.expiry.start()
   }
 
-  /** See `SessionExpiry.afterReports`. */
-  set afterReports(afterReports: (done: () => void) => void) {
-    this.expiry.afterReports = afterReports
-  }
-
   begin(id: bigint, timeoutMs: number, connection: ClientConnection): Session<ClientConnection> {
-    const session = this.tracker.add(id, timeoutMs, this.deps.clock.monotonicMs())
+    const session = this.tracker.add(id, timeoutMs, this.context.runtime.clock.monotonicMs())
     session.isLocal = true
     session.owner = LOCAL_SESSION_OWNER
     session.attachment = connection
@@ -52,7 +55,10 @@ export class LocalSessions {
   /** Resumes a local session; null if it does not exist. */
   resume(id: bigint, timeoutMs: number): Session<ClientConnection> | null {
     const session = this.tracker.get(id)
-    if (session === null || !this.tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, this.deps.clock.monotonicMs()))
+    if (
+      session === null ||
+      !this.tracker.resume(session, timeoutMs, LOCAL_SESSION_OWNER, this.context.runtime.clock.monotonicMs())
+    )
       return null
     this.expiry.watch(session)
     return session
@@ -73,13 +79,13 @@ export class LocalSessions {
   }
 
   private expired(session: Session<ClientConnection>): void {
-    this.deps.logger.info(`Expiring local session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
+    this.context.logger.info(`Expiring local session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
     this.tracker.remove(session.id)
     const connection = session.attachment
     if (connection !== null) {
       connection.session = null
       connection.destroy()
     }
-    this.deps.onExpired()
+    this.context.metrics.sessions.expired++
   }
 }

@@ -18,6 +18,7 @@
 import type { Session, SessionIdleTime, SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_INTERVAL_MS } from '@tskeeper/storage/directory/heartbeat-file'
+import type { ServerConfig } from '../config/server-config.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../connections/listener/client-output.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
@@ -52,6 +53,7 @@ interface Renewal {
 }
 
 export interface SessionLeasesDeps {
+  readonly config: Pick<ServerConfig, 'tickTimeMs' | 'minSessionTimeoutMs'>
   readonly tracker: SessionTracker<ClientConnection>
   readonly idleTimes: SessionIdleTimes
   /** Null if no other server can expire a session. Leases then only limit how long I/O threads answer on their own. */
@@ -61,18 +63,18 @@ export interface SessionLeasesDeps {
    * another timeout, only a leader that supports leases logs the change.
    */
   readonly loggedTimeouts: ReadonlyMap<bigint, number>
-  /** Time between two regular renewals. */
-  readonly intervalMs: number
   /** Called every second with a wall-clock time up to which this server has received all commits. */
   readonly onCurrent?: ((timeMs: number) => void) | undefined
+  /** Called whenever the leader is asked for a confirmation. Returns a callback to run when that confirmation arrives. */
+  readonly onRequest: () => () => void
   readonly clock: Clock
   readonly timers: Timers
 }
 
 export class SessionLeases {
-  /** Called whenever the leader is asked for a confirmation. Returns a callback to run when that confirmation arrives. */
-  onRequest: (() => () => void) | null = null
   private readonly deps: SessionLeasesDeps
+  /** The time between two regular renewals. */
+  private readonly intervalMs: number
   private grantor: LeaseGrantor | null
   /** The sessions to report in the next lease renewal, and the output slots that block connections until it is confirmed. */
   private active: ClientSession[] = []
@@ -92,6 +94,7 @@ export class SessionLeases {
 
   constructor(deps: SessionLeasesDeps) {
     this.deps = deps
+    this.intervalMs = Math.min(deps.config.tickTimeMs / 2, deps.config.minSessionTimeoutMs / 8)
     this.grantor = deps.grantor
     if (deps.grantor !== null) this.scheduleInterval()
     else this.scheduleHeartbeat(FIRST_HEARTBEAT_MS)
@@ -170,7 +173,7 @@ export class SessionLeases {
   }
 
   private scheduleInterval(): void {
-    this.timer = this.deps.timers.after(this.deps.intervalMs, () => {
+    this.timer = this.deps.timers.after(this.intervalMs, () => {
       this.scheduleInterval()
       this.interval++
       this.closeUnconfirmed()
@@ -202,14 +205,14 @@ export class SessionLeases {
     const { grantor } = this
     const { clock, idleTimes } = this.deps
     const requestedMs = clock.monotonicMs()
-    const echoed = this.onRequest?.()
+    const echoed = this.deps.onRequest()
     grantor?.confirm(sessions, (isVouchedFor) => {
       if (idleTimes.confirmed(requestedMs, clock.monotonicMs(), isVouchedFor)) {
         this.endSilences()
         grantor.carry(idleTimes.silences())
       }
       confirmed()
-      echoed?.()
+      echoed()
     })
   }
 
@@ -265,7 +268,8 @@ export class SessionLeases {
    * client may just have been idle.
    */
   private closeUnconfirmed(): void {
-    const { clock, intervalMs, tracker } = this.deps
+    const { intervalMs } = this
+    const { clock, tracker } = this.deps
     const silentMs = (this.interval - (this.unconfirmed[0]?.interval ?? this.interval)) * intervalMs
     if (silentMs <= intervalMs) return
     const nowMs = clock.monotonicMs()

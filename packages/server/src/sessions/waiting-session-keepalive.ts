@@ -3,12 +3,11 @@
 //
 // Only a connection that created the session or presented its password is attached to it, so no other client can keep it alive.
 
-import type { Session, SessionTimeoutLimits, SessionTracker } from '@tskeeper/core'
+import type { Session } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
+import type { TimerHandle } from '../runtime/runtime.ts'
 import type { ConnectQueue, PendingConnectRequest } from './connect-queue.ts'
-import type { LocalSessions } from './local-sessions.ts'
-import type { SessionLeases } from './session-leases.ts'
+import type { ServingContext } from './serving-context.ts'
 
 /** Waiting keeps a session alive for at most this many session timeouts of silence, because a frozen client looks like a waiting one. */
 const WAIT_TIMEOUTS_MAX = 8
@@ -16,18 +15,8 @@ const CHECKS_PER_TIMEOUT_MIN = 4
 
 type ClientSession = Session<ClientConnection>
 
-export interface WaitingSessionKeepaliveDeps {
-  readonly leases: SessionLeases
-  readonly tracker: SessionTracker<ClientConnection>
-  /** If set, new sessions are local. Null if every session is global. */
-  readonly local: LocalSessions | null
-  readonly limits: SessionTimeoutLimits
-  readonly clock: Clock
-  readonly timers: Timers
-}
-
 export class WaitingSessionKeepalive {
-  private readonly deps: WaitingSessionKeepaliveDeps
+  private readonly context: ServingContext
   private readonly connects: ConnectQueue
   private readonly onQueued: (attempts: readonly PendingConnectRequest[]) => void
   /** By session id: the placeholder session of the newest connection that waits for revalidation by the leader. */
@@ -35,20 +24,17 @@ export class WaitingSessionKeepalive {
   private timer: TimerHandle | null = null
 
   /** `onQueued` is called with the queued connect requests whose wait counts as session activity. */
-  constructor(
-    deps: WaitingSessionKeepaliveDeps,
-    connects: ConnectQueue,
-    onQueued: (attempts: readonly PendingConnectRequest[]) => void,
-  ) {
+  constructor(context: ServingContext, connects: ConnectQueue, onQueued: (attempts: readonly PendingConnectRequest[]) => void) {
     this.connects = connects
     this.onQueued = onQueued
-    this.deps = deps
+    this.context = context
   }
 
   /** Starts the periodic check, which runs until no session is left. Call when a client connects. */
   watch(): void {
-    const { timers, limits, tracker } = this.deps
-    this.timer ??= timers.after(Math.max(limits.minMs, tracker.tickMs) / CHECKS_PER_TIMEOUT_MIN, () => this.check())
+    const { config, runtime } = this.context
+    const intervalMs = Math.max(config.minSessionTimeoutMs, config.tickTimeMs) / CHECKS_PER_TIMEOUT_MIN
+    this.timer ??= runtime.timers.after(intervalMs, () => this.check())
   }
 
   stop(): void {
@@ -69,8 +55,8 @@ export class WaitingSessionKeepalive {
   }
 
   private check(): void {
-    const { clock, tracker, local } = this.deps
-    const nowMs = clock.monotonicMs()
+    const { runtime, tracker, local } = this.context
+    const nowMs = runtime.clock.monotonicMs()
     const trackers = local === null ? [tracker] : [tracker, local.tracker]
     for (const sessionTracker of trackers)
       for (const session of sessionTracker.sessions())
@@ -85,7 +71,7 @@ export class WaitingSessionKeepalive {
   private countWaitAsActivity(session: ClientSession, nowMs: number): boolean {
     const connection = session.attachment
     if (connection === null || session.isClosing || !recordWait(connection, session.timeoutMs, nowMs)) return false
-    this.deps.leases.heard(session, nowMs)
+    this.context.leases.heard(session, nowMs)
     return true
   }
 }

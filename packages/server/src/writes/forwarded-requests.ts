@@ -20,7 +20,7 @@ import { AppliedWriteWaiters } from './applied-waiters.ts'
 import type { CommitStage } from './commit-stage.ts'
 import { PendingWriteBuffer } from './pending-write-buffer.ts'
 import { syncReplyOf } from './sync-reply.ts'
-import type { NewSessionInfo, SyncRequestHandler, WritePath } from './write-path.ts'
+import type { NewSessionInfo, WritePath } from './write-path.ts'
 import { type RequestSentToLeader, traceSync } from './write-traces.ts'
 
 /** The bytes before a request's record in a packet: long session id, int xid, int opcode. */
@@ -58,7 +58,7 @@ export interface ForwardedRequest extends RequestSentToLeader, UnansweredRequest
 
 type ForwardedRequestInfo = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
 
-export class ForwardedRequests implements WritePath, SyncRequestHandler {
+export class ForwardedRequests implements WritePath {
   readonly unanswered: UnansweredRequests<ForwardedRequest> = new UnansweredRequests({
     sendSync: (sessionId) => this.sender?.sendSync(sessionId),
     sendAgain: (request) => this.sendAgain(request),

@@ -22,6 +22,11 @@ export interface WritePath {
   /** Counts the next submitted write as a large request of `length` bytes. */
   addLargeRequest(length: number): void
   submit(connection: ClientConnection, request: RequestCursor): void
+  /**
+   * Submits a sync request. Its reply follows all transactions that were proposed before the leader received it. Absent on a
+   * standalone server, which answers a sync like a read.
+   */
+  submitSync?(connection: ClientConnection, request: RequestCursor): void
   /** `connection` is null if no client waits for the reply, as when a local session becomes global. */
   submitCreateSession(connection: ClientConnection | null, session: NewSessionInfo, timeMs: number, arrivedMs: number): void
   /** Called when a client resumes its session here. Only a leader acts on this. Returns false if it cannot, because its epoch is ending. */
@@ -37,12 +42,4 @@ export interface WritePath {
   whenApplied(done: () => void): void
   /** Lists the writes in process for the admin commands, oldest first. */
   outstanding(): Iterable<OutstandingRequestView>
-}
-
-/**
- * Handles sync requests in an ensemble. The reply follows all transactions that were proposed before the leader received the
- * sync.
- */
-export interface SyncRequestHandler {
-  submitSync(connection: ClientConnection, request: RequestCursor): void
 }

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
-import { ConnectionThrottle, type ConnectionThrottleOptions } from '../../src/sessions/connection-throttle.ts'
+import { ConnectionThrottle, type ConnectionThrottleSettings } from '../../src/sessions/connection-throttle.ts'
 
-const OPTIONS: ConnectionThrottleOptions = {
-  maxTokens: 4,
-  fillTimeMs: 100,
-  fillCount: 2,
-  freezeTimeMs: -1,
-  dropIncrease: 0.25,
-  dropDecrease: 0.1,
-  decreaseRatio: 0.25,
-  isWeighted: false,
-  globalSessionWeight: 3,
-  localSessionWeight: 1,
-  renewedSessionWeight: 2,
+const OPTIONS: ConnectionThrottleSettings = {
+  connectionMaxTokens: 4,
+  connectionTokenFillTimeMs: 100,
+  connectionTokenFillCount: 2,
+  connectionFreezeTimeMs: -1,
+  connectionDropIncrease: 0.25,
+  connectionDropDecrease: 0.1,
+  connectionDecreaseRatio: 0.25,
+  isConnectionWeightEnabled: false,
+  connectionGlobalSessionWeight: 3,
+  connectionLocalSessionWeight: 1,
+  connectionRenewSessionWeight: 2,
 }
 
 const BEGIN_MS = 1000.5
@@ -23,7 +23,7 @@ class Stage {
   /** The next random number. */
   chance = 0.999
 
-  constructor(options: Partial<ConnectionThrottleOptions> = {}) {
+  constructor(options: Partial<ConnectionThrottleSettings> = {}) {
     this.throttle = new ConnectionThrottle({ ...OPTIONS, ...options }, this.nowMs, () => this.chance)
   }
 
@@ -70,7 +70,7 @@ test('in the long run, the admission rate equals the fill rate, however often cl
 })
 
 test('the bucket does not refill if fillCount is 0', () => {
-  const stage = new Stage({ fillCount: 0 })
+  const stage = new Stage({ connectionTokenFillCount: 0 })
   stage.admitted(4)
   expect(stage.wait(1_000_000).admitted(1)).toBe(0)
 })
@@ -81,13 +81,13 @@ test('without weights every connect request costs one token', () => {
 })
 
 test('with weights, the bucket size is measured in new global sessions, and other sessions cost less', () => {
-  expect(new Stage({ isWeighted: true }).admitted(20, 'global')).toBe(4)
-  expect(new Stage({ isWeighted: true }).admitted(20, 'renewed')).toBe(6)
-  expect(new Stage({ isWeighted: true }).admitted(20, 'local')).toBe(12)
+  expect(new Stage({ isConnectionWeightEnabled: true }).admitted(20, 'global')).toBe(4)
+  expect(new Stage({ isConnectionWeightEnabled: true }).admitted(20, 'renewed')).toBe(6)
+  expect(new Stage({ isConnectionWeightEnabled: true }).admitted(20, 'local')).toBe(12)
 })
 
 test('with weights, the fill rate is also measured in new global sessions', () => {
-  const stage = new Stage({ isWeighted: true })
+  const stage = new Stage({ isConnectionWeightEnabled: true })
   stage.admitted(4)
   expect(stage.wait(100).admitted(10)).toBe(2)
   expect(stage.wait(100).admitted(10, 'local')).toBe(6)
@@ -103,7 +103,7 @@ test('without a freeze time, no request is dropped at random', () => {
 })
 
 test('the drop probability rises by a step in each freeze time that ends with an empty bucket, up to 1', () => {
-  const stage = new Stage({ freezeTimeMs: 10, fillCount: 0 })
+  const stage = new Stage({ connectionFreezeTimeMs: 10, connectionTokenFillCount: 0 })
   stage.admitted(4)
   const seen: number[] = []
   for (let i = 0; i < 6; i++) {
@@ -114,7 +114,7 @@ test('the drop probability rises by a step in each freeze time that ends with an
 })
 
 test('the drop probability does not change within a freeze time', () => {
-  const stage = new Stage({ freezeTimeMs: 10, fillCount: 0 })
+  const stage = new Stage({ connectionFreezeTimeMs: 10, connectionTokenFillCount: 0 })
   stage.admitted(4)
   stage.wait(11).admitted(1)
   stage.wait(10).admitted(1)
@@ -124,7 +124,7 @@ test('the drop probability does not change within a freeze time', () => {
 })
 
 test('the drop probability falls to 0 while the bucket is nearly full, and is constant while it is half full', () => {
-  const stage = new Stage({ freezeTimeMs: 10, dropIncrease: 0.15 })
+  const stage = new Stage({ connectionFreezeTimeMs: 10, connectionDropIncrease: 0.15 })
   stage.admitted(4)
   stage.wait(11).admitted(1)
   expect(stage.throttle.dropProbability).toBe(0.15)
@@ -139,7 +139,7 @@ test('the drop probability falls to 0 while the bucket is nearly full, and is co
 })
 
 test('a connect request whose random number is below the drop probability is refused, and costs no token', () => {
-  const stage = new Stage({ freezeTimeMs: 10, fillCount: 4 })
+  const stage = new Stage({ connectionFreezeTimeMs: 10, connectionTokenFillCount: 4 })
   stage.admitted(4)
   stage.wait(11).admitted(1)
   expect(stage.throttle.dropProbability).toBe(0.25)
@@ -155,7 +155,7 @@ test('a connect request whose random number is below the drop probability is ref
 })
 
 test('with weights, a bucket with too few tokens for a new session counts as empty', () => {
-  const stage = new Stage({ isWeighted: true, freezeTimeMs: 10, fillCount: 0 })
+  const stage = new Stage({ isConnectionWeightEnabled: true, connectionFreezeTimeMs: 10, connectionTokenFillCount: 0 })
   // Takes eleven of the twelve tokens.
   stage.admitted(3, 'global')
   stage.admitted(1, 'renewed')

@@ -11,11 +11,19 @@ function manyExpired() {
   const tracker = new SessionTracker<ClientConnection>(1000)
   for (let id = 1n; id <= 1000n; id++) tracker.add(id, 5000, 0)
   const ended = new Set<bigint>()
-  const expiry = new SessionExpiry(tracker, clock, timers, ({ id }) => ended.add(id))
+  const capacity = { count: Number.POSITIVE_INFINITY }
+  const expiry = new SessionExpiry({
+    tracker,
+    runtime: { clock, timers },
+    threads: null,
+    journal: null,
+    available: () => capacity.count - ended.size,
+    onExpired: ({ id }) => ended.add(id),
+  })
   expiry.start()
   clock.advance(10_000)
   while (ended.size === 0) timers.turn()
-  return { timers, tracker, expiry, ended }
+  return { timers, tracker, expiry, ended, capacity }
 }
 
 test('sessions that expire together are ended in groups, one per turn', () => {
@@ -33,12 +41,12 @@ test('stopping leaves the remaining expired sessions alone', () => {
 })
 
 test('sessions beyond the limit of concurrent expiries stay alive until there is capacity', () => {
-  const { timers, tracker, expiry, ended } = manyExpired()
-  expiry.available = () => 70 - ended.size
+  const { timers, tracker, expiry, ended, capacity } = manyExpired()
+  capacity.count = 70
   while (timers.turn() > 0);
   expect([...tracker.sessions()].filter(({ isClosing }) => isClosing)).toHaveLength(70)
   tracker.touchWaiting(500n, 10_000)
-  expiry.available = () => 1000
+  capacity.count = Number.POSITIVE_INFINITY
   expiry.reschedule()
   for (let turn = 0; turn < 100; turn++) timers.turn()
   expect([ended.size, ended.has(500n)]).toEqual([999, false])

@@ -29,12 +29,8 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
     'a session continues although its client has seen writes that the restore has lost',
     ['a restore leaves no false locks'],
     SessionHandshakeHandler,
-    'connect',
-    (original) =>
-      function (this: { readonly deps: object }, ...args: Parameters<SessionHandshakeHandler['connect']>): void {
-        Object.assign(this.deps, { isFromLostRange: () => false })
-        original.apply(this, args)
-      },
+    'isFromLostRange',
+    () => () => false,
   ),
   methodMutant(
     'restore-fires-no-watches',

@@ -173,8 +173,8 @@ function makeUpReads(): () => void {
     SessionHandshakeHandler,
     'connect',
     (original) =>
-      function (this: { readonly deps: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {
-        if (this.deps.isReadOnly) connections.add(call[0])
+      function (this: { readonly context: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {
+        if (this.context.isReadOnly) connections.add(call[0])
         original.apply(this, call)
       },
   )

@@ -87,9 +87,9 @@ function resumeAtOnce(): () => void {
     SessionHandshakeHandler,
     'attachSession',
     (original) =>
-      function (this: { readonly deps: { readonly writes: object } }, ...call: never[]): void {
+      function (this: { readonly context: { readonly writes: object } }, ...call: never[]): void {
         whileReplaced(
-          this.deps.writes,
+          this.context.writes,
           'whenApplied',
           (done: () => void) => done(),
           () => original.apply(this, call.slice(0, 3)),

@@ -141,14 +141,7 @@ export class ActiveLeader {
         config.quorum.areLocalSessionsEnabled && creatorOf(sessionId) !== sessionIdPrefixOf(deps.serverId),
       onTouched: () => stack.sessions.reschedule(),
     })
-    this.reaper = new ContainerReaper({
-      database: replica.database,
-      writes: pipeline,
-      runtime,
-      logger: deps.logger,
-      metrics,
-      config,
-    })
+    this.reaper = new ContainerReaper({ ...deps, database: replica.database, writes: pipeline })
   }
 
   /** Applies and answers all transactions up to `zxid`. */
@@ -280,13 +273,14 @@ export class ActiveLeader {
       },
     }
     this.deps.clients.attach({ term, sender: this.makeSender(), grantor, leaderSessions: null })
-    stack.sessions.expiresFromMs = expiresFromMs
-    stack.tracker.unheardUntilMs = (owner) => this.unheardUntilMs(owner)
-    stack.tracker.onWaiting = (id) => {
-      stack.idleTimes.heard(id, this.deps.runtime.clock.monotonicMs())
-      this.requests.announceWait(id)
-    }
-    stack.sessions.start()
+    stack.sessions.start({
+      expiresFromMs,
+      unheardUntilMs: (owner) => this.unheardUntilMs(owner),
+      onWaiting: (id) => {
+        stack.idleTimes.heard(id, this.deps.runtime.clock.monotonicMs())
+        this.requests.announceWait(id)
+      },
+    })
     this.reaper.start()
     this.diskCheck.start()
     const { replica } = this.deps

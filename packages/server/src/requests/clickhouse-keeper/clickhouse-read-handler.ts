@@ -53,19 +53,18 @@ const BYTES_PER_WORK = 64
 const TWO_HEADERS_BYTES = 18
 
 export class ClickHouseReadHandler extends ReadHandler {
-  /** False while the leader lacks the extensions. */
-  private readonly isOffered: () => boolean
   /** The work counted toward `EARLY_WORK_MAX`. Reset whenever a long reply advances, which happens in every event loop turn. */
   private earlyWork = 0
 
-  constructor(isOffered: () => boolean, ...args: ConstructorParameters<typeof ReadHandler>) {
-    super(...args)
-    this.isOffered = isOffered
+  /** False while the leader lacks the extensions. */
+  private get isOffered(): boolean {
+    const { member, isReadOnly } = this.context
+    return member?.hasKeeperLeader ?? !isReadOnly
   }
 
   override answer(op: number, connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
     if (op === Op.getData && asksForFlags(input)) {
-      connection.hasKeeperFlags = this.isOffered()
+      connection.hasKeeperFlags = this.isOffered
       if (connection.hasKeeperFlags) return writeFlags(out)
     }
     if (connection.hasKeeperFlags !== true) return super.answer(op, connection, input, out)
@@ -87,7 +86,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     const node = tree.find(part.view, part.pathStart, part.pathLength)
     const refusal = this.refusalOf(part, node, identities)
     if (refusal !== ErrorCode.OK) return refusal
-    const bytesMax = op === KeeperOp.listWithData ? this.limits.multiReadMaxResponseBytes : 0
+    const bytesMax = op === KeeperOp.listWithData ? this.config.multiReadMaxResponseBytes : 0
     const limit = bytesMax > 0 ? new MultiReadPayloadLimit(bytesMax) : null
     limit?.addOverhead(-TWO_HEADERS_BYTES)
     const budget = new ListReplyBudget(this.multiReadBytesMax, memory)
@@ -111,7 +110,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     const code = this.multiRead(connection, input, out, {
       ops: MULTI_READ_OPCODES,
       readsChildren: true,
-      opCountMax: Math.max(OPS_MAX, this.limits.juteMaxBuffer / MultiReadOpCursor.BYTES_MIN),
+      opCountMax: Math.max(OPS_MAX, this.config.juteMaxBuffer / MultiReadOpCursor.BYTES_MIN),
       replyBytesMax: Math.max(REPLY_BYTES_MAX, this.multiReadBytesMax),
       hasFailed: () => budget.code !== ErrorCode.OK,
       answer: (part, identities, limit, to, isEarly) => {
@@ -169,7 +168,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     if (node === 0) return ErrorCode.NO_NODE
     if (!this.mayRead(node, identities)) return ErrorCode.NO_AUTH
     // A list with Stats or data is limited like a multiRead with one op for each child.
-    const opsMax = wantsStats || wantsData ? this.limits.multiReadMaxOps : 0
+    const opsMax = wantsStats || wantsData ? this.config.multiReadMaxOps : 0
     return opsMax > 0 && this.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT) > opsMax
       ? ErrorCode.BAD_ARGUMENTS
       : ErrorCode.OK
