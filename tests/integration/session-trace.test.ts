@@ -13,7 +13,7 @@ test("a lost session's report has its last packets, its attempts, and the pauses
   const clock = new ManualTime()
   const lateTimers = { soon() {}, after: (delayMs: number, action: () => void) => clock.after(delayMs + 3000, action) }
   const pauses = watchPauses({ clock, timers: lateTimers })
-  const options = { sleepTimeMs: 500, infoThresholdMs: 1000, warnThresholdMs: 10_000 }
+  const options = { pauseMonitorSleepTimeMs: 500, pauseInfoThresholdMs: 1000, pauseWarnThresholdMs: 10_000 }
   new PauseDetector(options, clock, lateTimers, logger, { record() {} } as never).start()
   clock.advance(4000)
   const [serverPause] = log

@@ -106,10 +106,10 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   }
 }
 
-async function threadsOf({ config, runtime, logger }: ServerContext): Promise<IoThreads | null> {
+async function threadsOf({ config, runtime, logger, metrics }: ServerContext): Promise<IoThreads | null> {
   if (config.ioThreads === null || config.ioThreads === 0) return null
   const { openIoThreads } = await import('./connections/threads/io-threads.ts')
-  return openIoThreads(config, runtime, logger)
+  return openIoThreads(config, runtime, logger, metrics)
 }
 
 async function tracingOf({ tracing }: ServerConfig, serverId: number, runtime: Runtime, logger: Logger): Promise<Tracing | null> {

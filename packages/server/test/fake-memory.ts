@@ -17,7 +17,7 @@ export function fakeMemoryMeter(usedBytes: () => number): MemoryMeter {
 export function memoryGuardOf(meter: MemoryMeter | undefined): MemoryGuard {
   return new MemoryGuard({
     meter,
-    limitBytes: 0,
+    memoryLimitBytes: 0,
     clock: new ManualClock(),
     logger: new RecordingLogger(),
     metrics: new PrepMetrics(),

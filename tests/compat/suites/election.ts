@@ -97,15 +97,15 @@ class Voice {
     const role = membership.members.get(serverId)?.role ?? 'participant'
     const configuration = { role, committed: makeQuorumVerifier(membership), lastSeen: null }
     const settings = {
-      connectTimeoutMs: 5000,
+      electionConnectTimeoutMs: 5000,
       handshakeTimeoutMs: 2500,
-      minIntervalMs: 200,
-      maxIntervalMs: 1000,
-      bindAttemptsMax: 3,
-      keepAlive: false,
+      notificationIntervalMinMs: 200,
+      notificationIntervalMaxMs: 1000,
+      electionBindAttemptsMax: 3,
+      isPeerKeepAliveOn: false,
       listensOnAllAddresses: false,
       isMultiAddressEnabled: false,
-      reachabilityTimeoutMs: 1000,
+      reachabilityCheckTimeoutMs: 1000,
       authentication: null,
       oracle: null,
       formerAddresses: [],

@@ -8,6 +8,7 @@ export interface QuorumSettings {
   /** Bind the quorum, election and observer ports on all addresses instead of the one in the `server.N` line. */
   readonly listensOnAllAddresses: boolean
   readonly isMultiAddressEnabled: boolean
+  /** If a server has several addresses, how long to try each of them except the last. */
   readonly reachabilityCheckTimeoutMs: number
   readonly isPeerKeepAliveOn: boolean
   /** Attempts to bind the election port before the process exits; 0 means no limit. */

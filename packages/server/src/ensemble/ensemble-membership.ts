@@ -6,6 +6,7 @@ import {
   type QuorumVerifier,
   type ReconfigOutcome,
 } from '@tskeeper/core'
+import type { ServerConfig } from '../config/server-config.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { Clock } from '../runtime/runtime.ts'
 
@@ -23,9 +24,8 @@ export interface ConfigurationFiles {
   onProgress?: () => void
 }
 
-export interface EnsembleMembershipDeps {
+export interface EnsembleMembershipDeps extends Pick<ServerConfig, 'reconfigEnabled'> {
   readonly serverId: number
-  readonly isReconfigEnabled: boolean
   /** Whether this server is an archive member, which stays an observer regardless of the member list. */
   readonly isArchive?: boolean
   readonly replica: { readonly database: Pick<Replica['database'], 'setConfig'> }
@@ -76,7 +76,7 @@ export class EnsembleMembership {
 
   /** Stores the last proposed configuration. */
   keepProposed(config: QuorumVerifier): void {
-    if (!this.deps.isReconfigEnabled || config.version <= this.lastSeen.version) return
+    if (!this.deps.reconfigEnabled || config.version <= this.lastSeen.version) return
     this.deps.files?.proposed(config)
     this.lastSeen = config
     this.deps.onProposed()
@@ -84,9 +84,9 @@ export class EnsembleMembership {
 
   /** Drops the proposed configuration if it is newer than both the committed one and `known`, the leader's configuration. */
   dropProposed(known: QuorumVerifier): void {
-    const { isReconfigEnabled, files, onProposed } = this.deps
+    const { reconfigEnabled, files, onProposed } = this.deps
     const newest = known.version > this.committed.version ? known : this.committed
-    if (!isReconfigEnabled || newest.version >= this.lastSeen.version) return
+    if (!reconfigEnabled || newest.version >= this.lastSeen.version) return
     if (newest === this.committed) files?.nextDone()
     else files?.proposed(newest)
     this.lastSeen = newest
@@ -115,9 +115,9 @@ export class EnsembleMembership {
     zxid: number,
     restartsElection: boolean,
   ): ReconfigOutcome {
-    const { serverId, isReconfigEnabled, files } = this.deps
+    const { serverId, reconfigEnabled, files } = this.deps
     const state = {
-      isReconfigEnabled,
+      isReconfigEnabled: reconfigEnabled,
       sid: serverId,
       role: this.role,
       committed: this.committed,

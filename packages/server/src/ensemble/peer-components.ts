@@ -22,6 +22,7 @@ import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { ServerEndpoints } from '../serving/endpoints.ts'
 import type { ServerDeps } from '../serving/running-server.ts'
+import { logEntryReadLimitBytes } from '../writes/transaction-limits.ts'
 import { ArchiveMemberPolicy, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive-member-policy.ts'
 import { ClientFrontend } from './client-frontend.ts'
 import { DiskProbe } from './disk-probe.ts'
@@ -107,7 +108,9 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     this.serverId = member.id
     const { lookUp } = runtime.network
     const network = peerTls?.network ?? runtime.network
-    this.addresses = new DnsCachingNetwork({ ...runtime, network, lookUp, isIpv4Only: config.isIpv4Only }, logger)
+    const isForeign = (address: string): boolean =>
+      this.election.screening.foreignServers.some((server) => server.isDialled && server.address === address)
+    this.addresses = new DnsCachingNetwork({ ...runtime, network, lookUp, isIpv4Only: config.isIpv4Only }, logger, isForeign)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberPacketLimits(config)
@@ -130,7 +133,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
       disk: runtime.disk,
       logDirectory: directories.logDirectory,
       snapshotDirectory: directories.snapshotDirectory,
-      entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
+      entryLengthMax: logEntryReadLimitBytes(config),
       logger,
     })
     this.policy = config.quorum.isArchive
@@ -170,8 +173,6 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new QuorumOracleFile(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
-    this.addresses.isForeign = (address) =>
-      this.election.screening.foreignServers.some((server) => server.isDialled && server.address === address)
   }
 
   get verdict(): DiskVerdict {
@@ -263,7 +264,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const lastSeen = config.lastSeenMembership === null ? committed : makeQuorumVerifier(config.lastSeenMembership)
     return new EnsembleMembership(committed, lastSeen, role, {
       serverId,
-      isReconfigEnabled: config.reconfigEnabled,
+      reconfigEnabled: config.reconfigEnabled,
       isArchive: config.quorum.isArchive,
       replica,
       clock: runtime.clock,
@@ -297,12 +298,9 @@ export class QuorumPeerComponents implements MemberRuntimeState {
 
   private makeEnsembleRestore(): EnsembleRestore {
     const { host } = this
-    const { config } = this.start.deps
     return new EnsembleRestore({
       ...this.makeMemberDeps(),
       epochs: this.epochs,
-      packetLengthMax: config.juteMaxBuffer,
-      initLimitMs: config.tickTimeMs * config.initLimit,
       servingRole: () => host.servingRole,
       isSynchronising: () => host.role?.progress === 'synchronization',
       leaderId: () => this.member.leaderId,

@@ -42,7 +42,7 @@ export async function loadReplica(
   const beganMs = runtime.clock.monotonicMs()
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime
-  const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
+  const memory = new MemoryGuard({ meter, memoryLimitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
   const integrityMonitor = new DiskIntegrityMonitor(deps, directories, logLocation)
   const recovery = await integrityMonitor.load(window)

@@ -2,7 +2,6 @@
 // serves clients, new connections go to its `ServingStack`.
 
 import { bracketedHost, type ClientAddress, formatClientEndpoint, isAnyAddress } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type ConsoleServerDeps, consoleUrl, generateUrlSafeSecret } from '../admin/console/console-access.ts'
 import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord } from '../admin/four-letter-words.ts'
@@ -10,7 +9,7 @@ import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { LoadMeter } from '../admin/load-meter.ts'
 import { RecentLogBuffer } from '../admin/recent-log-buffer.ts'
-import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
+import { hasClientTls } from '../config/server-config.ts'
 import type { ClientTls } from '../connections/client-tls.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { ClientListener } from '../connections/listener/client-listener.ts'
@@ -18,12 +17,10 @@ import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
 import { NotServingService } from '../connections/listener/not-serving-service.ts'
 import { StreamedFourLetterWordReply } from '../connections/listener/streamed-four-letter-word-reply.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
-import { addThreadReadMetrics } from '../connections/threads/thread-read-metrics.ts'
 import { DiskStallMonitor } from '../persistence/disk-stall-monitor.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { detectForeignProtocol, formatFirstBytes } from '../runtime/protocol-detection.ts'
 import { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
-import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
 import { AccessControl } from '../security/auth/access-control.ts'
@@ -34,7 +31,6 @@ import type { ServingState } from '../status/server-view.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
 import { PauseDetector } from '../telemetry/metrics/pause-detector.ts'
 import { PercentileRotator } from '../telemetry/metrics/percentile-rotator.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { LiveBackupControl, type RestoreTarget } from './live-backup-control.ts'
 import { LiveServerView } from './live-server-view.ts'
 import type { ServerDeps } from './running-server.ts'
@@ -77,10 +73,11 @@ export class ServerEndpoints implements ClientEndpoints {
     this.deps = deps
     this.threads = deps.threads
     const { config, runtime, logger, metrics, replica } = deps
-    if (this.threads !== null) this.threads.onTotals = (records, start) => addThreadReadMetrics(records, start, metrics)
     this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, deps.sasl?.clients ?? null)
     this.percentiles = new PercentileRotator(metrics, runtime.timers)
-    this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
+    this.pauses = config.isPauseMonitorEnabled
+      ? new PauseDetector(config, runtime.clock, runtime.timers, logger, metrics.failures.pauseTimeMs)
+      : null
     this.diskStallMonitor = new DiskStallMonitor(runtime, logger)
     this.view = new LiveServerView({ ...deps, listener: () => this.listener, adminPort: () => this.ports.adminPort })
     const accessControl = new AccessControl(
@@ -117,6 +114,7 @@ export class ServerEndpoints implements ClientEndpoints {
     this.idle = this.wordsOnly(() => metrics.connections.closedWhileNotServing++)
     this.warnings = new RateLimitedWarnings(logger, runtime.timers)
     this.listener = new ClientListener({
+      config,
       runtime,
       logger,
       warnings: this.warnings,
@@ -126,14 +124,8 @@ export class ServerEndpoints implements ClientEndpoints {
       service: this.idle,
       surplusService: this.wordsOnly(() => this.listener.refusedSurplus()),
       descriptors,
-      connectionsPerAddressMax: config.maxClientCnxns,
-      connectionsMax: config.maxCnxns,
-      sessionlessTimeoutMs: config.sessionlessConnectionTimeoutMs,
       // Read pending input before checking timeouts: after a process pause, timers fire before the waiting pings are read.
       afterReports: (done) => (this.threads === null ? runtime.timers.soon(done) : this.threads.afterReports(done)),
-      hasKeepAlive: config.clientTcpKeepAlive,
-      backlog: config.clientPortListenBacklog,
-      isIpv4Only: config.isIpv4Only,
     })
   }
 
@@ -391,14 +383,4 @@ function boundAddress(host: string, port: number): string {
   return host === ''
     ? `${ANY_ADDRESS}/${ANY_ADDRESS}:${port}`
     : `${host === 'localhost' ? host : ''}/${bracketedHost(host)}:${port}`
-}
-
-function pauseDetectorOf(config: ServerConfig, runtime: Runtime, logger: Logger, metrics: ServerMetrics): PauseDetector | null {
-  if (!config.isPauseMonitorEnabled) return null
-  const options = {
-    sleepTimeMs: config.pauseMonitorSleepTimeMs,
-    infoThresholdMs: config.pauseInfoThresholdMs,
-    warnThresholdMs: config.pauseWarnThresholdMs,
-  }
-  return new PauseDetector(options, runtime.clock, runtime.timers, logger, metrics.failures.pauseTimeMs)
 }

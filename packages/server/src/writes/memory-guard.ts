@@ -7,6 +7,7 @@
 
 import { assert, type MemoryHeadroom } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../config/server-config.ts'
 import type { MemoryHolder, MemoryMeter, MemoryReading, RequestMemory } from '../runtime/process-memory.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { PrepMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -45,11 +46,9 @@ const WINDOW_FREE_SHARE = 1 / 3
 /** The number of copies of a write in flight: for resending, in its batch, in the transaction window and in link buffers. */
 const WRITE_COPIES = 4
 
-export interface MemoryGuardDeps {
+export interface MemoryGuardDeps extends Pick<ServerConfig, 'memoryLimitBytes'> {
   /** Without a meter, nothing is refused. */
   readonly meter: MemoryMeter | undefined
-  /** 0 means the system's limit. A negative value disables the guard. */
-  readonly limitBytes: number
   readonly clock: Clock
   readonly logger: Logger
   readonly metrics: PrepMetrics
@@ -87,7 +86,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
 
   constructor(deps: MemoryGuardDeps) {
     this.deps = deps
-    const credit = deps.meter === undefined || deps.limitBytes < 0 ? Number.POSITIVE_INFINITY : 0
+    const credit = deps.meter === undefined || deps.memoryLimitBytes < 0 ? Number.POSITIVE_INFINITY : 0
     this.dataCredit = credit
     this.spareCredit = credit
     this.bufferCredit = credit
@@ -109,8 +108,8 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
 
   /** The sizes of ACLs are summed instead of measured, because a heap measurement would include garbage. */
   takeAcl(bytes: number, heldBytes: number): boolean {
-    const { meter, limitBytes, logger, metrics } = this.deps
-    if (limitBytes < 0) return true
+    const { meter, memoryLimitBytes, logger, metrics } = this.deps
+    if (memoryLimitBytes < 0) return true
     // Preparing and applying an ACL leaves garbage copies of it.
     this.dropped(bytes)
     this.aclBytesMax ??= ACL_HEAP_SHARE_MAX * (meter?.heapLimitBytes?.() ?? Number.POSITIVE_INFINITY)
@@ -151,7 +150,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
 
   /** The byte limit for the window of recent transactions, given its current size `heldBytes`. */
   windowCapacity(heldBytes: number): number {
-    if (this.deps.meter === undefined || this.deps.limitBytes < 0) return Number.POSITIVE_INFINITY
+    if (this.deps.meter === undefined || this.deps.memoryLimitBytes < 0) return Number.POSITIVE_INFINITY
     const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
     const bytes = (level.freeBytes - (level.mappedBytes ?? 0) + heldBytes) * WINDOW_FREE_SHARE
     return Math.max(level.limitBytes * WINDOW_SHARE_MIN, Math.min(level.limitBytes * WINDOW_SHARE_MAX, bytes))
@@ -270,9 +269,9 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   }
 
   private read(): Level {
-    const { limitBytes, meter } = this.deps
+    const { memoryLimitBytes, meter } = this.deps
     assert(meter !== undefined, 'measuring the memory requires a meter')
-    const reading = meter.read(limitBytes === 0 ? null : limitBytes)
+    const reading = meter.read(memoryLimitBytes === 0 ? null : memoryLimitBytes)
     const reserveBytes = memoryReserveOf(reading.limitBytes)
     return { ...reading, reserveBytes, freeBytes: reading.limitBytes - reserveBytes - reading.usedBytes }
   }

@@ -15,15 +15,15 @@ const runtime = nodeRuntime()
 const portPool = new PortPool(32_000, 700)
 
 const settings = {
-  connectTimeoutMs: 5000,
+  electionConnectTimeoutMs: 5000,
   handshakeTimeoutMs: 2500,
-  minIntervalMs: 200,
-  maxIntervalMs: 60_000,
-  bindAttemptsMax: 0,
-  keepAlive: false,
+  notificationIntervalMinMs: 200,
+  notificationIntervalMaxMs: 60_000,
+  electionBindAttemptsMax: 0,
+  isPeerKeepAliveOn: false,
   listensOnAllAddresses: false,
   isMultiAddressEnabled: false,
-  reachabilityTimeoutMs: 1000,
+  reachabilityCheckTimeoutMs: 1000,
   authentication: null,
   oracle: null,
   formerAddresses: [],

@@ -11,11 +11,11 @@ function configOf(voterCount: number, version: number): QuorumVerifier {
 const inForce = configOf(3, 0x100000000)
 const proposed = configOf(5, 0x100000007)
 
-function membershipWith(lastSeen: QuorumVerifier, isReconfigEnabled = true): { membership: EnsembleMembership; done: string[] } {
+function membershipWith(lastSeen: QuorumVerifier, reconfigEnabled = true): { membership: EnsembleMembership; done: string[] } {
   const done: string[] = []
   const membership = new EnsembleMembership(inForce, lastSeen, 'participant', {
     serverId: 1,
-    isReconfigEnabled,
+    reconfigEnabled,
     replica: { database: { setConfig: () => {} } },
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
     currentLeader: () => null,

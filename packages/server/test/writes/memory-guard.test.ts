@@ -15,12 +15,18 @@ class Process {
   readonly metrics = new PrepMetrics()
   readonly guard: MemoryGuard
 
-  constructor(limitBytes = 0) {
+  constructor(memoryLimitBytes = 0) {
     const read = (configuredBytes: number | null): MemoryReading => {
       this.looks++
       return { usedBytes: this.usedBytes, limitBytes: configuredBytes ?? 1000 * MIB, limitedBy: 'a test' }
     }
-    this.guard = new MemoryGuard({ meter: { read }, limitBytes, clock: this.clock, logger: this.logger, metrics: this.metrics })
+    this.guard = new MemoryGuard({
+      meter: { read },
+      memoryLimitBytes,
+      clock: this.clock,
+      logger: this.logger,
+      metrics: this.metrics,
+    })
   }
 
   take(bytes: number): boolean {

@@ -154,7 +154,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     const { home, id } = this
     return new EnsembleMembership(home.committed, home.lastSeen, home.committed.observers.has(id) ? 'observer' : 'participant', {
       serverId: id,
-      isReconfigEnabled: this.config.reconfigEnabled,
+      reconfigEnabled: this.config.reconfigEnabled,
       replica: { database: { setConfig: () => {} } },
       changeTree: () => {},
       clock: this.runtime.clock,
@@ -191,7 +191,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     const settings = {
       history,
       ...electionSettingsOf(this.config),
-      bindAttemptsMax: 0,
+      electionBindAttemptsMax: 0,
       authentication: null,
       oracle: this.shared.settings.features.has('oracle') ? oracle : null,
       formerAddresses: [{ host: hostNameOfServer(this.id), port: ELECTION_PORT }],

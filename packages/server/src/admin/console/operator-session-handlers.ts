@@ -45,7 +45,7 @@ export function describeOperatorSession(deps: OperatorSessionDeps, consoleSessio
       scheme: authScheme ?? '',
       user: user ?? '',
     })),
-    isAclSkipped: authentication.isAclSkipped,
+    isAclSkipped: authentication.skipAcl,
     editing: deps.edits.stateFor(consoleSession.identities),
   }
 }

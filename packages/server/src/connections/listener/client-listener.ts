@@ -2,6 +2,7 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../../config/server-config.ts'
 import {
   type DescriptorCeiling,
   type Listener,
@@ -21,6 +22,7 @@ import { ConnectionList } from './connection-list.ts'
 import type { DescriptorBudget } from './descriptor-budget.ts'
 
 export interface ClientListenerDeps {
+  readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
   readonly warnings: RateLimitedWarnings
@@ -32,17 +34,8 @@ export interface ClientListenerDeps {
   /** Serves the connections beyond `descriptors.clientsMax`. */
   readonly surplusService: ConnectionService
   readonly descriptors: DescriptorBudget
-  /** The most connections from one address. 0 or less means no limit. */
-  readonly connectionsPerAddressMax: number
-  /** The most connections in total. 0 or less means no limit. */
-  readonly connectionsMax: number
-  /** How long a connection without a session may be idle. Also the interval of the check for idle connections. */
-  readonly sessionlessTimeoutMs: number
   /** Calls `done` when the I/O threads, if any, have reported the requests that they have answered. */
   readonly afterReports: (done: () => void) => void
-  readonly hasKeepAlive: boolean
-  readonly backlog: number
-  readonly isIpv4Only?: boolean
 }
 
 const SHORTAGE_WARNING_INTERVAL_MS = 60_000
@@ -138,9 +131,9 @@ export class ClientListener {
 
   private bind(network: Network, host: string, port: number, ready: (error: Error | null) => void): Listener {
     if (this.sweepTimer === null) this.scheduleSweep()
-    const { hasKeepAlive, backlog, isIpv4Only } = this.deps
+    const { clientTcpKeepAlive, clientPortListenBacklog, isIpv4Only } = this.deps.config
     return network.listen(
-      { host, port, backlog, isIpv4Only, keepAlive: hasKeepAlive, ceiling: this.ceiling },
+      { host, port, backlog: clientPortListenBacklog, isIpv4Only, keepAlive: clientTcpKeepAlive, ceiling: this.ceiling },
       (socket) => this.accept(socket),
       ready,
     )
@@ -150,17 +143,18 @@ export class ClientListener {
    * Whether the limits allow another client from this address, which has `comingCount` handshakes pending. A refusal is logged.
    */
   admits(address: string, comingCount: number): boolean {
-    const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.deps
+    const { warnings, metrics } = this.deps
+    const { maxClientCnxns, maxCnxns } = this.deps.config
     const count = (this.countByAddress.get(address) ?? 0) + comingCount
-    if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax && !this.closeAbandoned(address)) {
+    if (maxClientCnxns > 0 && count >= maxClientCnxns && !this.closeAbandoned(address)) {
       metrics.connections.rejected++
-      const message = `Too many connections from /${address} - max is ${connectionsPerAddressMax} (maxClientCnxns)`
+      const message = `Too many connections from /${address} - max is ${maxClientCnxns} (maxClientCnxns)`
       warnings.warn('maxClientCnxns', address, message)
       return false
     }
-    if (connectionsMax > 0 && this.connections.size - this.uncounted.size >= connectionsMax && !this.closeAbandoned(null)) {
+    if (maxCnxns > 0 && this.connections.size - this.uncounted.size >= maxCnxns && !this.closeAbandoned(null)) {
       metrics.connections.rejected++
-      warnings.warn('maxCnxns', address, `Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
+      warnings.warn('maxCnxns', address, `Too many connections - max is ${maxCnxns} (maxCnxns): refused /${address}`)
       return false
     }
     return true
@@ -332,7 +326,7 @@ export class ClientListener {
   // One periodic scan for idle connections replaces a timer per connection. Its precision equals that of the expiry buckets in
   // Apache's server.
   private scheduleSweep(): void {
-    this.sweepTimer = this.deps.runtime.timers.after(this.deps.sessionlessTimeoutMs, () => {
+    this.sweepTimer = this.deps.runtime.timers.after(this.deps.config.sessionlessConnectionTimeoutMs, () => {
       const firedMs = this.deps.runtime.clock.monotonicMs()
       this.deps.afterReports(() => this.sweep(firedMs))
       this.reportShortage(0)
@@ -341,9 +335,10 @@ export class ClientListener {
   }
 
   private sweep(nowMs: number): void {
-    const { metrics, warnings, sessionlessTimeoutMs } = this.deps
+    const { metrics, warnings } = this.deps
+    const { sessionlessConnectionTimeoutMs } = this.deps.config
     for (const connection of this.connections) {
-      const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
+      const allowedMs = connection.session?.timeoutMs ?? sessionlessConnectionTimeoutMs
       if (nowMs - connection.silentFromMs < allowedMs) continue
       if (connection.state === ConnectionState.CLOSING) {
         // The connection is already closing for another reason, which may have cleared its session, so do not count it as expired.
@@ -362,7 +357,7 @@ export class ClientListener {
       connection.destroy()
     }
     for (const connection of this.ending) {
-      if (nowMs - connection.lastHeardMs >= sessionlessTimeoutMs) connection.destroy()
+      if (nowMs - connection.lastHeardMs >= sessionlessConnectionTimeoutMs) connection.destroy()
     }
   }
 

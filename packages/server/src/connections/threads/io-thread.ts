@@ -2,6 +2,7 @@
 
 import type { ByteArea, MemoryLayoutChange } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
+import type { ServerConfig } from '../../config/server-config.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
@@ -23,13 +24,11 @@ import { TreeSeqlockReader } from './tree-seqlock.ts'
  */
 const WORD_MIN = 0x61616161
 
+export type IoThreadSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'hasKeeperExtensions' | 'maxGetChildrenResponseCacheSize'>
+
 /** The data that an I/O thread is started with. */
-export interface IoThreadData {
+export interface IoThreadData extends IoThreadSettings {
   readonly version: SharedArrayBuffer
-  readonly frameLengthMax: number
-  readonly hasKeeperExtensions?: boolean
-  /** `maxGetChildrenResponseCacheSize` */
-  readonly childrenCacheSize: number
   /** How often the thread reports its answered reads. The main thread needs the reports to keep the sessions alive. */
   readonly reportIntervalMs: number
 }
@@ -57,7 +56,12 @@ export class IoThread {
   constructor(deps: IoThreadDeps) {
     this.deps = deps
     const version = new TreeSeqlockReader(deps.version)
-    this.reads = new SharedTreeReader(version, () => this.catchUp(), deps.childrenCacheSize, deps.scheduler.limits.sliceNodes)
+    this.reads = new SharedTreeReader(
+      version,
+      () => this.catchUp(),
+      deps.maxGetChildrenResponseCacheSize,
+      deps.scheduler.limits.sliceNodes,
+    )
     this.garbage = new SharedMemoryGcTrigger(deps.engine.collectSoon)
     this.listeners = new IoListeners({
       ...deps,
@@ -73,8 +77,8 @@ export class IoThread {
       held: { bytes: 0 },
       garbage: this.garbage,
       toMain: this.records,
-      frameLengthMax: Math.min(deps.frameLengthMax, WORD_MIN - 1),
-      hasKeeperExtensions: deps.hasKeeperExtensions === true,
+      frameLengthMax: Math.min(deps.juteMaxBuffer, WORD_MIN - 1),
+      hasKeeperExtensions: deps.hasKeeperExtensions,
       changed: () => this.postSoon(),
       active: (connection) => this.reportSoon(connection),
       closed: (connection) => this.connections.delete(connection.id),

@@ -18,9 +18,10 @@ import type { Clock, Runtime, TimerHandle, Timers } from '../../runtime/runtime.
 import { Scheduler } from '../../runtime/scheduler.ts'
 import type { Thread, ThreadLauncher } from '../../runtime/threads.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
+import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { PathSampleSink } from '../../telemetry/top/path-sampler.ts'
 import { IoConnectionProxy } from './io-connection-proxy.ts'
-import type { IoThreadData } from './io-thread.ts'
+import type { IoThreadData, IoThreadSettings } from './io-thread.ts'
 import { RecordBatchWriter, readRecordBatch, returnBatchBuffer } from './record-batches.ts'
 import { SharedListeners } from './shared-listeners.ts'
 import { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
@@ -33,12 +34,14 @@ import {
   ToMainRecordKind,
   ToThreadRecordKind,
 } from './thread-messages.ts'
+import { addThreadReadMetrics } from './thread-read-metrics.ts'
 import { newTreeSeqlockMemory, TreeSeqlock } from './tree-seqlock.ts'
 
 /** How long connections may take to close after the server has stopped. */
 const CLOSE_WAIT_MS = 2000
 
 export interface IoThreadsDeps {
+  readonly config: IoThreadSettings
   readonly launcher: ThreadLauncher
   readonly program: URL
   readonly count: number
@@ -47,12 +50,10 @@ export interface IoThreadsDeps {
   readonly tls: TlsRuntime
   readonly clock: Clock
   readonly timers: Timers
-  /** Longest frame that the server accepts. */
-  readonly frameLengthMax: number
-  readonly hasKeeperExtensions?: boolean
-  /** See `IoThreadData` for this and the next field. */
-  readonly childrenCacheSize: number
+  /** See `IoThreadData`. */
   readonly reportIntervalMs: number
+  /** Receives a thread's encoded `ThreadReadMetrics`, which begin at `start`. */
+  readonly onTotals: (records: Uint8Array, start: number) => void
 }
 
 /** The main thread's state for one I/O thread. */
@@ -86,8 +87,6 @@ export class IoThreads implements Network {
   private database: Database | null = null
   private gate: HandshakeGate | null = null
   private sampleSink: PathSampleSink | null = null
-  /** Receives a thread's encoded `ThreadReadMetrics`, which begin at `start`. */
-  onTotals: (records: Uint8Array, start: number) => void = () => {}
 
   constructor(deps: IoThreadsDeps) {
     this.deps = deps
@@ -97,8 +96,9 @@ export class IoThreads implements Network {
     const { engine } = deps.launcher
     this.garbage = new SharedMemoryGcTrigger(engine.collectSoon)
     this.listeners = new SharedListeners(deps.network, deps.count, (message) => this.broadcast(message))
-    const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = deps
-    const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
+    const { juteMaxBuffer, hasKeeperExtensions, maxGetChildrenResponseCacheSize } = deps.config
+    const { reportIntervalMs } = deps
+    const data: IoThreadData = { version, juteMaxBuffer, hasKeeperExtensions, maxGetChildrenResponseCacheSize, reportIntervalMs }
     this.threads = Array.from({ length: deps.count }, () => {
       const thread: ThreadState = {
         thread: deps.launcher.launch(deps.program, data, (message) => this.receive(thread, message as FromIoThreadMessage)),
@@ -229,7 +229,7 @@ export class IoThreads implements Network {
       if (kind === ToMainRecordKind.REQUEST_HANDSHAKE)
         void this.decideHandshake(from, id, decodeHandshakeResult(records, start).address)
       else if (kind === ToMainRecordKind.HANDSHAKE) this.handshakeEnded(records, start)
-      else if (kind === ToMainRecordKind.TOTALS) this.onTotals(records, start)
+      else if (kind === ToMainRecordKind.TOTALS) this.deps.onTotals(records, start)
       else if (kind === ToMainRecordKind.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
       else if (kind === ToMainRecordKind.REPORTED) from.onReported.shift()?.()
       else if (kind === ToMainRecordKind.OPENED) this.open(from, id, records, start)
@@ -337,7 +337,12 @@ export async function threadLauncherOf(config: ServerConfig, runtime: Runtime, l
 }
 
 /** Starts the configured I/O threads; null if the runtime does not support them. */
-export async function openIoThreads(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<IoThreads | null> {
+export async function openIoThreads(
+  config: ServerConfig,
+  runtime: Runtime,
+  logger: Logger,
+  metrics: ServerMetrics,
+): Promise<IoThreads | null> {
   const launcher = await threadLauncherOf(config, runtime, logger)
   if (launcher === null) return null
   const count = config.ioThreads ?? 0
@@ -345,10 +350,8 @@ export async function openIoThreads(config: ServerConfig, runtime: Runtime, logg
   const { network, clock, timers } = runtime
   const tls = runtime.tls ?? { secure: () => Promise.reject(new Error('this runtime has no TLS')) }
   return new IoThreads({
-    ...{ launcher, program: threadProgram(), count, network, tls, clock, timers },
-    frameLengthMax: config.juteMaxBuffer,
-    hasKeeperExtensions: config.hasKeeperExtensions,
-    childrenCacheSize: config.maxGetChildrenResponseCacheSize,
+    ...{ config, launcher, program: threadProgram(), count, network, tls, clock, timers },
+    onTotals: (records, start) => addThreadReadMetrics(records, start, metrics),
     // Reports must be frequent enough to renew a session's lease, which lasts a third of the session timeout.
     reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 8),
   })

@@ -52,13 +52,13 @@ export class SharedTreeReader {
   constructor(
     version: TreeSeqlockReader,
     catchUp: () => void,
-    childrenCacheSize: number,
+    maxGetChildrenResponseCacheSize: number,
     childCountMax: number = NODE_VISITS_PER_TIME_SLICE,
   ) {
     this.childCountMax = childCountMax
     this.version = version
     this.catchUp = catchUp
-    this.cacheLimits = { countMax: childrenCacheSize, bytesMax: CACHED_BYTES_MAX }
+    this.cacheLimits = { countMax: maxGetChildrenResponseCacheSize, bytesMax: CACHED_BYTES_MAX }
     this.children = new ChildrenCache(this.tree, this.cacheLimits)
   }
 

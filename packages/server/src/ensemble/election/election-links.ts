@@ -18,6 +18,7 @@ import {
   type ElectionHandshake,
   writeElectionHandshake,
 } from '@tskeeper/protocol/server'
+import type { QuorumSettings } from '../../config/quorum-settings.ts'
 import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerAuthResult } from '../../security/sasl/peer-authentication.ts'
@@ -57,14 +58,13 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly lost: (serverId: number) => void
 }
 
-export interface ElectionLinkSettings {
-  readonly connectTimeoutMs: number
+export interface ElectionLinkSettings
+  extends Pick<
+    QuorumSettings,
+    'electionConnectTimeoutMs' | 'reachabilityCheckTimeoutMs' | 'isPeerKeepAliveOn' | 'isMultiAddressEnabled'
+  > {
   /** How long the other side may take for its handshake. */
   readonly handshakeTimeoutMs: number
-  readonly keepAlive: boolean
-  readonly isMultiAddressEnabled: boolean
-  /** If a server has several addresses, how long to try each of them except the last. */
-  readonly reachabilityTimeoutMs: number
   /** The authentication after the handshake on each connection; null when servers do not authenticate to each other. */
   readonly authentication: PeerAuthentication | null
 }
@@ -242,9 +242,10 @@ export class ElectionLinks {
     const { clock } = this.runtime
     const beganMs = clock.monotonicMs()
     if (address === undefined || peer.attempt !== null || beganMs < peer.awaitedUntilMs || this.isClosed) return
-    const { connectTimeoutMs, reachabilityTimeoutMs, keepAlive } = this.options
-    const timeoutMs = others.length === 0 ? connectTimeoutMs : Math.min(reachabilityTimeoutMs, connectTimeoutMs)
-    const options = { host: address.host, port: address.port, timeoutMs, noDelay: true, keepAlive }
+    const { electionConnectTimeoutMs, reachabilityCheckTimeoutMs, isPeerKeepAliveOn } = this.options
+    const timeoutMs =
+      others.length === 0 ? electionConnectTimeoutMs : Math.min(reachabilityCheckTimeoutMs, electionConnectTimeoutMs)
+    const options = { host: address.host, port: address.port, timeoutMs, noDelay: true, keepAlive: isPeerKeepAliveOn }
     const { link } = peer
     peer.hasAnswered = false
     // No data handler is needed yet, because the peer sends nothing before it has read the handshake.
@@ -254,7 +255,7 @@ export class ElectionLinks {
         // Keep the old link, which was only slow. A new one would be no faster, and the votes in flight would be lost.
         if (link !== null && peer.link !== null && peer.hasAnswered) return this.handshakes.closeGracefully(connection)
         // Cap the wait for the peer to connect back, because a process pause or a partition may have inflated the connect time.
-        const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
+        const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), electionConnectTimeoutMs)
         // Wait for the peer only on a slow network. On a fast one, a retry is cheap and shows at once whether the peer has crashed.
         if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
           peer.awaitedUntilMs = clock.monotonicMs() + callBackMs

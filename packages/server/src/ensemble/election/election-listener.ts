@@ -20,8 +20,8 @@ export interface ElectionListenerOptions {
   /** Where to listen; an empty host stands for all addresses. */
   readonly address: ElectionAddress
   /** Number of attempts to bind; 0: no limit; negative: the default. */
-  readonly bindAttemptsMax: number
-  readonly keepAlive: boolean
+  readonly electionBindAttemptsMax: number
+  readonly isPeerKeepAliveOn: boolean
 }
 
 /**
@@ -51,7 +51,7 @@ export class ElectionListener {
     failed: (error: StartupError) => void,
   ) {
     this.options = options
-    this.attemptsMax = options.bindAttemptsMax < 0 ? ATTEMPTS_MAX_DEFAULT : options.bindAttemptsMax
+    this.attemptsMax = options.electionBindAttemptsMax < 0 ? ATTEMPTS_MAX_DEFAULT : options.electionBindAttemptsMax
     this.runtime = runtime
     this.logger = logger
     this.accept = accept
@@ -71,9 +71,9 @@ export class ElectionListener {
   }
 
   private bind(): void {
-    const { address, keepAlive } = this.options
+    const { address, isPeerKeepAliveOn } = this.options
     this.listener = this.runtime.network.listen(
-      { host: address.host, port: address.port, backlog: -1, keepAlive },
+      { host: address.host, port: address.port, backlog: -1, keepAlive: isPeerKeepAliveOn },
       (connection) => this.take(connection),
       (error) => this.bound(error),
     )

@@ -25,6 +25,7 @@ import {
   writeElectionNotification,
 } from '@tskeeper/protocol/server'
 import type { StartupError } from '@tskeeper/storage/disk/startup-error'
+import type { QuorumSettings } from '../../config/quorum-settings.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import { type ElectionLinkSettings, ElectionLinks } from './election-links.ts'
@@ -32,13 +33,12 @@ import { ElectionListener } from './election-listener.ts'
 import { type PeerOrigin, PeerScreening, type ScreenedHistory } from './peer-screening.ts'
 
 /** The settings for elections. */
-export interface ElectionSettings extends ElectionLinkSettings {
-  readonly minIntervalMs: number
-  readonly maxIntervalMs: number
-  /** Number of attempts to bind the port; 0: no limit. */
-  readonly bindAttemptsMax: number
-  /** Listen on all addresses instead of those in the configuration. */
-  readonly listensOnAllAddresses: boolean
+export interface ElectionSettings
+  extends ElectionLinkSettings,
+    Pick<
+      QuorumSettings,
+      'notificationIntervalMinMs' | 'notificationIntervalMaxMs' | 'electionBindAttemptsMax' | 'listensOnAllAddresses'
+    > {
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: ElectionOracle | null
   /** Called with the host names of each connected member, so that their addresses are cached in case DNS fails later. */
@@ -56,15 +56,8 @@ export function electionSettingsOf(
 ): Omit<ElectionSettings, 'authentication' | 'oracle' | 'formerAddresses' | 'history'> {
   const { quorum, tickTimeMs, syncLimit } = config
   return {
-    connectTimeoutMs: quorum.electionConnectTimeoutMs,
+    ...quorum,
     handshakeTimeoutMs: quorum.electionHandshakeTimeoutMs > 0 ? quorum.electionHandshakeTimeoutMs : tickTimeMs * syncLimit,
-    minIntervalMs: quorum.notificationIntervalMinMs,
-    maxIntervalMs: quorum.notificationIntervalMaxMs,
-    bindAttemptsMax: quorum.electionBindAttemptsMax,
-    keepAlive: quorum.isPeerKeepAliveOn,
-    listensOnAllAddresses: quorum.listensOnAllAddresses,
-    isMultiAddressEnabled: quorum.isMultiAddressEnabled,
-    reachabilityTimeoutMs: quorum.reachabilityCheckTimeoutMs,
     quorumProofMs: 2 * tickTimeMs * (syncLimit + 1),
   }
 }
@@ -247,9 +240,16 @@ export class ElectionService {
   }
 
   private makeElection(recovered: { readonly lastZxid: number; readonly currentEpoch: number }): FastLeaderElection {
-    const { minIntervalMs, maxIntervalMs, isMultiAddressEnabled, oracle, quorumProofMs } = this.settings
+    const { notificationIntervalMinMs, notificationIntervalMaxMs, isMultiAddressEnabled, oracle, quorumProofMs } = this.settings
     const hasOracle = oracle !== null
-    const options = { minIntervalMs, maxIntervalMs, isMultiAddressEnabled, hasOracle, quorumProofMs, serverId: this.serverId }
+    const options = {
+      minIntervalMs: notificationIntervalMinMs,
+      maxIntervalMs: notificationIntervalMaxMs,
+      isMultiAddressEnabled,
+      hasOracle,
+      quorumProofMs,
+      serverId: this.serverId,
+    }
     return new FastLeaderElection({ ...options, ...this.configuration, ...recovered }, this.makeEffects())
   }
 
@@ -326,11 +326,17 @@ export class ElectionService {
     if (listensOn === this.listensOn) return
     this.listensOn = listensOn
     for (const listener of this.listeners) listener.close()
-    const { bindAttemptsMax, keepAlive, listensOnAllAddresses } = this.settings
+    const { electionBindAttemptsMax, isPeerKeepAliveOn, listensOnAllAddresses } = this.settings
     const accept = (connection: Parameters<ElectionLinks['accept']>[0]): void => this.links.accept(connection)
     const failed = (error: StartupError): void => this.events.failed(error)
     this.listeners = this.addressesToBind(listensOnAllAddresses).map((address) => {
-      return new ElectionListener({ address, bindAttemptsMax, keepAlive }, this.runtime, this.logger, accept, failed)
+      return new ElectionListener(
+        { address, electionBindAttemptsMax, isPeerKeepAliveOn },
+        this.runtime,
+        this.logger,
+        accept,
+        failed,
+      )
     })
   }
 

@@ -50,7 +50,7 @@ interface Name {
 /** A network for the links between members. */
 export class DnsCachingNetwork implements Network {
   /** Whether another ensemble has answered at this address. */
-  isForeign: (address: string) => boolean = () => false
+  private readonly isForeign: (address: string) => boolean
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
   private readonly names = new Map<string, Name>()
@@ -59,7 +59,8 @@ export class DnsCachingNetwork implements Network {
     lookUp: (isWanted) => Promise.all([...new Set(this.memberHostsOf())].filter(isWanted).map((host) => this.lastAnswer(host))),
   }
 
-  constructor(runtime: AddressRuntime, logger: Logger) {
+  constructor(runtime: AddressRuntime, logger: Logger, isForeign: (address: string) => boolean = () => false) {
+    this.isForeign = isForeign
     this.runtime = runtime
     this.logger = logger
   }

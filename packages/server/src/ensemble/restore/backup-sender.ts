@@ -32,7 +32,7 @@ export interface SendBackupOptions {
   readonly serverId: number
   readonly leaderId: number
   readonly options: RestoreOptions
-  readonly packetLengthMax: number
+  readonly juteMaxBuffer: number
   readonly addresses: readonly MemberAddress[]
   /** True while this server still follows the leader. */
   readonly isFollowed: () => boolean
@@ -41,7 +41,7 @@ export interface SendBackupOptions {
 
 /** Settles when the leader has installed the backup. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
 export async function sendBackup(sending: SendBackupOptions): Promise<RestoreZxids> {
-  const { runtime, leaderId, isFollowed, serverId, options, chunks, packetLengthMax } = sending
+  const { runtime, leaderId, isFollowed, serverId, options, chunks, juteMaxBuffer } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
   const watch = watchLeader(sending, () => sender.end(null))
@@ -51,7 +51,7 @@ export async function sendBackup(sending: SendBackupOptions): Promise<RestoreZxi
       await new Promise<void>((resolve) => runtime.timers.after(LEADER_LOSS_WAIT_MS, resolve))
       throw isFollowed() ? otherLeader(leaderId) : leaderLost(leaderId)
     }
-    const lengthMax = Math.min(CHUNK_BYTES_MAX, packetLengthMax)
+    const lengthMax = Math.min(CHUNK_BYTES_MAX, juteMaxBuffer)
     for await (const chunk of chunks) {
       for (let at = 0; at < chunk.length && !sender.isOver; at += lengthMax) {
         sender.write((out) => writeBackupChunk(out, chunk.subarray(at, at + lengthMax)))

@@ -60,10 +60,6 @@ const LOST = 'the members elected another leader meanwhile, and kept their previ
 /** The member whose data is replaced. The methods return its current state. */
 export interface EnsembleRestoreDeps extends Omit<MemberDeps, 'endpoints'> {
   readonly epochs: EpochStore
-  /** The largest packet data, in bytes. */
-  readonly packetLengthMax: number
-  /** The time that a new leader may take for each step until it serves. */
-  readonly initLimitMs: number
   /** Returns the current role if it serves clients. Returns null otherwise, or if the server is stopping. */
   servingRole(): Role | null
   /** True while this member synchronises learners or is being synchronised. */
@@ -119,6 +115,11 @@ export class EnsembleRestore implements RestoreTarget {
     return this.handTo(leaderId, role, chunks, options)
   }
 
+  /** The time that a new leader may take for each step until it serves. */
+  private get initLimitMs(): number {
+    return this.member.config.tickTimeMs * this.member.config.initLimit
+  }
+
   private async handTo(
     leaderId: number,
     role: Role,
@@ -126,7 +127,7 @@ export class EnsembleRestore implements RestoreTarget {
     options: RestoreOptions,
   ): Promise<number> {
     const { member } = this
-    const { serverId, runtime, packetLengthMax, membership } = member
+    const { serverId, config, runtime, membership } = member
     const epoch = member.epochs.current
     member.logger.info(`Forwarding a backup to the leader, server ${leaderId}`)
     const { backupZxid, restoredAt } = await sendBackup({
@@ -134,7 +135,7 @@ export class EnsembleRestore implements RestoreTarget {
       serverId,
       leaderId,
       options,
-      packetLengthMax,
+      juteMaxBuffer: config.juteMaxBuffer,
       addresses: membership.committed.member(leaderId)?.addresses ?? [],
       isFollowed: () => member.servingRole() === role,
       chunks,
@@ -176,7 +177,8 @@ export class EnsembleRestore implements RestoreTarget {
 
   /** Closes sessions in the restored database and then writes its snapshot, so that a restart finds both changes or neither. */
   private *write(pendingRestore: PendingRestore, closePolicy: SessionClosePolicy): TaskSteps {
-    const { runtime, replica, initLimitMs } = this.member
+    const { initLimitMs } = this
+    const { runtime, replica } = this.member
     const { database, role } = pendingRestore
     // Hold writes during the snapshot, or a lock that changes owner would be missed. The restore would undo those writes anyway.
     const holdsWrites = restoreDependsOnLiveSessions(database, replica.database, closePolicy)
@@ -283,7 +285,8 @@ export class EnsembleRestore implements RestoreTarget {
 
   /** Settles when this server serves the data with this zxid. Rejects if it serves other data, or if there is no leader for a long time. */
   private served(zxid: number, epoch: number): Promise<void> {
-    const { runtime, replica, initLimitMs } = this.member
+    const { initLimitMs } = this
+    const { runtime, replica } = this.member
     return new Promise((resolve, reject) => {
       const expectation: Expectation = {
         zxid,

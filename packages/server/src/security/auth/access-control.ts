@@ -137,7 +137,7 @@ export class CallerPermissions {
 
   /** Whether ACLs do not apply to the caller. */
   get isUnrestricted(): boolean {
-    return this.missingLogin === null && (this.control.authentication.isAclSkipped || hasScheme(this.identities, 'super'))
+    return this.missingLogin === null && (this.control.authentication.skipAcl || hasScheme(this.identities, 'super'))
   }
 
   /** Whether the caller's permissions depend on a tree that is not loaded. Every check that reads the tree then fails. */
@@ -208,7 +208,7 @@ export class CallerPermissions {
   }
 
   private isListed(acl: AclList, perm: number): boolean {
-    const { schemes, isAclSkipped } = this.control.authentication
-    return isAllowedByAcl(acl, perm, this.identities, schemes, isAclSkipped)
+    const { schemes, skipAcl } = this.control.authentication
+    return isAllowedByAcl(acl, perm, this.identities, schemes, skipAcl)
   }
 }

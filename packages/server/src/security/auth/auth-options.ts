@@ -7,7 +7,7 @@ import { isLoopback } from './ip-provider.ts'
 
 export interface AuthOptions {
   /** Whether the `digest` scheme is on without being listed as a provider. */
-  readonly isDigestEnabled: boolean
+  readonly isDigestAuthEnabled: boolean
   readonly digestAlgorithm: string
   /** "user:hash" of the super user, or null. */
   readonly superDigest: string | null
@@ -16,7 +16,7 @@ export interface AuthOptions {
   /** Subject of the certificate of the super user, or null. */
   readonly x509SuperUser: string | null
   /** The class names of additional providers, by property name. */
-  readonly providerClasses: ReadonlyMap<string, string>
+  readonly authProviders: ReadonlyMap<string, string>
   /** A client must have an identity in one of these schemes. Empty if authentication is optional. */
   readonly mandatorySchemes: readonly string[]
   /** The names that the `ensemble` scheme accepts; null accepts any name. */
@@ -26,7 +26,7 @@ export interface AuthOptions {
   /** See `SaslSettings.anyUserId`. */
   readonly anySaslUserId: string | null
   /** All ACL checks are off. */
-  readonly isAclSkipped: boolean
+  readonly skipAcl: boolean
 }
 
 /** The settings that affect authentication. */
@@ -51,17 +51,17 @@ const EXIT_INVALID_CONFIGURATION = 2
 /** Derives the options from the configuration. Throws a `StartupError` for invalid settings. */
 export function readAuthOptions(settings: AuthSettings): AuthOptions {
   return {
-    isDigestEnabled: settings.isDigestAuthEnabled,
+    isDigestAuthEnabled: settings.isDigestAuthEnabled,
     digestAlgorithm: readDigestAlgorithm(settings.digestAlgorithm),
     superDigest: settings.superDigest,
     isX509Enabled: hasClientTls(settings),
     x509SuperUser: settings.clientTls.superUser,
-    providerClasses: settings.authProviders,
+    authProviders: settings.authProviders,
     mandatorySchemes: readMandatorySchemes(settings),
     ensembleNames: settings.ensembleNames,
     keepsSaslFailedClients: settings.sasl.keepsFailedClients,
     anySaslUserId: settings.sasl.anyUserId,
-    isAclSkipped: settings.skipAcl,
+    skipAcl: settings.skipAcl,
   }
 }
 

@@ -22,7 +22,7 @@ export class Authentication {
   /** For ACL checks, for setting ACLs and for `whoAmI`. */
   readonly schemes: AclSchemes
   readonly mandatory: MandatoryAuth
-  readonly isAclSkipped: boolean
+  readonly skipAcl: boolean
   /** Null if SASL is not configured. SASL requests then get an empty reply, as from Apache's server. */
   readonly sasl: SaslAuthenticator | null
   /** Whether a client stays connected after its SASL login fails. */
@@ -35,12 +35,12 @@ export class Authentication {
     this.schemes = new AclSchemes([...this.providers.values()].map((provider) => provider.aclScheme))
     for (const scheme of options.mandatorySchemes) this.requireProvider(scheme)
     this.mandatory = new MandatoryAuth(options.mandatorySchemes)
-    this.isAclSkipped = options.isAclSkipped
+    this.skipAcl = options.skipAcl
     this.sasl = sasl
     this.keepsSaslFailedClients = options.keepsSaslFailedClients && !options.mandatorySchemes.includes('sasl')
     if (sasl !== null && !this.providers.has('sasl'))
       logger.info(`For ACLs with the scheme sasl the configuration needs authProvider.1=${PACKAGE}SASLAuthenticationProvider`)
-    if (options.isAclSkipped) logger.warn('skipACL=yes: no ACL is checked, every client may do everything')
+    if (options.skipAcl) logger.warn('skipACL=yes: no ACL is checked, every client may do everything')
   }
 
   /** The identities of a new connection: its IP address, and the subject of its certificate if it has one. */
@@ -79,9 +79,9 @@ function chooseProviders(options: AuthOptions, logger: Logger, metrics: Security
   const x509Provider = new X509Provider(options.x509SuperUser)
   const providers = new Map<string, AuthProvider>()
   providers.set(ipProvider.scheme, ipProvider)
-  if (options.isDigestEnabled) providers.set(digestProvider.scheme, digestProvider)
+  if (options.isDigestAuthEnabled) providers.set(digestProvider.scheme, digestProvider)
   if (options.isX509Enabled) providers.set(x509Provider.scheme, x509Provider)
-  for (const [property, className] of options.providerClasses) {
+  for (const [property, className] of options.authProviders) {
     if (className === `${PACKAGE}DigestAuthenticationProvider`) providers.set(digestProvider.scheme, digestProvider)
     else if (className === `${PACKAGE}X509AuthenticationProvider`) providers.set(x509Provider.scheme, x509Provider)
     else if (className === `${PACKAGE}EnsembleAuthenticationProvider`)

@@ -1,31 +1,24 @@
 import type { Logger } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../../config/server-config.ts'
 import type { Clock, TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { Summary } from './summary.ts'
 
-/** The settings `jvm.pause.monitor.*`. */
-export interface PauseDetectorOptions {
-  /** The interval between two checks. */
-  readonly sleepTimeMs: number
-  /** Pauses of at least this length are recorded and logged at the level INFO. */
-  readonly infoThresholdMs: number
-  /** Pauses of at least this length are logged as warnings. */
-  readonly warnThresholdMs: number
-}
+type PauseDetectorSettings = Pick<ServerConfig, 'pauseMonitorSleepTimeMs' | 'pauseInfoThresholdMs' | 'pauseWarnThresholdMs'>
 
 /**
  * Detects event loop stalls, caused by garbage collection, long computations or CPU starvation, by measuring how late a timer
  * fires. Clients see a stall as latency, and one close to the session timeout makes sessions expire.
  */
 export class PauseDetector {
-  private readonly options: PauseDetectorOptions
+  private readonly config: PauseDetectorSettings
   private readonly clock: Clock
   private readonly timers: Timers
   private readonly logger: Logger
   private readonly pauses: Summary
   private timer: TimerHandle | null = null
 
-  constructor(options: PauseDetectorOptions, clock: Clock, timers: Timers, logger: Logger, pauses: Summary) {
-    this.options = options
+  constructor(config: PauseDetectorSettings, clock: Clock, timers: Timers, logger: Logger, pauses: Summary) {
+    this.config = config
     this.clock = clock
     this.timers = timers
     this.logger = logger
@@ -33,8 +26,8 @@ export class PauseDetector {
   }
 
   start(): void {
-    const dueMs = this.clock.monotonicMs() + this.options.sleepTimeMs
-    this.timer = this.timers.after(this.options.sleepTimeMs, () => {
+    const dueMs = this.clock.monotonicMs() + this.config.pauseMonitorSleepTimeMs
+    this.timer = this.timers.after(this.config.pauseMonitorSleepTimeMs, () => {
       this.report(this.clock.monotonicMs() - dueMs)
       this.start()
     })
@@ -46,10 +39,10 @@ export class PauseDetector {
   }
 
   private report(pauseMs: number): void {
-    if (pauseMs < this.options.infoThresholdMs) return
+    if (pauseMs < this.config.pauseInfoThresholdMs) return
     this.pauses.record(pauseMs)
     const message = `The server was held up for about ${Math.round(pauseMs)} ms and served nobody in that time`
-    if (pauseMs >= this.options.warnThresholdMs) this.logger.warn(message)
+    if (pauseMs >= this.config.pauseWarnThresholdMs) this.logger.warn(message)
     else this.logger.info(message)
   }
 }

@@ -93,7 +93,7 @@ class Stage {
   readonly messages: ToIoThreadMessage[] = []
   private readonly later: (() => void)[] = []
 
-  constructor(frameLengthMax = 2 ** 31 - 1) {
+  constructor(juteMaxBuffer = 2 ** 31 - 1) {
     const memory = newTreeSeqlockMemory()
     this.version = new TreeSeqlock(memory)
     const engine = { nowMs: () => (this.nowMs += this.msPerClockRead), collectSoon: () => void this.collectionCount++ }
@@ -111,9 +111,9 @@ class Stage {
       timers,
       scheduler: Scheduler.of({ clock: { nowMs: engine.nowMs, monotonicMs: engine.nowMs }, timers }),
       version: memory,
-      frameLengthMax,
+      juteMaxBuffer,
       hasKeeperExtensions: true,
-      childrenCacheSize: 400,
+      maxGetChildrenResponseCacheSize: 400,
       reportIntervalMs: 100,
       toMain: { post: (message) => this.note(message) },
       nextMessage: () => this.messages.shift() ?? null,

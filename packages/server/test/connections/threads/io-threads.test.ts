@@ -37,8 +37,8 @@ class Stage {
       network,
       tls: { secure: async () => ({ ...network, unified: network, renew: () => {} }) },
       timers: { soon: (action) => void setImmediate(action), after: () => ({ cancel: () => {} }) },
-      frameLengthMax: 1000,
-      childrenCacheSize: 400,
+      config: { juteMaxBuffer: 1000, hasKeeperExtensions: false, maxGetChildrenResponseCacheSize: 400 },
+      onTotals: () => {},
       reportIntervalMs: 100,
       clock: { nowMs: () => 0, monotonicMs: () => 0 },
     })

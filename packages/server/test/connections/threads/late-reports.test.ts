@@ -51,7 +51,7 @@ test('each request for reports is answered in order, after the reads that preced
   })
   const threads = served.mock.contexts[0] as IoThreads
   const client = server.connect()
-  const reported = vi.spyOn(threads, 'onTotals')
+  const reported = vi.spyOn(threads['deps'], 'onTotals')
   client.send(existsRequest(1, '/'))
   const sampling = threads.samplePaths(() => {})
   const counts: number[] = []

@@ -33,17 +33,17 @@ class Server {
         },
         unreachable: (serverId) => this.received.push(`${serverId} is unreachable`),
         lost: (serverId) => this.received.push(`${serverId} is lost`),
-        connectTimeoutMs: 5000,
+        electionConnectTimeoutMs: 5000,
         handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-        keepAlive: false,
+        isPeerKeepAliveOn: false,
         isMultiAddressEnabled: false,
-        reachabilityTimeoutMs: 1000,
+        reachabilityCheckTimeoutMs: 1000,
         authentication: null,
       },
       world.runtime,
       this.logger,
     )
-    const options = { address: addressOf(id), bindAttemptsMax: 1, keepAlive: false }
+    const options = { address: addressOf(id), electionBindAttemptsMax: 1, isPeerKeepAliveOn: false }
     const accept = (connection: NetworkConnection): void => this.links.accept(connection)
     this.#listener = new ElectionListener(options, world.runtime, this.logger, accept, () => {})
   }
@@ -423,9 +423,9 @@ test('closed links do not send, accept or connect', () => {
 // Listening.
 
 /** Starts a listener, and returns the array that collects its failures. */
-function listenerOn(world: InMemoryRuntime, bindAttemptsMax: number): StartupError[] {
+function listenerOn(world: InMemoryRuntime, electionBindAttemptsMax: number): StartupError[] {
   const failures: StartupError[] = []
-  const options = { address: addressOf(1), bindAttemptsMax, keepAlive: false }
+  const options = { address: addressOf(1), electionBindAttemptsMax, isPeerKeepAliveOn: false }
   const failed = (error: StartupError): number => failures.push(error)
   const listener = new ElectionListener(options, world.runtime, new RecordingLogger(), () => {}, failed)
   expect(listener.port).toBe(3881)

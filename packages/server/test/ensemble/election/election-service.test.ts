@@ -14,15 +14,15 @@ import { type ElectionEvents, ElectionService, type ElectionSettings } from '../
 import { InMemoryRuntime } from '../in-memory-runtime.ts'
 
 const settings: ElectionSettings = {
-  connectTimeoutMs: 5000,
+  electionConnectTimeoutMs: 5000,
   handshakeTimeoutMs: 2500,
-  minIntervalMs: 200,
-  maxIntervalMs: 60_000,
-  bindAttemptsMax: 3,
-  keepAlive: false,
+  notificationIntervalMinMs: 200,
+  notificationIntervalMaxMs: 60_000,
+  electionBindAttemptsMax: 3,
+  isPeerKeepAliveOn: false,
   listensOnAllAddresses: false,
   isMultiAddressEnabled: false,
-  reachabilityTimeoutMs: 1000,
+  reachabilityCheckTimeoutMs: 1000,
   authentication: null,
   oracle: null,
   formerAddresses: [],

@@ -8,7 +8,7 @@ import { InMemoryRuntime } from '../in-memory-runtime.ts'
 const TARGET = { host: 'zk1.invalid', port: 3888, timeoutMs: 5000, noDelay: true, keepAlive: false }
 
 /** `lookups` holds the unanswered DNS lookups. `outcomes` records the addresses or the error of each connection attempt. */
-function setUp() {
+function setUp(isForeign?: () => boolean) {
   const world = new InMemoryRuntime()
   const lookups: Parameters<LookUp>[1][] = []
   const outcomes: string[] = []
@@ -20,7 +20,7 @@ function setUp() {
   } satisfies Pick<Network, 'connect'>
   const logger = new RecordingLogger()
   const lookUp: LookUp = (_name, done) => void lookups.push(done)
-  const addresses = new DnsCachingNetwork({ ...world.runtime, network: network as unknown as Network, lookUp }, logger)
+  const addresses = new DnsCachingNetwork({ ...world.runtime, network: network as unknown as Network, lookUp }, logger, isForeign)
   const connect = () => addresses.connect(TARGET, noopConnectionHandler, (error) => outcomes.push(String(error?.message)))
   return { world, lookups, outcomes, logger, addresses, connect }
 }
@@ -91,7 +91,8 @@ test('real sockets listen and connect at the cached address when a name no longe
 })
 
 test('a cached address is dropped only if its name is gone and another ensemble has answered there', () => {
-  const { lookups, outcomes, addresses, connect } = setUp()
+  let hasOtherAnswered = false
+  const { lookups, outcomes, addresses, connect } = setUp(() => hasOtherAnswered)
   addresses.learn(TARGET.host)
   lookups.shift()?.(null, ['10.0.0.1'])
   const steps = [
@@ -100,7 +101,7 @@ test('a cached address is dropped only if its name is gone and another ensemble 
     ['ENOTFOUND', true],
   ] as const
   for (const [code, isForeign] of steps) {
-    addresses.isForeign = () => isForeign
+    hasOtherAnswered = isForeign
     connect()
     lookups.shift()?.(Object.assign(new Error(code), { code }), [])
   }

@@ -9,17 +9,17 @@ function read(properties: Record<string, string>): AuthOptions {
 
 test('by default digest uses SHA1, there is no superuser, and authentication is optional', () => {
   expect(read({})).toEqual({
-    isDigestEnabled: true,
+    isDigestAuthEnabled: true,
     digestAlgorithm: 'SHA1',
     superDigest: null,
     isX509Enabled: false,
     x509SuperUser: null,
-    providerClasses: new Map(),
+    authProviders: new Map(),
     mandatorySchemes: [],
     ensembleNames: null,
     keepsSaslFailedClients: false,
     anySaslUserId: null,
-    isAclSkipped: false,
+    skipAcl: false,
   })
 })
 
@@ -31,7 +31,7 @@ test('the digest scheme is disabled if its setting has any value other than true
     ['yes', false],
     ['', false],
   ] as const) {
-    expect(read({ 'DigestAuthenticationProvider.enabled': value }).isDigestEnabled).toBe(isEnabled)
+    expect(read({ 'DigestAuthenticationProvider.enabled': value }).isDigestAuthEnabled).toBe(isEnabled)
   }
 })
 
@@ -53,9 +53,9 @@ test('an unknown hash stops the start and suggests valid ones', () => {
 })
 
 test('only skipACL=yes turns ACL checks off', () => {
-  expect(read({ skipACL: 'yes' }).isAclSkipped).toBe(true)
-  expect(read({ skipACL: 'no' }).isAclSkipped).toBe(false)
-  expect(read({ skipACL: 'true' }).isAclSkipped).toBe(false)
+  expect(read({ skipACL: 'yes' }).skipAcl).toBe(true)
+  expect(read({ skipACL: 'no' }).skipAcl).toBe(false)
+  expect(read({ skipACL: 'true' }).skipAcl).toBe(false)
 })
 
 test('additional providers are read from the settings with the prefix authProvider', () => {
@@ -64,7 +64,7 @@ test('additional providers are read from the settings with the prefix authProvid
     'authProvider.x509': 'c.D',
     'ssl.authProvider': 'x509',
   }
-  expect([...read(properties).providerClasses]).toEqual([
+  expect([...read(properties).authProviders]).toEqual([
     ['authProvider.1', 'a.B'],
     ['authProvider.x509', 'c.D'],
   ])

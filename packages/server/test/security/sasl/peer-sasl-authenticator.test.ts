@@ -52,11 +52,11 @@ function votesBetween(one: Setup, two: Setup): { received: string[][]; log: stri
         receive: (serverId, payload) => received.push(`${serverId}: ${payload.readString()}`),
         unreachable: () => {},
         lost: () => {},
-        connectTimeoutMs: 5000,
+        electionConnectTimeoutMs: 5000,
         handshakeTimeoutMs: TIMEOUT_MS,
-        keepAlive: false,
+        isPeerKeepAliveOn: false,
         isMultiAddressEnabled: false,
-        reachabilityTimeoutMs: 1000,
+        reachabilityCheckTimeoutMs: 1000,
         authentication: exchangesOf(setup, world, logger),
       },
       world.runtime,
@@ -64,7 +64,7 @@ function votesBetween(one: Setup, two: Setup): { received: string[][]; log: stri
     )
     const accept = (connection: NetworkConnection): void => links.accept(connection)
     const listener = new ElectionListener(
-      { address: addressOf(id), bindAttemptsMax: 1, keepAlive: false },
+      { address: addressOf(id), electionBindAttemptsMax: 1, isPeerKeepAliveOn: false },
       world.runtime,
       logger,
       accept,

@@ -39,7 +39,7 @@ class LateTimers implements Clock, Timers {
   }
 }
 
-const options = { sleepTimeMs: 500, infoThresholdMs: 1000, warnThresholdMs: 10_000 }
+const options = { pauseMonitorSleepTimeMs: 500, pauseInfoThresholdMs: 1000, pauseWarnThresholdMs: 10_000 }
 
 test('a pause above the threshold is recorded, and its length decides the log level', () => {
   const timers = new LateTimers()
