@@ -1,12 +1,18 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { asError } from '../callback-errors.ts'
-import { withCallerFrames } from '../caller-stack.ts'
+import { rejectWithCallerFrames } from '../caller-stack.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
 
 /** The most values queued for a slow consumer. */
 const WAITING_MAX = 10_000
+
+/** The callbacks of a pending `next`. */
+interface Taker<T> {
+  readonly resolve: (result: IteratorResult<T>) => void
+  readonly reject: (error: Error) => void
+}
 
 /**
  * A queue that a producer pushes to and a `for await` loop reads from. When the queue is full, its contents are replaced by the
@@ -16,7 +22,7 @@ export class Stream<T> implements AsyncIterableIterator<T> {
   readonly #overflow: (waiting: readonly T[]) => T[]
   readonly #onEnd: () => void
   #values: T[] = []
-  #takers: { readonly resolve: (result: IteratorResult<T>) => void; readonly reject: (error: Error) => void }[] = []
+  #takers: Taker<T>[] = []
   #error: Error | null = null
   #isEnded = false
   #stopListening: () => void = () => undefined
@@ -44,11 +50,7 @@ export class Stream<T> implements AsyncIterableIterator<T> {
     this.#isEnded = true
     this.#error = error
     this.#stopListening()
-    for (const taker of this.#takers.splice(0)) {
-      const failure = this.#takeError()
-      if (failure === null) taker.resolve({ done: true, value: undefined })
-      else taker.reject(failure)
-    }
+    for (const taker of this.#takers.splice(0)) this.#deliverEnd(taker)
     this.#onEnd()
   }
 
@@ -61,16 +63,14 @@ export class Stream<T> implements AsyncIterableIterator<T> {
     return this
   }
 
+  /** Not wrapped in `withCallerFrames`, whose microtask would let more results overtake an event. */
   next(): Promise<IteratorResult<T>> {
-    return withCallerFrames(this.#take())
-  }
-
-  #take(): Promise<IteratorResult<T>> {
     const value = this.#values.shift()
     if (value !== undefined) return Promise.resolve({ done: false, value })
-    if (!this.#isEnded) return new Promise((resolve, reject) => this.#takers.push({ resolve, reject }))
-    const failure = this.#takeError()
-    return failure === null ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(failure)
+    return new Promise((resolve, reject) => {
+      if (this.#isEnded) this.#deliverEnd({ resolve, reject })
+      else this.#takers.push({ resolve, reject })
+    })
   }
 
   /** Called when the consumer leaves the loop. Drops the queued values. */
@@ -85,10 +85,12 @@ export class Stream<T> implements AsyncIterableIterator<T> {
   }
 
   /** The error is delivered only once. Later calls of `next` report the end of the iteration. */
-  #takeError(): Error | null {
+  #deliverEnd({ resolve, reject }: Taker<T>): void {
     const error = this.#error
     this.#error = null
-    return error
+    if (error === null) resolve({ done: true, value: undefined })
+    else if (isZooKeeperError(error)) rejectWithCallerFrames(resolve, reject, error)
+    else reject(error)
   }
 }
 

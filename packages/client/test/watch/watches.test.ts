@@ -1,4 +1,4 @@
-import { EventType, encodeResumePoint, Op } from '@tskeeper/protocol'
+import { EventType, encodeResumePoint, Op, writeMultiHeader } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { retries, type WatchEvent, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, type FakeServer, nodeBody, writeEvent, writeReply, writeStatOf } from '../fake-server.ts'
@@ -84,6 +84,31 @@ test('callbacks and promises come in the order in which the server sent events a
   )
   await on.world.settle()
   expect(order).toEqual(['before', 'event', 'after'])
+})
+
+const checked: Parameters<FakeConnection['reply']>[2] = (out) => {
+  writeMultiHeader(out, { type: Op.check, done: false, err: 0 })
+  writeMultiHeader(out, { type: -1, done: true, err: -1 })
+}
+
+test.each<[string, (client: ZooKeeper) => Promise<unknown>, typeof checked]>([
+  ['getOrNull', (client) => client.getOrNull('/a'), nodeBody('')],
+  ['multi', (client) => client.multi([{ type: 'check', path: '/a', version: 0 }]), checked],
+  ['commit', (client) => client.transaction().check('/a', 0).commit(), checked],
+])('a waiting loop gets an event before the result of a later %s', async (_name, call, body) => {
+  const on = await stage()
+  void (async () => {
+    for await (const event of on.client.watch('/a')) on.note(event)
+  })()
+  await answer(on, Op.addWatch, undefined)
+  void call(on.client).then(() => on.events.push('result'))
+  await on.world.settle()
+  on.server.last.send(
+    (out) => writeEvent(out, EventType.nodeDataChanged, '/a', 7n),
+    (out) => writeReply(out, on.server.last.received.at(-1)?.xid ?? 0, 7n, 0, body),
+  )
+  await on.world.settle()
+  expect(on.events).toEqual(['changed /a', 'result'])
 })
 
 const createdBody: Parameters<typeof writeReply>[4] = (out) => {
