@@ -64,6 +64,27 @@ test.each<[name: string, code: string, call: () => Promise<unknown>]>([
   expect(error.stack).toMatch(/at (async )?errorOf/)
 })
 
+test.each<[name: string, call: (client: ZooKeeper, options: { signal?: AbortSignal }) => Promise<unknown>]>([
+  [
+    'get',
+    function caller(client, options) {
+      return client.get('/taken', options)
+    },
+  ],
+  [
+    'set',
+    function caller(client, options) {
+      return client.set('/taken', '', options)
+    },
+  ],
+])('%s that fails at once shows its caller, although nothing awaits it', async (_, call) => {
+  const closed = await world.client()
+  await closed.close()
+  const outcomes = await Promise.allSettled([call(closed, {}), call(zk, { signal: AbortSignal.abort() })])
+  const stack = expect.stringContaining('at caller')
+  expect(outcomes).toMatchObject([{ reason: { code: 'CLOSED', stack } }, { reason: { code: 'ABORTED', stack } }])
+})
+
 test("an error from the program's callback keeps its frames", async () => {
   async function protectedWork(): Promise<void> {
     await zk.get('/missing')

@@ -145,13 +145,18 @@ export class Request<Body, Result> implements RequestContent<Body> {
     else this.#reject(error)
   }
 
-  /** Fails the request because no reply will arrive. `wasSent` says whether a server may have received it. */
-  abandon(code: NoReplyErrorCode, wasSent: boolean, cause: Error | null): void {
+  /**
+   * Fails the request because no reply will arrive. `wasSent` says whether a server may have received it, and `isInCall` whether its
+   * caller is still on the stack.
+   */
+  abandon(code: NoReplyErrorCode, wasSent: boolean, cause: Error | null, isInCall = false): void {
     const mayHaveBeenApplied = wasSent && this.operation.isWrite
     const reason = ABANDON_REASONS[code]
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
     const details = { path: this.path, wireCode: ABANDON_WIRE_CODES[code], mayHaveBeenApplied, cause: cause ?? undefined }
-    this.fail(withoutFrames(() => new ZooKeeperError(code, message, details)))
+    this.fail(
+      isInCall ? new ZooKeeperError(code, message, details) : withoutFrames(() => new ZooKeeperError(code, message, details)),
+    )
   }
 
   /** Returns the message suffix that says whether a write may have taken effect. Empty for reads. */
@@ -161,10 +166,13 @@ export class Request<Body, Result> implements RequestContent<Body> {
   }
 
   /** Fails the request after a timeout or an abort. */
-  giveUp(code: 'TIMEOUT' | 'ABORTED', reason: string, cause: unknown): void {
+  giveUp(code: 'TIMEOUT' | 'ABORTED', reason: string, cause: unknown, isInCall = false): void {
     const mayHaveBeenApplied = this.status === RequestStatus.written && this.operation.isWrite
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
-    this.fail(withoutFrames(() => new ZooKeeperError(code, message, { path: this.path, mayHaveBeenApplied, cause })))
+    const details = { path: this.path, mayHaveBeenApplied, cause }
+    this.fail(
+      isInCall ? new ZooKeeperError(code, message, details) : withoutFrames(() => new ZooKeeperError(code, message, details)),
+    )
   }
 }
 
@@ -211,6 +219,8 @@ export function requestEncodingError(request: AnyRequest, cause: unknown): ZooKe
   })
 }
 
+const ABORT_REASON = 'aborted by the caller'
+
 /** Makes a request fail when its signal is aborted or its deadline passes. */
 export function applySignalAndDeadline(
   request: AnyRequest,
@@ -219,11 +229,12 @@ export function applySignalAndDeadline(
   runtime: DeadlineRuntime,
 ): void {
   const { signal } = options
+  if (signal?.aborted === true) return request.giveUp('ABORTED', ABORT_REASON, signal.reason, true)
   const timer = afterDeadline(runtime, deadlineMs, () =>
     request.giveUp('TIMEOUT', `no answer within ${Math.round(deadlineMs ?? 0)} ms`, undefined),
   )
   const onAbort = (): void => {
-    if (request.status !== RequestStatus.settled) request.giveUp('ABORTED', 'aborted by the caller', signal?.reason)
+    if (request.status !== RequestStatus.settled) request.giveUp('ABORTED', ABORT_REASON, signal?.reason)
   }
   const stopListening = whenAborted(signal, onAbort)
   const settled = request.onSettled
@@ -232,5 +243,4 @@ export function applySignalAndDeadline(
     stopListening()
     settled?.(error)
   }
-  if (signal?.aborted === true) onAbort()
 }

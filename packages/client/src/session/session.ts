@@ -608,7 +608,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #enqueueWaiting(request: AnyRequest): void {
     if (this.#isOver || this.#closing !== null) {
       const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
-      return request.abandon(code, false, this.#finalCause)
+      return request.abandon(code, false, this.#finalCause, true)
     }
     this.#waiting.add(request)
     if (request.status !== RequestStatus.settled) this.start()
