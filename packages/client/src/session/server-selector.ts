@@ -66,6 +66,17 @@ function areDifferentServers(a: TransportTarget, b: TransportTarget): boolean {
   return a.address !== b.address && (a.host !== b.host || a.address.includes(':') === b.address.includes(':'))
 }
 
+/** Finds out whether two different servers have done the same thing. */
+class ServerPair {
+  isComplete = false
+  #first: TransportTarget | null = null
+
+  add(target: TransportTarget): void {
+    this.#first ??= target
+    this.isComplete ||= areDifferentServers(this.#first, target)
+  }
+}
+
 export class ServerSelector {
   /** How long the TCP and TLS handshakes of the newest connection took. */
   handshakeMs = 0
@@ -87,10 +98,10 @@ export class ServerSelector {
   #deadlineMs: number | null = null
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
-  /** The first server in this search that accepted a connection, but did not answer in time. */
-  #firstSilent: TransportTarget | null = null
-  /** Whether a second server has done so. One silent server is probably paused, but two suggest that all are slow. */
-  #areServersSlow = false
+  /** Servers in this search that accepted a connection, but did not answer in time. One is probably paused; two suggest that all are slow. */
+  #silent = new ServerPair()
+  /** Servers in this search that turned the client away. Two suggest an election, after which they will answer quickly. */
+  #turningAway = new ServerPair()
   /** How many of the next attempts begin without a pause. */
   #hurriedCount = 0
   #pause: TimerHandle | null = null
@@ -141,11 +152,9 @@ export class ServerSelector {
     if (isTimedOut && attempt.socket?.wasUsed) {
       // After a connect request times out, drop the other pending socket to that address, to avoid a second timeout.
       this.#oldestTo(attempt.socket.target)?.discard()
-      if (failed.isUnanswered) {
-        this.#firstSilent ??= attempt.socket.target
-        this.#areServersSlow ||= areDifferentServers(this.#firstSilent, attempt.socket.target)
-      }
+      if (failed.isUnanswered) this.#silent.add(attempt.socket.target)
     }
+    if (failed.wasTurnedAway && failed.target !== null) this.#turningAway.add(failed.target)
     if (attempt === null || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
     this.#attempt()
@@ -179,8 +188,8 @@ export class ServerSelector {
   onSessionGranted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#hurriedCount = 0
-    this.#firstSilent = null
-    this.#areServersSlow = false
+    this.#silent = new ServerPair()
+    this.#turningAway = new ServerPair()
     this.#sessionTimeoutMs = sessionTimeoutMs
     this.#service?.race.cancel()
     this.#keepDials([])
@@ -374,7 +383,7 @@ export class ServerSelector {
         // It doubles with each round, because repeating a wait that was too short would use up the session.
         const allowedMs = isSlow ? 2 * durationMs * 2 ** this.#hosts.roundsBefore : 0
         // The first round stays quick, because an untried server may answer at once.
-        const getsFullShare = this.#areServersSlow && this.#hosts.roundsBefore > 0
+        const getsFullShare = this.#silent.isComplete && !this.#turningAway.isComplete && this.#hosts.roundsBefore > 0
         const shareMs = this.#shareMs / attempt.addressCount
         // Leave time for another attempt: a proxy may never answer a connection that it accepted during an outage.
         const predictedMs = Math.min(shareMs, Math.max(allowedMs, getsFullShare ? this.#owner.leaseLeftMs / 2 : 0))

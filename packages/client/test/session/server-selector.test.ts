@@ -403,3 +403,33 @@ test('one silent server gets no longer attempts, even after a search in which al
     }),
   )
 })
+
+test('two silent servers get no longer attempts while the others turn the client away, as in an election', () => {
+  fc.assert(
+    fc.property(seeds, between(2, 3), between(2_000, 4_000), (seed, count, electionMs) => {
+      const members = [...alike(2, { kind: 'paused' }), ...alike(count, { kind: 'not serving' })]
+      const scene = new Scene(seed, members)
+      scene.time.advance(electionMs)
+      members.fill(QUICK, 2)
+      scene.untilConnected()
+      // Both silent servers get two attempts. The rest is for the pauses.
+      expect(scene.time.passedMs).toBeLessThan(2 * 1_000 + 2 * 2_000 + 1_500)
+    }),
+    RUNS,
+  )
+})
+
+test('slow servers get the full wait beside one that turns the client away, also after an election', () => {
+  fc.assert(
+    fc.property(seeds, (seed) => {
+      const members = alike(3, { kind: 'not serving' })
+      const scene = new Scene(seed, members)
+      scene.time.advance(1_000)
+      members.fill(QUICK)
+      scene.untilConnected()
+      members.fill({ ...QUICK, answerMs: 4_500 }).fill({ ...QUICK, kind: 'not serving' }, 2)
+      scene.disconnect()
+      expect(scene.untilConnected()).toBeLessThan(2 * 1_000 + 4_500 + 1_000)
+    }),
+  )
+})
