@@ -113,7 +113,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'asks-without-fence': [8435, 'counting', 'slow-disk', 'reset-client'],
   'gap-taken-as-complete': [598, 'counting', 'few-outcomes', 'abandoned'],
   'outcomes-not-reported': [114, 'counting', 'abandoned'],
-  'resends-out-of-order': [46, 'counting', 'abandoned'],
+  'resends-out-of-order': [74, 'counting', 'abandoned'],
   'stat-of-committed-tree': [267, 'keeper'],
   'bare-check': [28, 'keeper'],
   'reply-of-logged-types': [28, 'keeper'],
