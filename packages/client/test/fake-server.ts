@@ -29,9 +29,12 @@ export class FakeServer {
   /** Whether the server disconnects a client that sends credentials, as it does after another ensemble's name. */
   rejectsName = false
   /**
-   * The server's last zxid. If set, the server disconnects clients that have seen a newer one, and answers syncs automatically.
+   * The server's last zxid. If set, the server disconnects clients that have seen a newer one, and answers syncs and `exists`
+   * automatically.
    */
   zxid: bigint | null = null
+  /** How far `zxid` moves until the reply to closeSession. Closing a local session takes no transaction. */
+  transactionsPerClose = 1n
   /** Whether connections answer setWatches by themselves. */
   answersSetWatches = true
   /** Answer to a four-letter word. */
@@ -212,8 +215,9 @@ export class FakeConnection implements TransportConnection {
     if (request.op === Op.sync && this.#server.zxid !== null) {
       this.reply(request, this.#server.zxid, (out) => out.writeString('/'))
     }
+    if (request.op === Op.exists && this.#server.zxid !== null) this.reply(request, this.#server.zxid, writeStatOf)
     if (request.op === Op.closeSession && this.answersClose) {
-      this.reply(request, 1n)
+      this.reply(request, (this.#server.zxid ?? 0n) + this.#server.transactionsPerClose)
       this.breakOff()
     }
   }

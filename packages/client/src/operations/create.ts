@@ -64,10 +64,6 @@ export function sendCreateRequest(session: Session, plan: PreparedCreate, option
   return session.request(operation, plan.path, plan.serverPath, plan.body, null, options)
 }
 
-export function isEphemeral({ flags }: CreateBody): boolean {
-  return flags === CreateMode.ephemeral || flags === CreateMode.ephemeralSequential
-}
-
 /** Creates the node's missing ancestors. Idempotent. */
 export async function createParents(session: Session, plan: PreparedCreate, options: OperationOptions): Promise<void> {
   const missing: string[] = []

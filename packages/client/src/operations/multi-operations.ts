@@ -14,7 +14,7 @@ import type { ReadResult, TransactionResult } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat } from '../stat.ts'
 import { decodeChildNames, decodeNodeValue } from './read-operations.ts'
-import { type CreateBody, encodeCreateBody } from './write-operations.ts'
+import { type CreateBody, encodeCreateBody, isEphemeral } from './write-operations.ts'
 
 /** A validated operation of a transaction. */
 export type MultiOp = { readonly path: string; readonly serverPath: string } & (
@@ -23,6 +23,12 @@ export type MultiOp = { readonly path: string; readonly serverPath: string } & (
   | { readonly op: typeof Op.delete | typeof Op.check; readonly version: number }
   | { readonly op: typeof CHECK_STAT; readonly version: number; readonly stat: ExpectedStat }
 )
+
+/** Whether a request creates an ephemeral node, alone or in a multi. */
+export function createsEphemeral(op: number, body: unknown): boolean {
+  if (op === Op.multi) return (body as readonly MultiOp[]).some((part) => 'create' in part && isEphemeral(part.create))
+  return (op === Op.create || op === Op.create2) && isEphemeral(body as CreateBody)
+}
 
 /** One read of a multiRead. */
 export interface MultiReadOp {

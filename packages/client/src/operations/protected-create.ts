@@ -16,11 +16,11 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import { isFinalState } from '../state.ts'
-import { createParents, isEphemeral, type PreparedCreate, sendCreateRequest } from './create.ts'
+import { createParents, type PreparedCreate, sendCreateRequest } from './create.ts'
 import { multi } from './multi-operations.ts'
 import { exists, getChildren } from './read-operations.ts'
 import { abortableSleep, CallLimits, type RetryContext, retryPolicyOf } from './retry-loop.ts'
-import { deleteNode } from './write-operations.ts'
+import { deleteNode, isEphemeral } from './write-operations.ts'
 
 /** The name prefix of protected nodes, shared with other ZooKeeper libraries. */
 const PROTECTED_PREFIX = '_c_'

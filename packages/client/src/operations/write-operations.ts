@@ -1,4 +1,4 @@
-import { type Acl, type ByteWriter, Op, writeAcl } from '@tskeeper/protocol'
+import { type Acl, type ByteWriter, CreateMode, Op, writeAcl } from '@tskeeper/protocol'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { CreatedNode, ReadableValue } from '../results.ts'
 import type { Operation } from '../session/request.ts'
@@ -12,6 +12,10 @@ export interface CreateBody {
   readonly flags: number
   /** Null for nodes without a time to live. */
   readonly ttlMs: number | null
+}
+
+export function isEphemeral({ flags }: CreateBody): boolean {
+  return flags === CreateMode.ephemeral || flags === CreateMode.ephemeralSequential
 }
 
 export const createContainer: Operation<CreateBody, CreatedNode> = {

@@ -8,8 +8,11 @@
 // A reply from an earlier epoch than the client has seen does not prove a rollback, because a local session needs no transaction. A
 // leader reports the first zxid of its epoch at once, but its followers reach the epoch only with a transaction. And a deposed leader
 // may still answer a sync. So the probe then commits an empty transaction, after which an idle follower also accepts the client.
+//
+// The probe ends with a read and, pipelined behind it, the close of its session. Closing a global session is a transaction, so the same
+// zxid in both replies proves that the server has local sessions. Different zxids prove nothing, because others may write in between.
 
-import { sync } from '../operations/read-operations.ts'
+import { exists, sync } from '../operations/read-operations.ts'
 import { closeSession, noOpWriteOperation } from '../operations/session-operations.ts'
 import type { SessionCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
@@ -44,6 +47,8 @@ export interface ProbeResult {
   readonly serverId: number | null
   /** The ensemble's newest zxid, or null if the server does not provide it. */
   readonly zxid: bigint | null
+  /** False if unknown. */
+  readonly hasLocalSessions: boolean
   readonly isLoginRequired: boolean
   readonly loginFailure: Error | null
 }
@@ -61,6 +66,7 @@ export class ServerProbe implements ConnectionOwner {
   #isGranted: boolean | null = null
   #serverId: number | null = null
   #zxid: bigint | null = null
+  #hasLocalSessions = false
   #isLoginRequired = false
   #done: Done | null
 
@@ -119,10 +125,7 @@ export class ServerProbe implements ConnectionOwner {
     this.#lastZxid.reset()
     this.#stage = 'asking'
     this.#auth.present(connection, () => {})
-    const ended = (): void => connection.close(new Error('the probe has finished'))
-    const leave = (): void => {
-      if (connection.isOpen) connection.send(internalRequest(closeSession, undefined, ended, ended))
-    }
+    const leave = (): void => this.#leave(connection)
     const onReply = (): void => {
       this.#zxid = this.#lastZxid.value > 0n ? this.#lastZxid.value : null
       leave()
@@ -132,6 +135,22 @@ export class ServerProbe implements ConnectionOwner {
     }
     const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : onReply())
     connection.send(new Request(sync, null, '/', undefined, null, synced, commit) as unknown as AnyRequest)
+  }
+
+  #leave(connection: Connection): void {
+    if (!connection.isOpen) return
+    let readZxid = 0n
+    const onRead = (): void => {
+      readZxid = this.#lastZxid.value
+      this.#lastZxid.reset()
+    }
+    const ended = (): void => connection.close(new Error('the probe has finished'))
+    const onClose = (): void => {
+      this.#hasLocalSessions = this.#lastZxid.value === readZxid
+      ended()
+    }
+    connection.send(new Request(exists, null, '/', undefined, null, onRead, onRead) as unknown as AnyRequest)
+    connection.send(internalRequest(closeSession, undefined, onClose, ended))
   }
 
   onClosed(connection: Connection, error: Error): void {
@@ -144,6 +163,7 @@ export class ServerProbe implements ConnectionOwner {
       isNameRejected: this.#stage === 'naming',
       serverId: this.#serverId,
       zxid: this.#zxid,
+      hasLocalSessions: this.#hasLocalSessions,
       isLoginRequired: this.#isLoginRequired,
       loginFailure: this.#stage === 'logging in' ? error : null,
     })

@@ -6,12 +6,14 @@
 //   expired       one server says so, and the client's clock agrees
 //                 or two servers say so
 //                 or one says so, and every other address says so too, or is behind
+//                 or one with local sessions says so, and the session has no ephemeral node: it was probably local, and cannot move
 //   rolled back   a majority of the listed servers is behind
 //                 or one has been behind for a session timeout
 //                 or one that was behind grants the session, or has it while another grants it
 //
 // The session's own attempts supply the refusals. Probes (`server-probe.ts`) add what a refusal omits: the server's zxid, its id,
-// and whether it accepts the ensemble's name. Each probe costs a session, so they wait until every server has been tried.
+// whether it has local sessions, and whether it accepts the ensemble's name. Each probe costs a session, so they wait until every server
+// has been tried.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { formatHost, type HostPort } from '../connect-string.ts'
@@ -27,11 +29,14 @@ import type { ServerSelector } from './server-selector.ts'
 import type { SessionSettings } from './session-settings.ts'
 
 const PROBE_PAUSE_MS_MIN = 1_000
+/** How often a server is checked for local sessions. A write at the wrong moment hides them from one probe. */
+const LOCAL_SESSION_PROBES_MAX = 5
 
 /** The part of the session that the detector uses. */
 export interface SessionLossOwner {
   readonly lastZxid: bigint
   readonly isSuspect: boolean
+  readonly mayOwnEphemerals: boolean
   /** 0 until a server has granted the session to this client. */
   readonly negotiatedTimeoutMs: number
   /** The session that the client asks servers for, or null if it asks for a new one. */
@@ -61,6 +66,8 @@ class Evidence {
   probed: ProbeResult | null = null
   behind: BehindProof | null = null
   probe: ServerProbe | null = null
+  /** How many probes have followed an answer of "expired". */
+  probeCount = 0
   /** Whether the latest attempt was refused, and no probe has followed it. */
   isProbeDue = false
   /** The delay after a probe fails to authenticate, because each failure leaks a session. It doubles up to the session timeout. */
@@ -188,7 +195,8 @@ export class SessionLossDetector {
     const listed = this.#listed()
     const refusing = listed.filter(saysExpired)
     const isUnanimous = listed.every((evidence) => evidence?.behind || saysExpired(evidence))
-    return isOverdue || isUnanimous || serverCount(refusing.map(({ probed }) => probed)) >= 2 ? refusing[0] : undefined
+    if (isOverdue || isUnanimous || serverCount(refusing.map(({ probed }) => probed)) >= 2) return refusing[0]
+    return this.#owner.mayOwnEphemerals ? undefined : refusing.find(({ probed }) => probed?.hasLocalSessions)
   }
 
   /**
@@ -225,11 +233,12 @@ export class SessionLossDetector {
     }
   }
 
-  #needsProbe({ expiredOn, behind, probed }: Evidence): boolean {
+  #needsProbe({ expiredOn, behind, probed, probeCount }: Evidence): boolean {
     if (expiredOn === null)
       return behind === null
         ? this.#isListTried && this.#mayAskForZxid
         : behind.hasSession === null && this.#owner.resumable !== null
+    if (this.#isListTried && !this.#owner.mayOwnEphemerals && probeCount < LOCAL_SESSION_PROBES_MAX) return true
     if (serverCount([probed]) > 0) return false
     if (this.#auth.ensembleNames.length > 0) return true
     return this.#isListTried && this.#listed().filter((evidence) => evidence?.expiredOn).length >= 2
@@ -265,6 +274,7 @@ export class SessionLossDetector {
     const { logger, runtime, sessionTimeoutMs } = this.#settings
     const { zxid, serverId, loginFailure } = result
     evidence.probed = result
+    if (evidence.expiredOn !== null) evidence.probeCount++
     if (result.isLoginRequired && !this.#logsIn) this.#logsIn = evidence.isProbeDue = true
     if (loginFailure !== null) {
       logger.error(

@@ -16,6 +16,7 @@ import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { normalizeDeadlineMs } from '../operations/arguments.ts'
+import { createsEphemeral } from '../operations/multi-operations.ts'
 import { addAuthQueuePlaceholder, closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
@@ -72,6 +73,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
+  /** Whether this session has sent an ephemeral create, or was begun by another client. */
+  mayOwnEphemerals: boolean
   readonly #runtime: ClientRuntime
   readonly #logger: Logger
   readonly #selector: ServerSelector
@@ -136,6 +139,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#sessionId = settings.session?.id ?? 0n
     this.#password = settings.session?.password ?? EMPTY_SESSION_PASSWORD
     this.#isGlobal = settings.session !== null
+    this.mayOwnEphemerals = settings.session !== null
     this.#liveness = new SessionLiveness(settings.runtime, (isSuspect) => {
       this.stateEmitter.emitSuspect(isSuspect)
       if (isSuspect) this.#lossDetector.review()
@@ -260,6 +264,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (this.#ready === null || !this.#requestRecovery.admit(this.#ready, request) || this.#fence?.admit(request) !== true)
       return false
     if (this.#guards?.admit(request) !== true) return false
+    if (request.operation.isWrite) this.mayOwnEphemerals ||= createsEphemeral(request.operation.op, request.body)
     if (request.operation.op === Op.auth) request.succeed(undefined)
     else this.#ready.send(request)
     return true
@@ -572,6 +577,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#sessionId = 0n
     this.#password = EMPTY_SESSION_PASSWORD
     this.#isGlobal = false
+    this.mayOwnEphemerals = false
     this.#negotiatedTimeoutMs = 0
     this.#startedMs = this.#runtime.clock.monotonicMs()
     this.#setState('connecting', null)

@@ -16,9 +16,13 @@ const KINDS = {
   own: {},
   /** The client's ensemble, after an operator has closed the session. */
   closed: { isForgetful: true },
+  /** A server of the client's ensemble that has local sessions, so it cannot know one of another server. */
+  local: { isForgetful: true, transactionsPerClose: 0n },
+  'local, without any write': { zxid: 0n, isForgetful: true, transactionsPerClose: 0n },
   restored: { zxid: 7n },
   wiped: { zxid: 7n, isForgetful: true },
   'neighbour ahead': { zxid: 900n, isForgetful: true, rejectsName: true },
+  'neighbour with local sessions': { zxid: 900n, isForgetful: true, rejectsName: true, transactionsPerClose: 0n },
   'neighbour behind': { zxid: 7n, isForgetful: true, rejectsName: true },
   'neighbour without the scheme': { zxid: 900n, isForgetful: true, authCode: ErrorCode.AUTH_FAILED },
   down: { mode: 'refuse' },
@@ -75,14 +79,34 @@ class Scene {
   }
 }
 
-/** A client that has seen `SEEN_ZXID`, and loses its connection as the servers turn into `kinds`. */
-function disconnected(kinds: readonly Kind[], options?: ClientOptions, seed?: number, connectString?: string): Scene {
+type Call = (client: ZooKeeper) => Promise<unknown>
+
+const EPHEMERAL_CREATES: Call[] = [
+  (client) => client.create('/e', '', { mode: 'ephemeral' }),
+  (client) => client.transaction().check('/a', 0).create('/e', '', { mode: 'ephemeral-sequential' }).commit(),
+]
+const OTHER_CALLS: Call[] = [
+  (client) => client.get('/b'),
+  (client) => client.create('/p', '', { mode: 'persistent-sequential' }),
+  (client) => client.transaction().set('/a', '').create('/c', '', { mode: 'container' }).commit(),
+]
+
+/** A client that has seen `SEEN_ZXID`, sends `last`, and loses its connection as the servers turn into `kinds`. */
+function disconnected(
+  kinds: readonly Kind[],
+  options?: ClientOptions,
+  seed?: number,
+  connectString?: string,
+  last?: Call,
+): Scene {
   const scene = new Scene(Array(kinds.length).fill('own'), options, seed, connectString)
   scene.after(1)
   void scene.client.get('/a')
   scene.after(0)
   const socket = scene.sockets.pop() as FakeConnection
   socket.reply(socket.request(Op.getData), SEEN_ZXID, nodeBody('x'))
+  last?.(scene.client).catch(() => undefined)
+  scene.after(0)
   scene.kinds = kinds
   socket.breakOff()
   return scene
@@ -92,19 +116,33 @@ const seeds = fc.integer({ min: 1, max: 1_000_000 })
 const connectStrings = fc.constantFrom(undefined, 'all')
 const listsOf = (...kinds: Kind[]) => fc.array(fc.constantFrom(...kinds), { minLength: 1, maxLength: 5 })
 const NEIGHBOURS = ['neighbour ahead', 'neighbour behind', 'neighbour without the scheme'] as const
+const WITH_LOCAL_SESSIONS: readonly Kind[] = ['local', 'neighbour with local sessions']
 const RUNS = { numRuns: 200 }
 
 /** The rules, for a list without a server that resumes the session. */
-function expectedEnd(kinds: readonly Kind[], isNamed: boolean): 'at once' | 'after the timeout' | 'never' {
+function expectedEnd(kinds: readonly Kind[], isNamed: boolean, isHolder = false): 'at once' | 'after the timeout' | 'never' {
   const counted = kinds.filter((kind) => !isNamed || !kind.startsWith('neighbour'))
-  const expired = counted.filter((kind) => ['closed', 'neighbour ahead', 'neighbour without the scheme'].includes(kind)).length
+  const expired = counted.filter((kind) =>
+    ['closed', 'neighbour ahead', 'neighbour without the scheme', ...WITH_LOCAL_SESSIONS].includes(kind),
+  ).length
   const behind = counted.filter((kind) => ['restored', 'wiped', 'neighbour behind'].includes(kind)).length
+  if (!isHolder && counted.some((kind) => WITH_LOCAL_SESSIONS.includes(kind))) return 'at once'
   if (expired >= 2 || 2 * behind > kinds.length || expired + behind === kinds.length) return 'at once'
   return expired + behind > 0 ? 'after the timeout' : 'never'
 }
 
 test('for any list of servers, the session ends exactly when the rules say, and nothing is left after close', () => {
-  const lists = listsOf(...NEIGHBOURS, 'closed', 'restored', 'wiped', 'down', 'not serving', 'read-only', 'without a zxid')
+  const lists = listsOf(
+    ...NEIGHBOURS,
+    ...WITH_LOCAL_SESSIONS,
+    'closed',
+    'restored',
+    'wiped',
+    'down',
+    'not serving',
+    'read-only',
+    'without a zxid',
+  )
   fc.assert(
     fc.property(
       seeds,
@@ -112,11 +150,12 @@ test('for any list of servers, the session ends exactly when the rules say, and 
       fc.boolean(),
       connectStrings,
       fc.constantFrom(0, 10_000),
-      (seed, kinds, isNamed, names, outageMs) => {
-        const scene = disconnected(Array(kinds.length).fill('down'), isNamed ? NAMED : {}, seed, names)
+      fc.constantFrom(...EPHEMERAL_CREATES, ...OTHER_CALLS),
+      (seed, kinds, isNamed, names, outageMs, last) => {
+        const scene = disconnected(Array(kinds.length).fill('down'), isNamed ? NAMED : {}, seed, names, last)
         scene.after(outageMs)
         scene.kinds = kinds
-        const end = expectedEnd(kinds, isNamed)
+        const end = expectedEnd(kinds, isNamed, EPHEMERAL_CREATES.includes(last))
         // After an outage, the client pauses for up to a second before each attempt.
         const roundMs = outageMs === 0 ? 100 : 1_000 * kinds.length
         expect(scene.after(roundMs)).toBe(end === 'at once' ? 'expired' : 'suspended')
@@ -167,6 +206,46 @@ test.each(['closed', 'restored'] as const)(
 test('a closed session costs no probe if all servers are up', () => {
   const scene = disconnected(['closed', 'closed', 'closed'])
   expect([scene.after(50), scene.sockets.length]).toEqual(['expired', 3])
+})
+
+test('a server with local sessions is recognised although writes have hidden that from the first probes', () => {
+  const scene = disconnected(['closed', 'down'])
+  expect(scene.after(100)).toBe('suspended')
+  scene.kinds = ['local', 'down']
+  expect(scene.after(1_000)).toBe('expired')
+})
+
+test('local sessions are recognised in an ensemble that has had no transaction', () => {
+  const scene = new Scene(['own', 'own'])
+  expect(scene.after(1)).toBe('connected')
+  scene.kinds = ['local, without any write', 'down']
+  scene.sockets.at(-1)?.breakOff()
+  expect(scene.after(100)).toBe('expired')
+})
+
+test('a server without local sessions gets few probes', () => {
+  const scene = disconnected(['neighbour ahead', 'down'])
+  expect(scene.after(TIMEOUT_MS - 1)).toBe('suspended')
+  expect(scene.sockets.filter(({ handshake }) => handshake?.sessionId === 0n)).toHaveLength(5)
+})
+
+test("only the current session's ephemeral creates count, and only once they are sent", () => {
+  const scene = disconnected(['closed', 'closed'], { renewSession: true }, 1, undefined, EPHEMERAL_CREATES[0])
+  expect(scene.after(1_000)).toBe('connected')
+  const { sessionId } = scene.client
+  scene.kinds = sessionId === 1n << 56n ? ['down', 'local'] : ['local', 'down']
+  scene.sockets.at(-1)?.breakOff()
+  EPHEMERAL_CREATES[0]?.(scene.client).catch(() => undefined)
+  expect(scene.after(1_000)).toBe('connected')
+  expect(scene.client.sessionId).not.toBe(sessionId)
+})
+
+test("another client's session may have ephemeral nodes", () => {
+  const scene = new Scene(['own', 'own'], { session: { id: 5n, password: new Uint8Array(16) } })
+  expect(scene.after(1)).toBe('connected')
+  scene.kinds = ['neighbour with local sessions', 'down']
+  scene.sockets.at(-1)?.breakOff()
+  expect(scene.after(20_000)).toBe('suspended')
 })
 
 test('an unconfirmed "expired" neither ends nor extends the lease', () => {
