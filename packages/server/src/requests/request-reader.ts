@@ -167,7 +167,7 @@ export class RequestReader {
     // Waiting for the next event loop turn keeps `waitingSinceMs` if it is set, but does not set it.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
     else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
-    pause.apply(connection.socket, input.size, this.juteMaxBuffer)
+    pause.apply(connection.socket, input, this.juteMaxBuffer)
   }
 
   // --- frames ----------------------------------------------------------------------------------

@@ -27,7 +27,8 @@ const UPLOADS: [name: string, requests: Uint8Array[]][] = [
   ['a write of 100 KB', [write(100_000)]],
   ['a write of nearly 1 MiB', [write(1_048_000)]],
   ['20 writes of 50 KB', many(20, write(50_000))],
-  ['5,000 reads', many(5000, get('/other'))],
+  ['150 reads and a write of 900 KB', [...many(150, get('/other')), write(900_000)]],
+  ['2,000 short reads', many(2000, get('/other'))],
 ]
 /** Each of these makes the server pause the socket for a reason of its own. */
 const HELD: Load[] = [
@@ -137,19 +138,26 @@ describe.each([{}, { ioThreads: 1 }])('with %o', (threads) => {
     expect(isExpired()).toBe(true)
   })
 
-  test('the server reads 64 KiB plus jute.maxbuffer from a client that does not read, and then expires it', async () => {
-    const { server, client, pass, isExpired } = await start()
-    client.send(get('/large'))
-    server.settle()
-    let kibibytes = 0
-    for (; client.isRead && kibibytes < 2000; kibibytes++) {
-      client.send(get('/'.padEnd(1024 - 17, 'x')))
+  test.each([
+    [2048, 64 + 1024],
+    [256, 1000 / 4],
+    [32, 64],
+  ])(
+    'of requests of %i bytes, the server takes %i KiB from a client that does not read, and then expires it',
+    async (bytes, taken) => {
+      const { server, client, pass, isExpired } = await start()
+      client.send(get('/large'))
       server.settle()
-    }
-    expect([kibibytes, client.takeReplies().length]).toEqual([64 + 1024, 1])
-    pass(2, () => client.send(PING))
-    expect(isExpired()).toBe(true)
-  })
+      let kibibytes = 0
+      for (; client.isRead && kibibytes < 2000; kibibytes += 2) {
+        client.send(...many(2048 / bytes, get('/'.padEnd(bytes - 17, 'x'))))
+        server.settle()
+      }
+      expect([kibibytes, client.takeReplies().length]).toEqual([taken, 1])
+      pass(2, () => client.send(PING))
+      expect(isExpired()).toBe(true)
+    },
+  )
 
   test('a request that arrives slowly keeps its session alive until its bytes stop', async () => {
     const { server, client, pass, isExpired } = await start()

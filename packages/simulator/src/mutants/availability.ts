@@ -74,8 +74,9 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     SocketPauseState,
     'apply',
     (original) =>
-      function (this: SocketPauseState, socket: NetworkConnection, inputBytes: number, frameLengthMax: number) {
-        original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes, frameLengthMax)
+      function (this: SocketPauseState, socket: NetworkConnection, input: unknown, frameLengthMax: number) {
+        const full = { size: Number.POSITIVE_INFINITY }
+        original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? full : input, frameLengthMax)
       },
   ),
   // Patch the socket that the client passes to its transport, because the client's bundle exports no internal classes.

@@ -1,4 +1,5 @@
 import type { NetworkConnection } from '../../runtime/network.ts'
+import type { InputBuffer } from './input-buffer.ts'
 
 /** The reasons for which a connection's socket is paused. docs/internals/connections.md lists the code that sets and clears each. */
 export const PauseReason = {
@@ -37,6 +38,13 @@ export type OutputPauseReason = typeof PauseReason.REPLIES_UNREAD | typeof Pause
 
 /** A connection that cannot get replies is still read until at least this much is buffered, because its pings keep its session alive. */
 export const READ_AHEAD_BYTES: number = 64 * 1024
+/**
+ * From this many buffered requests on, a slow reader gets only `READ_AHEAD_BYTES`. A fleet that pipelines small reads would otherwise
+ * take megabytes for each client, and the memory guard would close connections that only need to be slowed down.
+ */
+export const READ_AHEAD_FRAMES: number = 1000
+
+export type UnhandledInput = Pick<InputBuffer, 'size' | 'countFrames'>
 
 /** While one of these reasons applies, no replies can be sent. */
 const BLOCKS_OUTPUT = PauseReason.REPLIES_UNREAD | PauseReason.SLOT_OPEN
@@ -92,15 +100,20 @@ export class SocketPauseState {
     this.reasons = (this.reasons & ~BLOCKS_OUTPUT) | reason
   }
 
-  /** Pauses or resumes the socket. `inputBytes` is the length of the connection's unhandled input. */
-  apply(socket: NetworkConnection, inputBytes: number, frameLengthMax: number): void {
-    // Only pings keep a slow reader's session alive, and they may follow a large write. A wait for the server counts as activity anyway.
-    const inputBytesMax = READ_AHEAD_BYTES + (this.has(PauseReason.REPLIES_UNREAD) ? frameLengthMax : 0)
-    const isPaused = this.blocksInput || (this.blocksOutput && inputBytes >= inputBytesMax)
+  /** Pauses or resumes the socket. */
+  apply(socket: NetworkConnection, input: UnhandledInput, frameLengthMax: number): void {
+    const isPaused = this.blocksInput || (this.blocksOutput && !this.mayReadAhead(input, frameLengthMax))
     if (isPaused === this.isPaused) return
     this.isPaused = isPaused
     if (isPaused) socket.pause()
     else socket.resume()
+  }
+
+  private mayReadAhead(input: UnhandledInput, frameLengthMax: number): boolean {
+    if (input.size < READ_AHEAD_BYTES) return true
+    // Only pings keep a slow reader's session alive, and they may follow a large write. A wait for the server counts as activity anyway.
+    if (!this.has(PauseReason.REPLIES_UNREAD)) return false
+    return input.size < READ_AHEAD_BYTES + frameLengthMax && input.countFrames() < READ_AHEAD_FRAMES
   }
 
   /** Resumes the socket despite all pause reasons, so that a closing connection can read the end of its input. */

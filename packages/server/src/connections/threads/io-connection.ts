@@ -386,7 +386,7 @@ export class IoConnection implements ConnectionHandler {
     // A stalled main thread must not delay a slow reader's pings, so a little input needs no approval.
     const isExempt = this.output.isBlocked && this.input.size < READ_AHEAD_BYTES
     readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !isExempt)
-    if (state === State.OPEN) readPause.apply(socket, this.input.size, this.deps.frameLengthMax)
+    if (state === State.OPEN) readPause.apply(socket, this.input, this.deps.frameLengthMax)
     else if (state === State.ENDING) readPause.release(socket)
   }
 }
