@@ -1,6 +1,6 @@
+import type { ServerContext } from '../context/server-context.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { ServerEndpoints } from '../serving/endpoints.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 
 /** The dependencies that a member's client side shares with its roles. Their `runtime` has the network for links between members. */

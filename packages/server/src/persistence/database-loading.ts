@@ -16,8 +16,8 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type RecoveryResult, recoverUpToCorruption } from '@tskeeper/storage/directory/recovery'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import { findUnprotectedSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024

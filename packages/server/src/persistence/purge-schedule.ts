@@ -7,8 +7,8 @@ import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/dire
 import { removeExpiredQuarantineFoldersJob } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import type { ServerContext } from '../context/server-context.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 
 const HOUR_MS = 60 * 60 * 1000
 /** The delay after an interrupted purge. */

@@ -10,7 +10,7 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import type { ServerContext } from '../sessions/server-context.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { RestorableTimeRange } from '../telemetry/metrics/metric-readings.ts'
 import type { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 

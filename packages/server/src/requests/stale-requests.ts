@@ -1,5 +1,5 @@
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
+import type { ServerContext } from '../context/server-context.ts'
 
 /** Detects requests that have waited longer than their session's timeout, and counts dropped requests. */
 export class StaleRequestDetector {

@@ -13,8 +13,8 @@ import {
   RestoreRefusedError,
   type RestoreTargetInfo,
 } from '../admin/backup-control.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { Replica } from '../persistence/replica.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import { logEntryReadLimitBytes } from '../writes/transaction-limits.ts'
 
 /** The number of bytes of a snapshot to read at a time. */

@@ -11,11 +11,11 @@ import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
 import { FourLetterWordWhitelist } from '../config/four-letter-word-whitelist.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { findUnprotectedSystemNodes } from '../persistence/system-node-acls.ts'
 import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/system-info.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import type {
   AdminPlace,
   ConnectionView,

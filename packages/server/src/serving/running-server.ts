@@ -2,10 +2,10 @@ import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { StartOptions } from '../runtime/runtime.ts'
 import type { SaslAuthenticators } from '../security/sasl/sasl.ts'
 import type { PeerTls } from '../security/tls/peer-tls.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import type { ServerMode } from '../status/server-view.ts'
 
 /** The handle of a running server, which `startServer` returns to a program that embeds it. */

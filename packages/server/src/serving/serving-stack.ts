@@ -11,12 +11,12 @@ import {
   YIELD_TO_EVENT_LOOP,
 } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { Scheduler, type Task, TaskPriority, type TaskSliceHooks } from '../runtime/scheduler.ts'
 import { SessionHandshakeHandler } from '../sessions/handshake.ts'
 import { LocalSessions, localEphemeralPolicyOf } from '../sessions/local-sessions.ts'
-import type { ServerContext } from '../sessions/server-context.ts'
 import type { ClientEndpoints, ServingContext } from '../sessions/serving-context.ts'
 import { SessionJournal } from '../sessions/session-journal.ts'
 import { LEADERLESS_LEASE_GRANTOR, SessionLeases } from '../sessions/session-leases.ts'

@@ -6,7 +6,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
-import type { ServerContext } from './server-context.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import { SessionExpiry } from './session-expiry.ts'
 
 /** When a local session creates an ephemeral node, the server refuses it, upgrades the session, or treats the request like any write. */
