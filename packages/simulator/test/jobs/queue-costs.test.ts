@@ -120,6 +120,30 @@ test('a put with a key costs few requests and failed transactions among 50 produ
   expect(counts.transactions / 200 - 1).toBeLessThan(4)
 })
 
+test.each([1, 10, 40])(
+  'a put with a key gets its turn beside one producer that never rests, %i ms from the servers',
+  async (delayMs) => {
+    const fleet = await WorkerFleet.start(1)
+    const counts = { busy: 0, occasional: 0 }
+    let overtakingsMax = 0
+    for (const name of ['busy', 'occasional'] as const) {
+      const machine = fleet.site.addMachine()
+      for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), delayMs)
+      fleet.site.boot(machine, async (zk) => {
+        for (const queue = new FifoQueue(zk, '/jobs'); ; counts[name] += 1) {
+          if (name === 'occasional') await sleep(machine, fleet.upTo(20 * delayMs))
+          const before = counts.busy
+          await queue.put('job', { deduplicationKey: name + counts[name] })
+          overtakingsMax = Math.max(overtakingsMax, counts.busy - before)
+        }
+      })
+    }
+    await fleet.until(() => counts.busy >= 300, 600_000, 'the jobs are not put')
+    expect(counts.occasional).toBeGreaterThan(40)
+    expect(overtakingsMax).toBeLessThan(20)
+  },
+)
+
 test('producers in the wait queue leave gaps for one that only races, as those of earlier releases do', async () => {
   const fleet = await WorkerFleet.start(1)
   const boot = (step: (zk: ZooKeeper, count: number) => Promise<unknown>): void => {
