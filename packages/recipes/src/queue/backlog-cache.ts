@@ -133,7 +133,7 @@ class QueueView {
   #events: WatchEvent[] = []
   isUsed = true
   /** The update that is under way, and the one that later callers share. */
-  #updating: Promise<unknown> = Promise.resolve()
+  #updating: Promise<unknown> | null = null
   #next: Promise<QueueBacklog> | null = null
   #changed: Promise<void> | null = null
   #wake: () => void = () => {}
@@ -154,17 +154,24 @@ class QueueView {
     return (this.#changed ??= new Promise((resolve) => (this.#wake = resolve)))
   }
 
+  /** Sends its request before it returns, unless an update is under way. */
   read(): Promise<QueueBacklog> {
     this.isUsed = true
-    this.#next ??= this.#updating.then(async () => {
-      this.#next = null
-      await retryAcrossSessions(this.#zk, null, () => this.#update())
+    if (this.#next !== null) return this.#next
+    if (this.#updating !== null) {
+      return (this.#next = this.#updating.then(() => {
+        this.#next = null
+        return this.read()
+      }))
+    }
+    const updated = retryAcrossSessions(this.#zk, null, () => this.#update()).then(() => {
       warnIfQueueTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
       if (this.#backlog.size === 0) this.#end.abort()
       return this.#backlog
     })
-    this.#updating = this.#next.catch(() => undefined)
-    return this.#next
+    const onEnd = (): null => (this.#updating = null)
+    this.#updating = updated.then(onEnd, onEnd)
+    return updated
   }
 
   async #untilUnused(): Promise<void> {

@@ -16,6 +16,7 @@ import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { settlesWithin } from './client-wait-queue.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { RANK_MAX } from './entry-name.ts'
+import type { QueueListing } from './entry-picker.ts'
 import { mayBeAtCountQuota } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -97,8 +98,10 @@ export interface ConsumerSlots {
 
 /** The queue operations and settings that a consumer uses. */
 interface Source<T> extends QueueSettings {
+  /** Sends a listing of the queue before it returns. Null if `take` would not begin with one. */
+  list(signal: AbortSignal): Promise<QueueListing> | null
   /** Waits for entries and claims them. Returns none if crash isolation requires running jobs to finish first. */
-  take(slots: ConsumerSlots, signal: AbortSignal): Promise<readonly TakenEntry[]>
+  take(slots: ConsumerSlots, signal: AbortSignal, listing: Promise<QueueListing> | null): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and skips it for `delayMs`. */
@@ -165,9 +168,8 @@ export class Consumer<T> implements ConsumerSlots {
   readonly #finished = new Set<TakenEntry>()
   /** The finished jobs whose acknowledgements were sent, so that claims for their slots may follow. */
   readonly #leaving = new Set<TakenEntry>()
-  /** Resolves when the loop has next looked for a free slot, and has begun to list the queue if it found one. */
-  #listing: Promise<void> = Promise.resolve()
-  #onListing: () => void = () => {}
+  /** The listing that a finished job has sent ahead of its acknowledgement, for the loop's next claims. */
+  #listing: Promise<QueueListing> | null = null
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The maximum number of jobs to start at once. It doubles as long as the handlers do not block the event loop. */
@@ -203,7 +205,6 @@ export class Consumer<T> implements ConsumerSlots {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      this.#onListing()
       while (this.#runningCount + this.#heldCount > 0) await this.#untilJobEnds()
     }
     if (this.#fatal !== null) throw this.#fatal
@@ -211,13 +212,8 @@ export class Consumer<T> implements ConsumerSlots {
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
     try {
-      while (this.#freeSlots + this.#finished.size <= 0) {
-        this.#expectListing()
-        await unlessAborted(signal, this.#untilJobEnds())
-      }
-      const taking = this.#source.take(this, signal)
-      this.#onListing()
-      const entries = await taking
+      while (this.#freeSlots + this.#finished.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
+      const entries = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
       if (entries.length > 0) await this.#start(entries, signal)
       else await settlesWithin(this.#zk, RECHECK_MS, [this.#untilJobEnds()], signal)
     } finally {
@@ -235,18 +231,12 @@ export class Consumer<T> implements ConsumerSlots {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
       void this.#runInSlot(entry, signal)
     }
-    this.#expectListing()
     // Measure the blocking time in a timer, to include handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
       timers.after(0, () => {
         this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
       })
     }
-  }
-
-  #expectListing(): void {
-    this.#onListing()
-    this.#listing = new Promise((resolve) => (this.#onListing = resolve))
   }
 
   #untilJobEnds(): Promise<void> {
@@ -256,7 +246,7 @@ export class Consumer<T> implements ConsumerSlots {
   /** Never rejects. */
   async #runInSlot(entry: TakenEntry, signal: AbortSignal): Promise<void> {
     this.#runningCount += 1
-    const work = signal.aborted || entry.isOver ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry)
+    const work = signal.aborted || entry.isOver ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry, signal)
     const onEnd = this.isolation?.start(entry.path)
     try {
       await work
@@ -280,7 +270,7 @@ export class Consumer<T> implements ConsumerSlots {
     return untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, work)
   }
 
-  async #work(entry: TakenEntry): Promise<void> {
+  async #work(entry: TakenEntry, signal: AbortSignal): Promise<void> {
     const { path } = entry
     let job: T
     try {
@@ -296,19 +286,14 @@ export class Consumer<T> implements ConsumerSlots {
     } catch (error) {
       return this.#afterFailure(entry, error)
     }
-    this.#finished.add(entry)
     // Only a first attempt passes its slot on early, because `CrashIsolation` may defer other jobs until a later attempt has ended.
     const passesSlotOn = entry.attempt === 1
-    if (this.#freeSlots <= 0) {
-      // Wake the loop, and let its listing go first. That takes only microtasks: in a later turn, the program may have closed the client.
-      this.#onFreeSlot()
-      if (passesSlotOn) await this.#listing
-    }
+    // Await nothing before the acknowledgement is sent: the program may be about to close the client.
+    if (passesSlotOn && this.#freeSlots === 0 && this.#finished.size === 0) this.#listing ??= this.#source.list(signal)
     const acknowledging = this.#withinSession(this.#acknowledge(entry))
-    if (passesSlotOn) {
-      this.#leaving.add(entry)
-      this.#onFreeSlot()
-    }
+    this.#finished.add(entry)
+    if (passesSlotOn) this.#leaving.add(entry)
+    if (passesSlotOn || this.#freeSlots <= 0) this.#onFreeSlot()
     await acknowledging
   }
 

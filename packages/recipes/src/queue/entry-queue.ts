@@ -147,7 +147,8 @@ export class EntryQueue<T = never> {
       path: this.path,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      take: (slots: ConsumerSlots, signal: AbortSignal) => this.#take(slots, signal),
+      list: (signal: AbortSignal) => this.#listAhead(signal),
+      take: this.#take.bind(this),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry.path, entry),
       passOver: (entry: TakenEntry, delayMs: number) => this.#claimer.skip(entry, delayMs),
       decode: (data: Uint8Array) => this.decode(data),
@@ -198,16 +199,24 @@ export class EntryQueue<T = never> {
     return this.#picker.dueMs(entry)
   }
 
+  #listAhead(signal: AbortSignal): Promise<QueueListing> | null {
+    if (this.#waitQueue.isContended || this.zk.state !== 'connected' || signal.aborted) return null
+    const listing = this.readListing(signal)
+    // A consumer that stops never awaits it.
+    listing.catch(() => undefined)
+    return listing
+  }
+
   /**
    * Waits for entries and claims them. Consumers that are idle, or have lost a race for an entry, join the wait queue, so that a new entry
-   * wakes only one of them.
+   * wakes only one of them. The first attempt uses the listing `ahead`, if there is one.
    */
-  async #take(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch> {
-    for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
+  async #take(slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null = null): Promise<Batch> {
+    for (let refusals = 0, standstills = 0, zxids = '', listing = ahead; ; listing = null) {
       const { isContended } = this.#waitQueue
       let hasPolled = false
       try {
-        const outcome = isContended ? 0 : await this.#tryNow(slots, signal)
+        const outcome = isContended ? 0 : await this.#tryNow(slots, signal, listing)
         if (outcome === 'paused') await this.pause.untilOver(signal)
         if (outcome === null || outcome === 'paused') continue
         if (typeof outcome !== 'number') return outcome
@@ -249,11 +258,10 @@ export class EntryQueue<T = never> {
     this.#unused.clear()
   }
 
-  async #tryNow(slots: ConsumerSlots, signal: AbortSignal): Promise<Outcome> {
-    // Without an `await` before it, a consumer's listing precedes its acknowledgements.
-    if (this.zk.state !== 'connected' || signal.aborted) await untilConnected(this.zk, signal)
+  async #tryNow(slots: ConsumerSlots, signal: AbortSignal, ahead: Promise<QueueListing> | null = null): Promise<Outcome> {
+    await untilConnected(this.zk, signal)
     if (slots.untilFree !== undefined) {
-      const listing = await this.readListing(signal)
+      const listing = await (ahead ?? this.readListing(signal))
       await slots.untilFree(signal)
       return await this.#claimDue(listing, slots, null, signal).catch(unlessSessionOver)
     }

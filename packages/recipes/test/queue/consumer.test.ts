@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { EventEmitter, once } from 'node:events'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
 import { expect, expectTypeOf, test, vi } from 'vitest'
 import { z } from 'zod'
@@ -421,17 +422,45 @@ test('a job that was claimed behind a refused acknowledgement neither starts nor
   expect([handler.mock.calls.length, attempts]).toEqual([1, [2, 1]])
 })
 
-test.each([1, 4])(
-  'a job is acknowledged if the program closes its client in the next turn (concurrency %i)',
-  async (concurrency) => {
-    await using world = await World.start()
+const NEVER = new Promise<void>(() => {})
+/** How programs wait for their last job. The acknowledgement has to be sent within the three microtasks of the quickest. */
+const WAITS: Readonly<Record<string, (done: Promise<void>, events: EventEmitter) => Promise<unknown>>> = {
+  'three microtasks': (done) => done.then().then(),
+  'an async function that awaits an event': async (_done, events) => void (await once(events, 'done')),
+  'an async function that awaits a race': async (done) => [await Promise.race([done, NEVER])],
+  'an async function that returns a race': async (done) => Promise.race([done, NEVER]),
+  finally: (done) => done.finally(() => {}),
+  'finally after a race': (done) => Promise.race([done, NEVER]).finally(() => {}),
+  'the next turn': (done) => done.then(() => nextTurn()),
+}
+
+test.each([
+  { concurrency: 1, isQuick: false, backlog: 0 },
+  { concurrency: 1, isQuick: true, backlog: 0 },
+  { concurrency: 1, isQuick: false, backlog: 120 },
+  { concurrency: 4, isQuick: false, backlog: 0 },
+])('a job is acknowledged if the program closes its client right after it: %o', async ({ concurrency, isQuick, backlog }) => {
+  await using world = await World.start()
+  const observer = await world.client()
+  const lost: string[] = []
+  for (const [name, wait] of Object.entries(WAITS)) {
     const zk = await world.client()
-    const queue = new FifoQueue(zk, PATH, TEXT)
-    await queue.put('last')
-    await new Promise((resolve) => void queue.process(() => void setImmediate(() => resolve(zk.close())), { concurrency }))
-    expect(await new FifoQueue(await world.client(), PATH).size()).toBe(0)
-  },
-)
+    const queue = new FifoQueue(zk, `/${name}`, TEXT)
+    await Promise.all([queue.put('last'), ...Array.from({ length: backlog }, () => queue.put('later', { delayMs: 3_600_000 }))])
+    const [done, events] = [latch(), new EventEmitter()]
+    const handler = async (): Promise<void> => {
+      if (!isQuick) await nextTurn()
+      done.open()
+      events.emit('done')
+    }
+    const processing = queue.process(handler, { concurrency })
+    await wait(done.opened, events)
+    await zk.close()
+    await processing
+    if ((await new FifoQueue(observer, `/${name}`).size()) > backlog) lost.push(name)
+  }
+  expect(lost).toEqual([])
+})
 
 test('a busy consumer reads a long queue ahead of its acknowledgements, whose fsync would delay the read', async () => {
   await using world = await World.start()
