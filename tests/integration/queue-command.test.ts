@@ -55,6 +55,32 @@ test('queue shows the counts and the oldest failed jobs, as text and as JSON', a
   expect(json.failures[11]).toMatchObject({ data: 'job 11', reason: 'reason 11\n\u001b[2J' })
 })
 
+test.each(['requeue', 'discard'])('--%s acts on no job whose id another one shares', async (action) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  const uuid = '01234567-89ab-cdef-0123-456789abcdef'
+  // kazoo's numbers start again in a new directory. Jobs that were copied have the same UUID.
+  const names = { first: '', second: '', original: `_c_${uuid}-`, copy: `_c_${uuid}-` }
+  for (const [job, prefix] of Object.entries(names)) {
+    await zk.create(`/mails/entries/${prefix}entry-100-0000000000`, job, { withParents: true })
+    await (await queue.take()).fail()
+  }
+  const failures = async (): Promise<{ id: string; path: string; data: string }[]> =>
+    JSON.parse((await queueCommand(server, '/mails --failed --json')).out).failures
+  const run = async (...jobs: (string | undefined)[]) => ({
+    ...(await queueCommand(server, `/mails ${jobs.map((job) => `--${action} ${job}`).join(' ')}`)),
+    left: (await failures()).map(({ data }) => data).join(' '),
+  })
+  const [first, second, original, copy] = await failures()
+  expect([first?.id, second?.id].map((id) => `/mails/failed/entries/${id}`)).toEqual([first?.path, second?.path])
+  expect(await run(second?.id)).toMatchObject({ code: 0, left: 'first original copy' })
+  const refusal = await run(uuid, first?.id)
+  expect(refusal).toMatchObject({ code: 1, left: 'first original copy' })
+  expect(refusal.error).toContain(`  ${original?.path}\n  ${copy?.path}\n`)
+  expect(await run(copy?.path)).toMatchObject({ code: 0, left: 'first original' })
+})
+
 test('queue and the console list the jobs that have been running longest, whatever their priority', async () => {
   await using server = await ServerFixture.start(ADMIN)
   await using zk = await connect(`127.0.0.1:${server.port}`)

@@ -191,6 +191,7 @@ async function requeueOrDiscard(
 ): Promise<number> {
   const wanted = new Set(values[action])
   const isAll = wanted.delete('all')
+  if (!isAll) await refuseSharedIds(client, `${path}/failed/${ENTRIES_DIRECTORY}`, wanted)
   // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
   const access = action === 'discard' ? await inheritedAcl(client, `${path}/failed`, {}) : {}
   const queue = new DelayQueue(client, path, access)
@@ -223,6 +224,18 @@ async function requeueOrDiscard(
   for (const id of busy) environment.error(`Another client has taken the job ${shownText(id)}\n`)
   for (const word of wanted) environment.error(`${shownText(`${path} has no failed job ${word}`)}: --failed lists the ids\n`)
   return busy.length + wanted.size === 0 ? 0 : 1
+}
+
+/** Throws if one of `ids` matches several jobs, as it does after a job was copied. */
+async function refuseSharedIds(client: ZooKeeper, entries: string, ids: ReadonlySet<string>): Promise<void> {
+  const names = (await client.children(entries).catch(ignoreErrorCodes('NO_NODE'))) || []
+  const unmatched = new Set(ids)
+  const shared = names.map(jobIdOf).find((id) => ids.has(id) && !unmatched.delete(id))
+  if (shared === undefined) return
+  const paths = names.filter((name) => jobIdOf(name) === shared).map((name) => `  ${shownText(`${entries}/${name}`)}\n`)
+  throw new CommandError(
+    `Several failed jobs have the id ${shownText(shared)}:\n${paths.sort().join('')}Nothing was changed. Name the job by its path`,
+  )
 }
 
 /**

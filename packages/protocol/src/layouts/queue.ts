@@ -64,13 +64,13 @@ export function nameBeforeFailure({ firstName }: EntryName): string | null {
   return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
 }
 
-/** A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their first name is used. */
+/**
+ * A job's id: the UUID in its entry's name, as shown in consumers' logs. kazoo's entries have no UUID, so their whole name is used. Their
+ * first name alone would not be unique, because the numbers start again when the servers delete an empty directory.
+ */
 export function jobIdOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1)
-  const uuid = /_c_([\da-f-]{36})-/.exec(name)?.[1]
-  if (uuid !== undefined) return uuid
-  const entry = parseEntryName(name)
-  return entry === null ? name : (nameBeforeFailure(entry) ?? entry.firstName)
+  return /_c_([\da-f-]{36})-/.exec(name)?.[1] ?? name
 }
 
 /** The data of a claim: its unique mark, and the worker's name after a space. A claim without a mark stays empty. */

@@ -57,6 +57,8 @@ export const PAGE = 32
 /**
  * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
  * `failed`. Pass the result of `put`, or the `path` of a handler's context, an entry or a failed job. Null gives null.
+ *
+ * Jobs from kazoo have no lasting id. The result is then the node's name, which changes with the path, and which a later job may have too.
  */
 export function jobIdOf(path: string): string
 export function jobIdOf(path: string | null): string | null

@@ -15,7 +15,7 @@ async function all<T>(jobs: AsyncIterable<T>): Promise<T[]> {
 
 const texts = (jobs: readonly ListedJob<string>[]): string[] => jobs.map((job) => job.decode())
 
-test.each(['ours', 'kazoo'])('the id of a job lasts through a retry, a failure and a requeue: %s', async (producer) => {
+test.each(['ours', 'kazoo'])('a UUID is the id through a retry, a failure and a requeue, else the name: %s', async (producer) => {
   await using world = await World.start()
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH)
@@ -29,7 +29,8 @@ test.each(['ours', 'kazoo'])('the id of a job lasts through a retry, a failure a
   await failed?.requeue()
   const [listed] = await all(queue.jobs('waiting'))
   const paths = [path, retried.path, failed?.path ?? null, listed?.path ?? null]
-  expect([new Set(paths).size, paths.map(jobIdOf), jobIdOf(null)]).toEqual([4, Array(4).fill(listed?.id), null])
+  const ids = producer === 'ours' ? Array(4).fill(listed?.id) : paths.map((each) => each?.split('/').at(-1))
+  expect([new Set(paths).size, paths.map(jobIdOf), listed?.id, jobIdOf(null)]).toEqual([4, ids, ids[3], null])
 })
 
 test.each([undefined, 'mailer 7', 'half a pair: \ud800'])('jobs are listed by state, with the worker %j', async (name) => {
