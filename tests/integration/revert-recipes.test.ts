@@ -11,10 +11,11 @@ import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { ADMIN } from './admin-properties.ts'
 import { ServerFixture } from './server-fixture.ts'
 
-async function start() {
-  const server = await ServerFixture.start()
+async function start(properties = {}) {
+  const server = await ServerFixture.start(properties)
   const address = `127.0.0.1:${server.port}`
   const zk = await connect(address, { auth: [{ scheme: 'digest', auth: 'app:secret' }] })
   await zk.create('/app/config', 'good', { withParents: true })
@@ -28,6 +29,7 @@ async function start() {
   return {
     zk,
     run,
+    admin: () => new URL(server.adminUrl).host,
     /** Returns the present moment, and then spoils the setting. */
     mistake: async (): Promise<string> => hexText((await zk.set('/app/config', 'bad')).mzxid - 1n),
     argsOf: (path: string, to: string, ...more: string[]) => {
@@ -193,6 +195,18 @@ test.each(['', '/app'])('a shell runs the printed command, which spares the jobs
   expect([(await zk.get('/app/config')).text(), await jobsOf(zk, '/app')]).toEqual(['good', jobs])
   expect([await zk.exists('/app/mixed/setting'), await zk.exists('/app/new/setting')]).toEqual([null, null])
 })
+
+test.each(['app:secret@', 'http://app:secret@', 'app:sec ret@', 'http://:secret@'])(
+  'the printed command has no password from --admin %sHOST',
+  async (login) => {
+    await using stage = await start(ADMIN)
+    const to = await stage.mistake()
+    await new FifoQueue(stage.zk, '/app/mails').put('job')
+    const { out } = await stage.run(['revert', '/app', '--to', to, '--yes', '--admin', login + stage.admin()])
+    expect(out).toContain('Add your --admin to it')
+    expect(out).not.toMatch(/sec ?ret/)
+  },
+)
 
 test('--except needs no permission for what it leaves out, recreates nothing there, and reverts the data of ancestors', async () => {
   await using stage = await start()

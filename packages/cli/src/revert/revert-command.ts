@@ -124,7 +124,8 @@ function commandText(path: string, values: ParsedOptionValues<typeof SYNTAX.opti
   for (const [name, given] of Object.entries(values)) {
     for (const value of [given ?? []].flat()) {
       if (typeof value === 'boolean') words.push(`--${name}`)
-      else if (name === 'auth' || withoutSecrets(value) !== value) secret.add(`--${name}`)
+      else if (name === 'auth' || (name === 'admin' && value.includes('@')) || withoutSecrets(value) !== value)
+        secret.add(`--${name}`)
       else words.push(`--${name}`, value)
     }
   }
