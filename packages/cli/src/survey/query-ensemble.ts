@@ -113,9 +113,10 @@ async function search(start: DiscoverySeeds, connector: Connector): Promise<Disc
   // Of the other named addresses, list only non-members, so that no member appears twice.
   const strangers = aliases.filter((reply) => memberAt(reply, membership) === null)
   const named = [...direct, ...strangers].map((reply) => memberInfo(reply, memberAt(reply, membership), true))
-  const members = withoutOtherEnsembles(
-    await Promise.all([...named, ...others].map((info) => withPorts(info, membership))),
-    membership,
+  const probed = await Promise.all([...named, ...others].map((info) => withPorts(info, membership)))
+  // Behind a tunnel, the server that this machine reaches at a member's address has not taken that member's place.
+  const members = withoutOtherEnsembles(probed, membership).map((info) =>
+    info.isForeign && !isValid && !info.isNamed ? { ...info, isForeign: false } : info,
   )
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
 }

@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { type RestoreStatus, withoutStrangers } from '../../src/backup/restore-status.ts'
 import { Connector } from '../../src/connect/connector.ts'
 import { queryEnsemble } from '../../src/survey/query-ensemble.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
@@ -59,3 +60,31 @@ test.each([[[1, 2]], [[5, 6]]])('a member without a quorum outweighs the strange
 test('a server with the same cluster ID is no stranger, however its list is spelled', async () => {
   expect((await survey({ ports: [1, 2], cluster_id: 7 }, { ports: [5, 6], cluster_id: 7 })).areForeign).toEqual([false, false])
 })
+
+test.each([false, true])(
+  "another server at a member's address is no stranger if a tunnel leads to the ensemble: %s",
+  async (isTunnel) => {
+    const portOf = async (server: Server): Promise<number> => {
+      onTestFinished(() => void server.close())
+      await once(server.listen(0, '127.0.0.1'), 'listening')
+      return (server.address() as AddressInfo).port
+    }
+    const clientPort = (instance: string, mode: string): Promise<number> => {
+      const srvr = `Zookeeper version: 3.9.5\nZxid: 0x1\nMode: ${mode}\nNode count: 5\n`
+      const answerTo = (word: string): string => (word.startsWith('admn') ? JSON.stringify({ instance, admin: null }) : srvr)
+      return portOf(
+        createTcpServer((socket) => socket.on('error', () => {}).once('data', (word) => socket.end(answerTo(String(word))))),
+      )
+    }
+    const ports = [await clientPort(isTunnel ? 'local' : 'named', 'leader'), await clientPort('other', 'standalone')]
+    const membership = ports.map((port, at) => `server.${at + 1}=127.0.0.1:${at + 1}:${at + 11};127.0.0.1:${port}`).join('\n')
+    const common = { error: null, limits: {}, time: 0, serving_state: 'serving' }
+    const diagnosis = { ...common, server_id: 1, instance: 'named', client_port: ports[0], membership }
+    const adminPort = await portOf(createServer((_request, response) => response.end(JSON.stringify(diagnosis))))
+    const endpoints = [{ id: null, client: null, admin: new URL(`http://127.0.0.1:${adminPort}/commands`) }]
+    const connector = await Connector.open({}, new FakeEnvironment())
+    const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
+    const reported = { server_id: 1, members: [1, 2].map((id) => ({ id, state: 'up' })) } as unknown as RestoreStatus
+    expect(withoutStrangers(reported, members).members.map(({ state }) => state)).toEqual(['up', isTunnel ? 'up' : 'silent'])
+  },
+)
