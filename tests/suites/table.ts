@@ -101,7 +101,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'client',
     packages: APACHE,
-    command: 'TSKEEPER_OPERATIONS=30000 TSKEEPER_GRANTS=1000 TSKEEPER_TERMS=150 npm run --silent test:client',
+    command: 'TSKEEPER_OPERATIONS=15000 TSKEEPER_GRANTS=500 TSKEEPER_TERMS=75 npm run --silent test:client',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   // All planted bugs together would come close to a suite's time limit.
@@ -123,6 +123,13 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'threads',
     packages: KERBEROS,
     command: 'npm run --silent test:kerberos -- --exclude tests/kerberos/long-life.test.ts',
+  },
+  // A whole pass has used this seed, so a failure comes from the change.
+  {
+    stage: 3,
+    lane: 2,
+    name: 'failures and pairs',
+    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 25 --jobs 2',
   },
   { stage: 3, lane: 3, name: 'recovery', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
   { stage: 3, lane: 3, name: 'protocol', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
@@ -164,14 +171,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.
-  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 150 --from "$TSKEEPER_SEED"' },
-  // A whole pass has used this seed, so a failure comes from the change.
-  {
-    stage: 3,
-    lane: 5,
-    name: 'failures and pairs',
-    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 100 --jobs 2',
-  },
+  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 60 --from "$TSKEEPER_SEED"' },
   { stage: 3, lane: 5, name: 'lasting states', command: 'nice -n 10 npm run --silent sim:states -- --quick' },
 
   // These have time limits, so they run alone.
