@@ -57,6 +57,7 @@ export {
   type EpochFileContent,
   type Epochs,
   type ForeignDiskUseEvidence,
+  isClusterIdUnused,
   type LastDiskUser,
   mergeDiskRecordCopies,
   type RecordChange,

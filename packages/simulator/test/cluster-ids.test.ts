@@ -3,10 +3,10 @@
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { expect, test } from 'vitest'
-import { writeClusterId } from '../../storage/src/directory/cluster-id.ts'
+import { readClusterId, writeClusterId } from '../../storage/src/directory/cluster-id.ts'
 import { ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { create, exists, RawClient } from './raw-client.ts'
+import { create, exists, RawClient, type Request } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 import { createVirtualServers } from './virtual-servers.ts'
 
@@ -102,13 +102,16 @@ function placeServers(...servers: { id: number; list: number[] }[]) {
   }
   const serveWithin = (limitMs: number, ...machines: number[]) =>
     world.runUntil(world.nowMs + limitMs, () => machines.every((machine) => typeof node(machine).server?.mode === 'string'))
+  const ask = async (machine: number, request: Request) => {
+    const client = new RawClient(network, clientMachine, machine, 0n, [request])
+    await world.runUntil(world.nowMs + 200)
+    return client.replies[0]?.err
+  }
   /** Starts the servers, lets them commit a write, and kills them. */
   const runOnce = async (...machines: number[]) => {
     start(...machines)
     expect(await serveWithin(10_000, ...machines)).toBe(true)
-    const client = new RawClient(network, clientMachine, machines[0] ?? 0, 0n, [create(1, `/at-${Math.round(world.nowMs)}`)])
-    await world.runUntil(world.nowMs + 200)
-    expect(client.replies[0]?.err).toBe(ErrorCode.OK)
+    expect(await ask(machines[0] ?? 0, create(1, `/at-${Math.round(world.nowMs)}`))).toBe(ErrorCode.OK)
     for (const machine of machines) node(machine).killProcess()
   }
   const dropId = (machine: number) => {
@@ -118,7 +121,22 @@ function placeServers(...servers: { id: number; list: number[] }[]) {
     writeMyid(machine)
   }
   const epochOf = (machine: number) => Number(Buffer.from(node(machine).disk.disk.readFile(`${DATA}/acceptedEpoch`)))
-  return { start, serveWithin, runOnce, dropId, epochOf }
+  /** Runs the server standalone, with a client only if `path` is given. */
+  const runAlone = async (machine: number, path?: string) => {
+    node(machine).isAlone = true
+    start(machine)
+    expect(await serveWithin(1000, machine)).toBe(true)
+    if (path !== undefined) expect(await ask(machine, create(1, path))).toBe(ErrorCode.OK)
+    // The disk record lags behind the log.
+    await world.runUntil(world.nowMs + 5000)
+    node(machine).killProcess()
+    node(machine).isAlone = false
+  }
+  const copyDisk = (from: number, to: number) => {
+    node(to).replaceDisk(node(from).disk.disk.clone())
+    writeMyid(to)
+  }
+  return { network, node, start, serveWithin, runOnce, runAlone, ask, copyDisk, dropId, epochOf }
 }
 
 test('a neighbour does not elect a member that has data but no ID yet, as after a migration', async () => {
@@ -141,4 +159,43 @@ test.each([1, 2])('server %i of two has no ID, and joins its partner although th
   dropId(id)
   start(1, 2)
   expect(await serveWithin(3000, 1, 2)).toBe(true)
+})
+
+/** `idle` has run standalone without any client. `image` is a copy of the previous machine's disk. */
+const NEW_DISKS = [['idle'], ['empty', 'idle'], ['idle', 'empty'], ['idle', 'idle'], ['idle', 'image']] as const
+
+test.each(NEW_DISKS.flatMap((disks) => [true, false].map((hasData) => ({ disks, hasData }))))(
+  'a standalone server becomes an ensemble with the disks $disks (data: $hasData)',
+  async ({ disks, hasData }) => {
+    const list = [1, 2, 3].slice(0, 1 + disks.length)
+    const { start, serveWithin, runAlone, ask, copyDisk } = placeServers(...list.map((id) => ({ id, list })))
+    await runAlone(1, hasData ? '/data' : undefined)
+    for (const [index, disk] of disks.entries()) {
+      if (disk === 'idle') await runAlone(index + 2)
+      if (disk === 'image') copyDisk(index + 1, index + 2)
+    }
+    for (const machine of list) {
+      start(machine)
+      await serveWithin(500, machine)
+    }
+    expect(await serveWithin(5000, ...list)).toBe(true)
+    for (const machine of list) expect(await ask(machine, exists(1, '/data'))).toBe(hasData ? ErrorCode.OK : ErrorCode.NO_NODE)
+  },
+)
+
+test.each(['has data', 'has lost its log', 'has been a member'])('a server that %s keeps its ID as a member', async (past) => {
+  const { node, start, serveWithin, runAlone } = placeServers(...[1, 2].map((id) => ({ id, list: [1, 2] })))
+  if (past === 'has been a member') {
+    start(1, 2)
+    expect(await serveWithin(3000, 1, 2)).toBe(true)
+    for (const machine of [1, 2]) node(machine).killProcess()
+  } else await runAlone(1, '/data')
+  const disk = node(1).disk.disk.clone()
+  if (past === 'has lost its log') for (const name of disk.list(DATA)) if (name.startsWith('log.')) disk.remove(`${DATA}/${name}`)
+  const clusterId = readClusterId(disk, DATA)
+  node(1).replaceDisk(disk)
+  start(1)
+  await serveWithin(1000, 1)
+  expect(node(1).server).not.toBeNull()
+  expect([clusterId > 0, readClusterId(disk, DATA)]).toEqual([true, clusterId])
 })

@@ -183,6 +183,14 @@ export type LastDiskUser = 'whole' | 'foreign' | 'standalone'
 
 export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskDataLoss)
 
+/**
+ * Whether a starting member must drop its cluster ID. A standalone server creates one at its first start, but without a transaction or an
+ * epoch it stands for nothing. It would only hide the other members' votes, so that servers from one image could elect an empty tree.
+ */
+export function isClusterIdUnused({ kind }: DiskVerdict, lastZxid: number, acceptedEpoch: number): boolean {
+  return (kind === 'whole' || kind === 'standalone') && lastZxid === 0 && acceptedEpoch === 0
+}
+
 /** Checks the loaded files against the disk record. Without `isSyncForced`, `record.floor` advances only at a snapshot or shutdown. */
 export function checkDiskForDataLoss(
   record: DiskIntegrityRecord | null,

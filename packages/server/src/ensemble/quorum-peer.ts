@@ -3,6 +3,7 @@
 
 import {
   type DataConflict,
+  isClusterIdUnused,
   type MemberLifecycle,
   type Membership,
   makeQuorumVerifier,
@@ -98,7 +99,8 @@ class QuorumPeer extends ListeningServer implements RunningServer, QuorumPeerCal
   readonly moveLeader: MoveLeader = (targetId) => this.components.moves.move(targetId)
 
   async start(): Promise<void> {
-    const { membership, serverId, newDiskPermission } = this.components
+    const { membership, serverId, newDiskPermission, verdict, epochs, localHistory } = this.components
+    if (isClusterIdUnused(verdict, this.replica.database.lastZxid, epochs.accepted)) localHistory.adoptClusterId(0)
     membership.writeConfigNode()
     await new Promise<void>((resolve) => {
       this.settleLoaded = resolve

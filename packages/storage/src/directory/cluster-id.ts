@@ -38,5 +38,8 @@ export function repairClusterId(disk: Disk, directory: string, recordedId: numbe
 export function writeClusterId(disk: Disk, directory: string, id: number): void {
   const path = `${directory}/${CLUSTER_ID_FILE}`
   if (id > 0) writeFileAtomically(disk, path, utf8Bytes(String(id)))
-  else if (disk.exists(path)) disk.remove(path)
+  else if (disk.exists(path)) {
+    disk.remove(path)
+    disk.syncDirectory(directory)
+  }
 }
