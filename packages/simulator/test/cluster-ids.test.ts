@@ -161,6 +161,25 @@ test.each([1, 2])('server %i of two has no ID, and joins its partner although th
   expect(await serveWithin(3000, 1, 2)).toBe(true)
 })
 
+test.each([
+  ['reaches only the leader', [1, 2, 3], true],
+  ['already lists two more voters', [1, 2, 3, 4, 5], false],
+])('a migrated member that %s joins it', async (_, list, isCutOff) => {
+  const others = [2, 3].map((id) => ({ id, list: [1, 2, 3] }))
+  const { network, node, start, serveWithin, runOnce, dropId } = placeServers({ id: 1, list }, ...others)
+  await runOnce(1, 2, 3)
+  dropId(1)
+  start(2, 3)
+  expect(await serveWithin(3000, 2, 3)).toBe(true)
+  const follower = serverAddress(node(2).server?.mode === 'leader' ? 3 : 2)
+  if (isCutOff) {
+    network.cut(serverAddress(1), follower)
+    network.cut(follower, serverAddress(1))
+  }
+  start(1)
+  expect(await serveWithin(5000, 1)).toBe(true)
+})
+
 /** `idle` has run standalone without any client. `image` is a copy of the previous machine's disk. */
 const NEW_DISKS = [['idle'], ['empty', 'idle'], ['idle', 'empty'], ['idle', 'idle'], ['idle', 'image']] as const
 

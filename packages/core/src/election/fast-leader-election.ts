@@ -23,7 +23,7 @@
 // leader needs their quorum only to establish its epoch. Requiring it in the election could block: servers that know the proposed
 // configuration would keep waiting for more votes, while the other servers have already decided.
 
-import { assert, epochOf, Ring } from '@tskeeper/protocol/basics'
+import { assert, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
 import { otherVoterOf } from '../membership/two-voter-oracle.ts'
 import { BallotBox } from './ballot-box.ts'
@@ -351,13 +351,13 @@ export class FastLeaderElection {
     from: number,
     notification: ElectionNotification,
     nowMs: number,
-    relation: Exclude<ClusterRelation, 'foreign'> = 'same',
+    relation: Exclude<ClusterRelation, 'foreign'> | 'suspect' = 'same',
   ): void {
     // A guest and its hosts have different histories, so they hold no election together.
     if (this.isStopped || (relation === 'host' && notification.state === PeerState.looking)) return
     if (relation === 'guest') return this.replyToGuest(from, notification, nowMs)
     // The vote of a suspect still counts, because members with static lists may spell all addresses differently.
-    const isSuspect = relation === 'unknown' && this.electorate.isDisjointFrom(notification.config)
+    const isSuspect = relation === 'suspect' || (relation === 'unknown' && this.electorate.isDisjointFrom(notification.config))
     if (this.peerState === PeerState.looking && !isSuspect && this.isReplacedBy(notification)) return
     if (!this.electorate.voters.has(from)) {
       this.replyToNonVoter(from, nowMs)
@@ -365,10 +365,8 @@ export class FastLeaderElection {
     }
     if (!isPeerState(notification.state)) return
     this.peers.hear(from)
-    // A leader that serves announces its new epoch, but the zxid with which it was elected.
-    const mayBeStranger = isSuspect || (relation === 'unknown' && epochOf(notification.zxid) < notification.peerEpoch)
-    if (mayBeStranger && notification.identity === undefined) this.peers.unidentified.add(from)
-    else this.peers.unidentified.delete(from)
+    if (isSuspect && notification.identity === undefined) this.peers.suspects.add(from)
+    else this.peers.suspects.delete(from)
     if (notification.state === PeerState.looking && notification.leader === from) this.recordSelfVote(notification, nowMs)
     this.peers.wonRounds.delete(from)
     if (notification.state === PeerState.leading && notification.leader === from) {
@@ -733,7 +731,7 @@ export class FastLeaderElection {
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
     // Even a connection harms a stranger that checks no IDs: it drops its own follower with this server's id.
-    if (this.peers.unidentified.has(vote.leader) && this.initialVote.zxid > 0) return null
+    if (this.peers.suspects.has(vote.leader) && this.initialVote.zxid > 0) return null
     if (this.disk.mayLackAcceptedEpoch || this.mayHaveAcceptedEpochAfter(vote)) return null
     const { committed } = this.electorate
     const mayFollow = (id: number): boolean => {

@@ -44,6 +44,8 @@ interface ServiceReport {
   readonly epoch: number
   readonly clusterId: number
   readonly atMs: number
+  /** Its member list has no address in common with this server's. */
+  readonly isListDisjoint: boolean
 }
 
 /** What is known of other cluster IDs. It holds only while this server has `clusterId`. */
@@ -59,6 +61,8 @@ export class NeighbourGuard {
   private readonly reports = new Map<number, ServiceReport>()
   /** The cluster ID that last answered at each voter's address. */
   private readonly dialledIds = new Map<number, number>()
+  /** The epochs of the leaders that were refused for the ID in their LEADERINFO, for as long as they serve in them. */
+  private readonly refusedEpochs = new Map<number, number>()
   /** 0 while this server does not serve. */
   private servingEpoch = 0
   /** The voters that have shown this server's cluster ID since its last role. */
@@ -107,6 +111,11 @@ export class NeighbourGuard {
     return peer.joinedId === clusterId ? 'guest' : 'foreign'
   }
 
+  /** Like `relationTo`, for a vote. A leader of an earlier release shows its ID only in LEADERINFO, and is a `suspect` once refused. */
+  relationToSender(serverId: number, peer: ClusterIdentity | undefined): ClusterRelation | 'suspect' {
+    return peer === undefined && this.refusedEpochs.has(serverId) ? 'suspect' : this.relationTo(peer)
+  }
+
   private hasQuorumOfAddresses(clusterId: number): boolean {
     const voters = [...this.dialledIds].flatMap(([id, answer]) => (answer === clusterId ? id : []))
     return this.server.election().electorate.committed.containsQuorum(new Set(voters))
@@ -131,6 +140,7 @@ export class NeighbourGuard {
     const { findings } = this
     this.servingEpoch = epoch
     this.hasServed = true
+    this.refusedEpochs.clear()
     if (findings.joined !== null) this.relate(findings.joined.clusterId)
     findings.joined = null
   }
@@ -175,8 +185,10 @@ export class NeighbourGuard {
     if (relation === 'same') this.identifiedIds.add(serverId)
     reports.delete(serverId)
     const epoch = servingEpochIn(notification)
+    if (epoch !== this.refusedEpochs.get(serverId)) this.refusedEpochs.delete(serverId)
     if (epoch <= 0) return
-    reports.set(serverId, { leader: notification.leader, epoch, clusterId, atMs: nowMs })
+    const isListDisjoint = this.server.election().electorate.isDisjointFrom(notification.config)
+    reports.set(serverId, { leader: notification.leader, epoch, clusterId, atMs: nowMs, isListDisjoint })
     if (relation !== 'foreign' || this.servingEpoch !== 0) return
     const isFresh = (report: ServiceReport): boolean => nowMs - report.atMs <= ANSWER_LIFETIME_MS
     const witnesses = this.quorumUnder(
@@ -236,13 +248,16 @@ export class NeighbourGuard {
     // A stale name can lead elsewhere than the link that the winner has opened. An observer's master is another server anyway.
     if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
       return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
-    // Without IDs, demand as much as Apache's server: a leader that has served before the election needs a quorum of the other voters.
-    // So does any leader of an earlier release with another ID.
+    // A quorum of the other voters must confirm a leader of an earlier release with another ID, and one that already serves with entirely
+    // other addresses. A missing ID alone is no such sign: during an upgrade or a migration, this server may have to complete the quorum.
     const hasOtherId = server.clusterId() !== 0 && (leader?.historyId ?? 0) !== 0
     if (elected === null) return hasOtherId ? 'the designated leader has another cluster ID' : null
     if (!hasOtherId && (epoch > elected.peerEpoch || elected.leader === server.election().partner())) return null
-    const sinceMs = (this.reports.get(elected.leader)?.atMs ?? 0) - ANSWER_LIFETIME_MS
+    const report = this.reports.get(elected.leader)
+    if (!hasOtherId && report?.isListDisjoint === false) return null
+    const sinceMs = (report?.atMs ?? 0) - ANSWER_LIFETIME_MS
     if (this.quorumUnder(elected.leader, elected.peerEpoch, ({ atMs }) => atMs >= sinceMs) !== null) return null
+    if (hasOtherId) this.refusedEpochs.set(elected.leader, epoch)
     return `no quorum of the other voters serves under server ${elected.leader}, so it may belong to another ensemble`
   }
 }

@@ -10,8 +10,8 @@ export class VoterContactTracker {
   readonly absent: Set<number> = new Set()
   /** The voters whose last notification since the search began said that they lead, each with its round. Empty while this server serves. */
   readonly wonRounds: Map<number, number> = new Map()
-  /** Voters that send no cluster ID, and whose last notification may come from the leader of another ensemble. */
-  readonly unidentified: Set<number> = new Set()
+  /** Voters whose last notification had no cluster ID, and showed signs of another ensemble. */
+  readonly suspects: Set<number> = new Set()
   private readonly known = new Set<number>()
   private readonly heard = new Set<number>()
   private readonly retried = new Set<number>()

@@ -76,7 +76,7 @@ test('votes-prove-nothing: a voter that has only decided for a stranger is no wi
   hear(2, { clusterId: 0, servingEpoch: 0 })
   expect(hear(3)).toBe('foreign')
   hear(3, null)
-  expect(guard.whyLeaderRefused(null, 5, ELECTED)).toContain('no quorum of the other voters')
+  expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).toContain('no quorum of the other voters')
 })
 
 test.each([
@@ -145,15 +145,27 @@ test.each([false, true])(
   },
 )
 
-test('a leader without an identity needs a quorum of the others only if it has served before the election', () => {
+test('a leader without an identity needs a quorum of the others if it has another ID, or serves with other addresses', () => {
   const { guard, hear } = setUp()
-  hear(3, null)
+  hear(3, null, { config: OTHER_LIST })
+  expect(guard.whyLeaderRefused(null, 5, ELECTED)).not.toBeNull()
   expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).not.toBeNull()
   expect(guard.whyLeaderRefused({ historyId: THEIRS }, 6, ELECTED)).not.toBeNull()
   expect(guard.whyLeaderRefused({ historyId: OURS }, 5, ELECTED)).toBeNull()
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
   hear(2, null)
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).toBeNull()
+})
+
+test('a leader with another ID is a suspect only for as long as it serves in that epoch', () => {
+  const { guard, hear } = setUp()
+  hear(3, null)
+  guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)
+  hear(3, null)
+  expect(guard.relationToSender(3, undefined)).toBe('suspect')
+  guard.heard({ serverId: 3, isDialled: true }, { ...voteOf(3), state: PeerState.looking }, 0)
+  hear(3, null)
+  expect(guard.relationToSender(3, undefined)).toBe('unknown')
 })
 
 test('an empty server takes the list of the cluster that most of its voters have', () => {
@@ -193,7 +205,7 @@ test("an empty server belongs to the cluster at a quorum of its voters' addresse
 test('an old report does not confirm a later leader with the same id and epoch', () => {
   const { guard, hear } = setUp()
   hear(2, { clusterId: OURS })
-  hear(3, null, { nowMs: 90_000 })
+  hear(3, null, { nowMs: 90_000, config: OTHER_LIST })
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).not.toBeNull()
 })
 
@@ -205,10 +217,10 @@ test('a winner that has named our cluster in the election must name it on its qu
   expect(guard.whyLeaderRefused(null, 6, ELECTED)).toBeNull()
 })
 
-function electionWith(events: string[]) {
+function electionWith(events: string[], list = OUR_LIST) {
   const options = { serverId: 1, lastZxid: 1, currentEpoch: 1, minIntervalMs: 200, maxIntervalMs: 1000, quorumProofMs: 1000 }
   return new FastLeaderElection(
-    { ...options, ...configurationOf(OUR_LIST), isMultiAddressEnabled: false, hasOracle: false },
+    { ...options, ...configurationOf(list), isMultiAddressEnabled: false, hasOracle: false },
     {
       adoptConfiguration: () => events.push('adopts') > 0,
       leaderReplaced: () => void events.push('resigns'),
@@ -246,15 +258,72 @@ test.each([
   expect(events).toEqual(expected)
 })
 
+/** What a leader sends in its votes and in LEADERINFO. */
+const LEADERS = {
+  Apache: () => null,
+  '0.8.0': (historyId: number) => ({ historyId }),
+  current: (clusterId: number) => ({ historyId: clusterId, identity: identityOf(3, { clusterId }) }),
+}
+
+interface Encounter {
+  readonly release: keyof typeof LEADERS
+  readonly ownId: number
+  readonly leadersId: number
+  readonly ownList: string
+  readonly leadersList: string
+  /** The other voters that answer, all of which serve under server 3. */
+  readonly heard: readonly number[]
+}
+
+/** Server 1 has data, and searches twice. Each search ends with `stays`, `leaves` (after LEADERINFO) or `joins`. */
+function outcomesOf({ release, ownId, leadersId, ownList, leadersList, heard }: Encounter): string[] {
+  const { guard } = setUp({ clusterId: ownId, hasTransactions: true }, ownList)
+  const leaderInfo = LEADERS[release](leadersId)
+  return [0, 5000].map((nowMs) => {
+    const election = electionWith([], ownList)
+    election.lookForLeader(1, 1, nowMs)
+    for (const serverId of heard) {
+      const identity = release === 'current' && { identity: identityOf(serverId, { clusterId: leadersId }) }
+      const vote: ElectionNotification = { ...voteOf(serverId, leadersList), ...identity }
+      guard.heard({ serverId, isDialled: true }, vote, nowMs + 2000)
+      const relation = guard.relationToSender(serverId, vote.identity)
+      if (relation !== 'foreign') election.notification(serverId, vote, nowMs + 2000, relation)
+    }
+    if (election.elected === null) return 'stays'
+    const refusal = guard.whyLeaderRefused(leaderInfo, ELECTED.peerEpoch, election.elected)
+    guard.roleEnded()
+    return refusal === null ? 'joins' : 'leaves'
+  })
+}
+
 test.each([
-  ['of our cluster', 'same', 1, OUR_LIST, ['decides']],
-  ['without an ID that has only won', 'unknown', 5 * 2 ** 32 + 1, OUR_LIST, ['decides']],
-  ['without an ID that serves', 'unknown', 1, OUR_LIST, []],
-  ['without an ID or a common address', 'unknown', 5 * 2 ** 32 + 1, OTHER_LIST, []],
-] as const)('whether a member completes the quorum of a leader %s', (_, relation, zxid, list, expected) => {
+  ['reaches only the leader', OUR_LIST, [3]],
+  ['already lists two more voters', listOf('0.0.0.0', 'x2', 'x3', 'x4', 'x5'), [2, 3]],
+])('a member that %s completes its quorum, unless an ID or the list shows a stranger', (_, ownList, heard) => {
+  for (const release of ['Apache', '0.8.0', 'current'] as const)
+    for (const ownId of [0, OURS])
+      for (const leadersId of release === 'Apache' ? [0] : [OURS, THEIRS])
+        for (const leadersList of [OUR_LIST, OTHER_LIST]) {
+          const encounter = { release, ownId, leadersId, ownList, leadersList, heard }
+          const hasOtherId = ownId !== 0 && leadersId === THEIRS
+          const isSuspect = leadersList === OTHER_LIST && !(release === 'current' && ownId === leadersId)
+          const outcomes = outcomesOf(encounter)
+          const what = JSON.stringify(encounter)
+          if (hasOtherId || isSuspect) expect(outcomes, what).not.toContain('joins')
+          else expect(outcomes, what).toEqual(['joins', 'joins'])
+          // A leader that checks no IDs drops its own follower for each caller, so it is called only to learn its ID.
+          if (release !== 'current' && isSuspect) expect(outcomes, what).toEqual(['stays', 'stays'])
+          else if (hasOtherId) expect(outcomes[1], what).toBe('stays')
+        }
+})
+
+test.each([
+  [OUR_LIST, ['decides']],
+  [OTHER_LIST, []],
+])('a member completes the quorum of a winner without an ID only if their lists share an address (%#)', (list, expected) => {
   const events: string[] = []
   const election = electionWith(events)
   election.lookForLeader(1, 1, 0)
-  election.notification(3, { ...voteOf(3, list), zxid }, 2000, relation)
+  election.notification(3, { ...voteOf(3, list), zxid: 5 * 2 ** 32 + 1 }, 2000, 'unknown')
   expect(events).toEqual(expected)
 })

@@ -348,7 +348,7 @@ export class ElectionService {
 
   private receive(serverId: number, payload: ByteReader): void {
     const notification = readElectionNotification(payload)
-    const relation = this.screening.guard.relationTo(notification?.identity)
+    const relation = this.screening.guard.relationToSender(serverId, notification?.identity)
     if (notification === null || relation === 'foreign') return
     if (this.heardIds.size < HEARD_IDS_MAX) this.heardIds.add(serverId)
     if (notification.isLeaderMissed && (relation === 'same' || relation === 'unknown')) this.leaderMissed(serverId, notification)
