@@ -4,6 +4,7 @@ import {
   type Database,
   type DiskVerdict,
   type ElectionConfiguration,
+  type Member,
   type MemberEffects,
   MemberLifecycle,
   MemberReplacements,
@@ -288,8 +289,9 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const hostsOf = (): string[] => {
       const { committed, lastSeen } = this.membership
       const members = [...committed.membership.members.values(), ...lastSeen.membership.members.values()]
-      // This server comes first, because its ports wait for its own name, and few lookups run at a time.
-      members.sort((one, other) => Number(other.id === this.serverId) - Number(one.id === this.serverId))
+      // Few lookups run at a time. This server's ports wait for its own name, and elections for those of the voters.
+      const rankOf = ({ id, role }: Member): number => (id === this.serverId ? 0 : role === 'participant' ? 1 : 2)
+      members.sort((one, other) => rankOf(one) - rankOf(other))
       return members.flatMap(({ addresses }) => addresses.map(({ host }) => host))
     }
     sasl?.peers?.followMembers(hostsOf)

@@ -4,7 +4,7 @@
 //
 // A lookup cannot be cancelled, and occupies a thread of the pool that also syncs the disk. libuv gives lookups at most half of
 // these threads and queues the rest. At most one lookup for each name is pending, so that this queue stays short while a name
-// server hangs.
+// server hangs. Names that no connection needs yet are looked up one after the other, so that absent members cannot take all threads.
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import type {
@@ -54,9 +54,17 @@ export class DnsCachingNetwork implements Network {
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
   private readonly names = new Map<string, Name>()
+  /** The names that wait for a background lookup, in order. */
+  private readonly queued = new Map<string, Name>()
+  /** The name whose background lookup is pending. */
+  private background: Name | null = null
   private memberHostsOf: () => readonly string[] = () => []
   private readonly members: MemberHosts = {
-    lookUp: (isWanted) => Promise.all([...new Set(this.memberHostsOf())].filter(isWanted).map((host) => this.lastAnswer(host))),
+    lookUp: (isWanted) => {
+      const hosts = [...new Set(this.memberHostsOf())].filter(isWanted)
+      // A certificate that members share also names the absent ones.
+      return Promise.all(hosts.map((host) => this.lastAnswer(host, hosts.length > 1 && !this.hasAddress(host))))
+    },
   }
 
   constructor(runtime: AddressRuntime, logger: Logger, isForeign: (address: string) => boolean = () => false) {
@@ -141,11 +149,15 @@ export class DnsCachingNetwork implements Network {
   }
 
   private learnMembers(): void {
-    for (const host of this.memberHostsOf()) if (!this.names.get(host)?.addresses.length) this.resolve(host, () => {})()
+    for (const host of this.memberHostsOf()) if (!this.hasAddress(host)) this.resolve(host, () => {}, true)()
+  }
+
+  private hasAddress(host: string): boolean {
+    return (this.names.get(host)?.addresses.length ?? 0) > 0
   }
 
   /** Looks up the name again, so that an address stops counting once DNS has moved the name. Waits for `LOOKUP_TIMEOUT_MS` at most. */
-  private lastAnswer(host: string): Promise<MemberHost> {
+  private lastAnswer(host: string, isBackground: boolean): Promise<MemberHost> {
     return new Promise((resolve) => {
       const conclude = (error: Error | null): void => {
         timeout.cancel()
@@ -156,12 +168,12 @@ export class DnsCachingNetwork implements Network {
         cancel()
         conclude(timeoutError())
       })
-      const cancel = this.resolve(host, () => conclude(this.names.get(host)?.error ?? null))
+      const cancel = this.resolve(host, () => conclude(this.names.get(host)?.error ?? null), isBackground)
     })
   }
 
   /** Calls `callback` once. An error is always reported asynchronously. Returns a function that cancels the call. */
-  private resolve(host: string, callback: LookupCallback): () => void {
+  private resolve(host: string, callback: LookupCallback, isBackground = false): () => void {
     const { lookUp } = this.runtime
     const name = this.names.get(host) ?? { addresses: [], lookup: 'none', error: null, isFailing: false, waiting: new Set() }
     const isFull = this.names.size >= NAMES_MAX && !this.names.has(host) && !this.memberHostsOf().includes(host)
@@ -171,11 +183,23 @@ export class DnsCachingNetwork implements Network {
     }
     this.names.set(host, name)
     name.waiting.add(callback)
-    if (name.lookup === 'none') this.startLookup(lookUp, host, name)
+    if (name.lookup === 'none' && isBackground) {
+      this.queued.set(host, name)
+      this.startQueued(lookUp)
+    } else if (name.lookup === 'none') this.startLookup(lookUp, host, name)
     return () => name.waiting.delete(callback)
   }
 
+  private startQueued(lookUp: LookUp): void {
+    const [next] = this.queued
+    if (next === undefined || this.background !== null) return
+    const [host, name] = next
+    this.background = name
+    this.startLookup(lookUp, host, name)
+  }
+
   private startLookup(lookUp: LookUp, host: string, name: Name): void {
+    this.queued.delete(host)
     name.lookup = 'pending'
     const timeoutTimer = this.runtime.timers.after(LOOKUP_TIMEOUT_MS, () => {
       name.lookup = 'overdue'
@@ -184,6 +208,7 @@ export class DnsCachingNetwork implements Network {
     })
     lookUp(host, (error, addresses) => {
       timeoutTimer.cancel()
+      if (this.background === name) this.background = null
       name.lookup = 'none'
       name.error = error
       // Failing name servers may deny names too, so that answer alone does not discard an address.
@@ -195,6 +220,7 @@ export class DnsCachingNetwork implements Network {
         notifyWaiters(name, null)
       } else if (name.addresses.length > 0) this.fallBack(host, name, error)
       else notifyWaiters(name, error)
+      this.startQueued(lookUp)
     })
   }
 

@@ -146,3 +146,27 @@ test('while DNS hangs, any number of handshakes adds one lookup for each name', 
   expect(asked).toEqual([ZK1, ZK2])
   expect(process.getBuiltinModule('node:dns').promises.lookupService).not.toHaveBeenCalled()
 })
+
+test("members' names that hang leave the resolver's threads to the others", async () => {
+  const domain = ZK1.slice(ZK1.indexOf('.'))
+  const absent = [4, 5, 6, 7].map((id) => `zk${id}${domain}`)
+  const answers: Record<string, Answer> = {
+    ...Object.fromEntries(absent.map((name) => [name, 'hangs'])),
+    [ZK1]: [PEER],
+    [ZK2]: [OTHER],
+  }
+  const { asked, cache, verify } = setUp([ZK1, ...absent, ZK2], answers)
+  const hanging = () => asked.filter((name) => absent.includes(name))
+  expect(hanging()).toHaveLength(1)
+  cache.learn(ZK1)
+  expect(await verify('wildcard')).toBeNull()
+  expect(await verify('zk2', OTHER)).toBeNull()
+  expect(hanging()).toHaveLength(1)
+})
+
+test('a name that fails does not keep later ones from being looked up in advance', async () => {
+  const answers: Record<string, Answer> = { [ZK1]: 'fails', [ZK2]: [PEER] }
+  const { verify } = setUp([ZK1, ZK2], answers)
+  answers[ZK2] = 'fails'
+  expect(await verify('zk2')).toBeNull()
+})
