@@ -60,6 +60,14 @@ function leaveDescriptors(pid: number, count: number): () => void {
   return () => limitTo(1024)
 }
 
+/** Three members that start together can have two winners. Without a silence limit, the lone one would wait for `initLimit`. */
+async function launchInTurn(ensemble: ProcessEnsemble): Promise<void> {
+  for (const id of ensemble.ids) {
+    await ensemble.launch(id)
+    if (id > 1) await ensemble.whenServing()
+  }
+}
+
 async function withMishap(mishap: Mishap): Promise<string> {
   const members = await Promise.all([1, 2, 3].map(async (id) => ({ id, disk: new MemoryMount(64), port: await freePort() })))
   try {
@@ -84,11 +92,8 @@ async function withMishap(mishap: Mishap): Promise<string> {
         }),
       },
     )
-    for (const { id, disk } of members) {
-      symlinkSync(disk.path, ensemble.serverDirectory(id))
-      await ensemble.launch(id)
-    }
-    await ensemble.whenServing()
+    for (const { id, disk } of members) symlinkSync(disk.path, ensemble.serverDirectory(id))
+    await launchInTurn(ensemble)
     const jobs = new Jobs(ensemble)
     await jobs.prepare()
     const ends = members.map(({ id, disk }) => mishap.begin(disk, ensemble.process(id).pid))
@@ -160,7 +165,7 @@ class Jobs {
     await this.#mustBackUp('after.snap')
     const members = await this.#clients[0]?.getText('/zookeeper/config')
     await Promise.all(ensemble.ids.map((id) => ensemble.kill(id)))
-    for (const id of ensemble.ids) await ensemble.launch(id)
+    await launchInTurn(ensemble)
     await this.#connect()
     for (const client of this.#clients) {
       const [value, list] = [await client.getText('/value'), await client.getText('/zookeeper/config')]
