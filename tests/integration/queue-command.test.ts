@@ -55,7 +55,7 @@ test('queue shows the counts and the oldest failed jobs, as text and as JSON', a
   expect(json.failures[11]).toMatchObject({ data: 'job 11', reason: 'reason 11\n\u001b[2J' })
 })
 
-test.each(['requeue', 'discard'])('--%s acts on no job whose id another one shares', async (action) => {
+test.each(['requeue', 'discard'])('--%s loses no job whose id another one shares', async (action) => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`)
   const queue = new FifoQueue(zk, '/mails')
@@ -75,6 +75,7 @@ test.each(['requeue', 'discard'])('--%s acts on no job whose id another one shar
   const [first, second, original, copy] = await failures()
   expect([first?.id, second?.id].map((id) => `/mails/failed/entries/${id}`)).toEqual([first?.path, second?.path])
   expect(await run(second?.id)).toMatchObject({ code: 0, left: 'first original copy' })
+  if (action === 'requeue') return expect(await run(uuid)).toMatchObject({ code: 0, left: 'first copy' })
   const refusal = await run(uuid, first?.id)
   expect(refusal).toMatchObject({ code: 1, left: 'first original copy' })
   expect(refusal.error).toContain(`  ${original?.path}\n  ${copy?.path}\n`)

@@ -191,7 +191,8 @@ async function requeueOrDiscard(
 ): Promise<number> {
   const wanted = new Set(values[action])
   const isAll = wanted.delete('all')
-  if (!isAll) await refuseSharedIds(client, `${path}/failed/${ENTRIES_DIRECTORY}`, wanted)
+  // Requeuing the wrong copy loses nothing, so `--requeue` takes the first.
+  if (!isAll && action === 'discard') await refuseSharedIds(client, `${path}/failed/${ENTRIES_DIRECTORY}`, wanted)
   // With a known ACL, a discard needs only its claim. At a full quota, a pause may have left no space for the protecting node.
   const access = action === 'discard' ? await inheritedAcl(client, `${path}/failed`, {}) : {}
   const queue = new DelayQueue(client, path, access)
