@@ -60,6 +60,7 @@ export const REGRESSION_CELLS: readonly RegressionCell[] = [
   { cell: 'shrink-to@leader+restart@leader', seed: 23, mutant: 'reply-before-activation' },
   { cell: 'empty-disk@leader+reused-address@follower', seed: 3, mutant: 'empty-member-passes-list' },
   { cell: 'inherited-address@follower+kill@leader', seed: 7, mutant: 'waits-at-old-address' },
+  { cell: 'remove@leader+inherited-address@follower', seed: 130_000_000, mutant: 'waits-at-old-address' },
   { cell: 'slow-reader', seed: 1, mutant: 'replies-hide-pings' },
   { cell: 'slow-handshakes+kill@leader', seed: 3, mutant: 'handshake-ends-with-attempt' },
   { cell: 'standalone:large-session', seed: 1, mutant: 'snapshot-misses-session-end' },

@@ -61,8 +61,8 @@ export const NEIGHBOUR_MUTANTS: readonly Mutant[] = [
     ElectionLinks,
     'welcome',
     (original) =>
-      function (this: { peers: Map<number, { address: string | null }> }, ...args: unknown[]) {
-        for (const peer of this.peers.values()) peer.address = null
+      function (this: { lastAddresses: Map<number, string> }, ...args: unknown[]) {
+        this.lastAddresses.clear()
         return original.apply(this, args)
       },
   ),

@@ -83,9 +83,7 @@ interface Peer {
   hasAnswered: boolean
   /** The last link led to another server. New links are then not logged, because a looking server dials every second. */
   isRefused: boolean
-  /** The IP address of the peer's last link. */
-  address: string | null
-  /** When an attempt was first and last cancelled since that link, because the peer had moved. */
+  /** When an attempt was first and last cancelled since the last link, because the peer had moved. */
   cancelled: { readonly firstMs: number; readonly lastMs: number } | null
   /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
@@ -102,13 +100,22 @@ export class ElectionLinks {
   private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
+  /** The IP address of each member's last link. */
+  private readonly lastAddresses: Map<number, string>
   private readonly handshakes: ElectionHandshakes
   /** The reasons for which members were refused. Such a server keeps trying, but each reason is logged once. */
   private readonly refusals = new Set<string>()
   private nextAnonymousId = -1
   private isClosed = false
 
-  constructor(options: ElectionLinksOptions, runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>, logger: Logger) {
+  /** `previous` has the links of the last configuration. After a `reconfig`, members may have no link until the next election. */
+  constructor(
+    options: ElectionLinksOptions,
+    runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>,
+    logger: Logger,
+    previous?: ElectionLinks,
+  ) {
+    this.lastAddresses = previous?.lastAddresses ?? new Map()
     this.options = options
     this.runtime = runtime
     this.logger = logger
@@ -208,7 +215,8 @@ export class ElectionLinks {
       return
     }
     if (serverId < this.options.serverId) {
-      if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) this.cancelStaleAttempt(peer)
+      const { remoteAddress } = connection
+      if ((this.lastAddresses.get(serverId) ?? remoteAddress) !== remoteAddress) this.cancelStaleAttempt(peer)
       this.handshakes.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
@@ -332,7 +340,7 @@ export class ElectionLinks {
       ended: (_ended, reason) => this.ended(peer, reason),
     })
     peer.link = link
-    peer.address = origin.address
+    if (!this.isStranger(peer)) this.lastAddresses.set(peer.serverId, origin.address)
     peer.cancelled = null
     peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
@@ -402,7 +410,6 @@ export class ElectionLinks {
       silence: null,
       hasAnswered: false,
       isRefused: false,
-      address: null,
       cancelled: null,
       awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),

@@ -227,7 +227,7 @@ export class ElectionService {
     this.machine = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
     this.machine.designate(currentVote)
     this.machine.assumeRole(state)
-    this.links = this.makeLinks()
+    this.links = this.makeLinks(this.links)
     this.listen()
   }
 
@@ -283,7 +283,7 @@ export class ElectionService {
     }
   }
 
-  private makeLinks(): ElectionLinks {
+  private makeLinks(previous?: ElectionLinks): ElectionLinks {
     const options = {
       ...this.settings,
       serverId: this.serverId,
@@ -317,7 +317,7 @@ export class ElectionService {
       unreachable: (serverId: number) => this.machine.unreachable(serverId),
       lost: (serverId: number) => this.machine.linkLost(serverId),
     }
-    return new ElectionLinks(options, this.runtime, this.logger)
+    return new ElectionLinks(options, this.runtime, this.logger, previous)
   }
 
   /** Listens at this server's election addresses, unless it already does. */
