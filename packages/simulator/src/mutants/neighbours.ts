@@ -61,8 +61,8 @@ export const NEIGHBOUR_MUTANTS: readonly Mutant[] = [
     ElectionLinks,
     'welcome',
     (original) =>
-      function (this: { lastAddresses: Map<number, string> }, ...args: unknown[]) {
-        this.lastAddresses.clear()
+      function (this: { peers: Map<number, { address: string | null }> }, ...args: unknown[]) {
+        for (const peer of this.peers.values()) peer.address = null
         return original.apply(this, args)
       },
   ),

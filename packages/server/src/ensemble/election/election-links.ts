@@ -44,6 +44,8 @@ export interface ElectionLinksOptions extends ElectionLinkSettings {
   readonly localAddresses: readonly ElectionAddress[]
   /** The addresses of another server, best first; empty if the configuration does not contain it. */
   readonly addressesOf: (serverId: number) => readonly ElectionAddress[]
+  /** The IP addresses of the members' last links under the previous configuration. */
+  readonly inheritedAddresses?: ReadonlyMap<number, string>
   /** Returns the reason to refuse a connection from the server that announces these addresses, or null to accept it. */
   readonly whyRefused?: (serverId: number, announced: readonly ElectionAddress[]) => string | null
   /** Without it, the links speak only Apache's protocol. */
@@ -83,7 +85,9 @@ interface Peer {
   hasAnswered: boolean
   /** The last link led to another server. New links are then not logged, because a looking server dials every second. */
   isRefused: boolean
-  /** When an attempt was first and last cancelled since the last link, because the peer had moved. */
+  /** The IP address of the peer's last link. */
+  address: string | null
+  /** When an attempt was first and last cancelled since that link, because the peer had moved. */
   cancelled: { readonly firstMs: number; readonly lastMs: number } | null
   /** Do not dial before this time: the peer, which has a larger id, may be connecting back, and would drop that connection if dialled. */
   awaitedUntilMs: number
@@ -100,22 +104,13 @@ export class ElectionLinks {
   private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
-  /** The IP address of each member's last link. */
-  private readonly lastAddresses: Map<number, string>
   private readonly handshakes: ElectionHandshakes
   /** The reasons for which members were refused. Such a server keeps trying, but each reason is logged once. */
   private readonly refusals = new Set<string>()
   private nextAnonymousId = -1
   private isClosed = false
 
-  /** `previous` has the links of the last configuration. After a `reconfig`, members may have no link until the next election. */
-  constructor(
-    options: ElectionLinksOptions,
-    runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>,
-    logger: Logger,
-    previous?: ElectionLinks,
-  ) {
-    this.lastAddresses = previous?.lastAddresses ?? new Map()
+  constructor(options: ElectionLinksOptions, runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>, logger: Logger) {
     this.options = options
     this.runtime = runtime
     this.logger = logger
@@ -126,6 +121,13 @@ export class ElectionLinks {
   get hasDelivered(): boolean {
     for (const peer of this.peers.values()) if (peer.waiting === null) return true
     return false
+  }
+
+  /** The IP address of each server's last link. */
+  get lastAddresses(): Map<number, string> {
+    const addresses = new Map(this.options.inheritedAddresses)
+    for (const { serverId, address } of this.peers.values()) if (address !== null) addresses.set(serverId, address)
+    return addresses
   }
 
   /** Whether a link to that server is open. */
@@ -215,8 +217,7 @@ export class ElectionLinks {
       return
     }
     if (serverId < this.options.serverId) {
-      const { remoteAddress } = connection
-      if ((this.lastAddresses.get(serverId) ?? remoteAddress) !== remoteAddress) this.cancelStaleAttempt(peer)
+      if ((peer.address ?? connection.remoteAddress) !== connection.remoteAddress) this.cancelStaleAttempt(peer)
       this.handshakes.dismiss(connection, serverId, isEnded)
       this.unlink(peer)
       this.dial(peer, addresses.length > 0 ? addresses : this.options.addressesOf(serverId))
@@ -340,7 +341,7 @@ export class ElectionLinks {
       ended: (_ended, reason) => this.ended(peer, reason),
     })
     peer.link = link
-    if (!this.isStranger(peer)) this.lastAddresses.set(peer.serverId, origin.address)
+    peer.address = origin.address
     peer.cancelled = null
     peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
@@ -410,6 +411,7 @@ export class ElectionLinks {
       silence: null,
       hasAnswered: false,
       isRefused: false,
+      address: this.options.inheritedAddresses?.get(serverId) ?? null,
       cancelled: null,
       awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),

@@ -102,6 +102,8 @@ export class ElectionService {
   private readonly events: ElectionEvents
   private configuration: ElectionConfiguration
   private links: ElectionLinks
+  /** The configuration for which `links` was made. `configure` runs before `restart`, so `configuration` is already the next one then. */
+  private linksConfiguration: ElectionConfiguration
   private listeners: readonly ElectionListener[] = []
   private listensOn = ''
   private localAddresses: readonly ElectionAddress[] = []
@@ -132,6 +134,7 @@ export class ElectionService {
     const guard = new NeighbourGuard({ ...settings.history, serverId, election: () => this.machine })
     this.screening = new PeerScreening(guard, settings.history, runtime.clock, logger)
     this.links = this.makeLinks()
+    this.linksConfiguration = configuration
     this.listen()
   }
 
@@ -218,6 +221,8 @@ export class ElectionService {
    */
   restart(configuration: ElectionConfiguration): void {
     const { state, currentVote } = this.machine
+    // Members may have no link until the next election, which must still notice that one has moved meanwhile.
+    const kept = [...this.links.lastAddresses].filter(([id]) => hasSameAddresses(this.linksConfiguration, configuration, id))
     this.machine.stop()
     this.links.close()
     this.screening.forgetSightings()
@@ -227,7 +232,8 @@ export class ElectionService {
     this.machine = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
     this.machine.designate(currentVote)
     this.machine.assumeRole(state)
-    this.links = this.makeLinks(this.links)
+    this.links = this.makeLinks(new Map(kept))
+    this.linksConfiguration = configuration
     this.listen()
   }
 
@@ -283,12 +289,13 @@ export class ElectionService {
     }
   }
 
-  private makeLinks(previous?: ElectionLinks): ElectionLinks {
+  private makeLinks(inheritedAddresses: ReadonlyMap<number, string> = new Map()): ElectionLinks {
     const options = {
       ...this.settings,
       serverId: this.serverId,
       localAddresses: this.localAddresses,
       addressesOf: (serverId: number) => addressesIn(this.configuration, serverId),
+      inheritedAddresses,
       whyRefused: (serverId: number, announced: readonly ElectionAddress[]) => {
         const { configuration, settings } = this
         const listed = addressesIn(configuration, serverId)
@@ -317,7 +324,7 @@ export class ElectionService {
       unreachable: (serverId: number) => this.machine.unreachable(serverId),
       lost: (serverId: number) => this.machine.linkLost(serverId),
     }
-    return new ElectionLinks(options, this.runtime, this.logger, previous)
+    return new ElectionLinks(options, this.runtime, this.logger)
   }
 
   /** Listens at this server's election addresses, unless it already does. */
@@ -411,6 +418,11 @@ function addressesIn({ committed, lastSeen }: ElectionConfiguration, serverId: n
     addresses.some((other) => other.host === host && other.port === port)
   const newer = lastSeen === null ? [] : electionAddresses(lastSeen, serverId).filter((address) => !isKnown(address))
   return [...addresses, ...newer]
+}
+
+function hasSameAddresses(before: ElectionConfiguration, after: ElectionConfiguration, serverId: number): boolean {
+  const addresses = electionAddresses(after.committed, serverId)
+  return addresses.length > 0 && JSON.stringify(addresses) === JSON.stringify(electionAddresses(before.committed, serverId))
 }
 
 function electionAddresses(verifier: QuorumVerifier, serverId: number): ElectionAddress[] {

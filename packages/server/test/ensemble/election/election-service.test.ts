@@ -7,10 +7,11 @@ import {
   makeQuorumVerifier,
   parseMembership,
 } from '@tskeeper/core'
-import { PeerState } from '@tskeeper/protocol/server'
+import { ByteWriter, PeerState, writeElectionHandshake } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import { type ElectionEvents, ElectionService, type ElectionSettings } from '../../../src/ensemble/election/election-service.ts'
+import { noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { InMemoryRuntime } from '../in-memory-runtime.ts'
 
 const settings: ElectionSettings = {
@@ -209,6 +210,39 @@ test('a restart with the same address keeps the listener and drops the links', (
   expect(one.service.machine.state).toBe(PeerState.following)
   expect(one.service.machine.currentVote.leader).toBe(2)
   expect(one.service.machine.round).toBe(0)
+})
+
+test.each([
+  { list: 'the same address', shift: 0, expected: ['dial', 'cancel', 'dial'] },
+  { list: 'another address', shift: 10, expected: ['dial'] },
+])('after a restart that lists a member at $list, its call from a new IP address gives $expected', ({ shift, expected }) => {
+  const world = new InMemoryRuntime()
+  const [one, two] = [1, 2].map((id) => new Server(world, id, membersTo(2))) as [Server, Server]
+  for (const server of [one, two]) server.look()
+  world.settle()
+  one.service.stop()
+  const next = { role: 'participant', committed: makeQuorumVerifier(membersTo(2, 7, [], shift)), lastSeen: null } as const
+  two.service.configure(next)
+  two.service.restart(next)
+  world.settle()
+
+  // Attempts on the member hang, as on the address of a machine that is gone.
+  const steps: string[] = []
+  const connect = world.connect.bind(world)
+  world.connect = () => {
+    steps.push('dial')
+    return { cancel: () => steps.push('cancel') }
+  }
+  two.look()
+  const handshake = new ByteWriter()
+  writeElectionHandshake(handshake, 1, [{ host: '127.0.0.1', port: 3881 + shift }], false)
+  connect({ host: '127.0.0.1', port: 3882 + shift, timeoutMs: 1000, noDelay: true }, noopConnectionHandler, (_, connection) => {
+    Object.assign(world.dialled.at(-1)?.connection.peer ?? {}, { remoteAddress: '127.0.0.9' })
+    connection?.write(handshake.toBytes(), handshake.toBytes().length)
+    connection?.end()
+  })
+  world.settle()
+  expect(steps).toEqual(expected)
 })
 
 test('a stopped service neither listens nor sends', () => {
