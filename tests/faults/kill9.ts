@@ -507,7 +507,8 @@ async function noticeLoss(context: FaultContext): Promise<string> {
   const files = readLogFiles(folder)
   const whole = judgeLog(history, files)
   expect(whole.violations.length === 0, whole.violations.join('\n'))
-  const victim = [...history.writes.values()].findLast((write) => write.outcome?.error === 0)
+  // A `multi` may have only checks, and then its loss would not show in the tree.
+  const victim = [...history.writes.values()].findLast((write) => write.outcome?.error === 0 && write.operation.kind !== 'multi')
   const entry = files
     .flatMap((file) => file.entries)
     .find((each) => each.sessionId === victim?.sessionId && each.cxid === victim.cxid)
