@@ -236,11 +236,15 @@ test.each([
   two.look()
   const handshake = new ByteWriter()
   writeElectionHandshake(handshake, 1, [{ host: '127.0.0.1', port: 3881 + shift }], false)
-  connect({ host: '127.0.0.1', port: 3882 + shift, timeoutMs: 1000, noDelay: true }, noopConnectionHandler, (_, connection) => {
-    Object.assign(world.dialled.at(-1)?.connection.peer ?? {}, { remoteAddress: '127.0.0.9' })
-    connection?.write(handshake.toBytes(), handshake.toBytes().length)
-    connection?.end()
-  })
+  connect(
+    { host: '127.0.0.1', port: 3882 + shift, timeoutMs: 1000, noDelay: true, keepAlive: false },
+    noopConnectionHandler,
+    (_, connection) => {
+      Object.assign(world.dialled.at(-1)?.connection.peer ?? {}, { remoteAddress: '127.0.0.9' })
+      connection?.write(handshake.toBytes(), handshake.toBytes().length)
+      connection?.end()
+    },
+  )
   world.settle()
   expect(steps).toEqual(expected)
 })
