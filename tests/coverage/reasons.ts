@@ -8,6 +8,7 @@ const TYPES = 'fallbacks that only the types require'
 const VIEWS = 'values and messages for operators and tests'
 const SIZES = 'sizes that no simulation has'
 const SETTINGS = 'settings that no simulation has'
+const ARCHIVES = 'archives, which only directed tests have'
 const DAMAGE = 'damaged or edited files'
 
 function safety(subject: string): string {
@@ -17,14 +18,17 @@ function safety(subject: string): string {
 const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'core/src/election': {
     'disk-status': [PEERS, SETTINGS],
+    'disk-voting-policy': [safety('an incomplete disk beside an oracle')],
     'data-loss-check': [PEERS, 'a standalone server with damage'],
     electorate: [INPUT],
     'fast-leader-election': [VIEWS, LATE, INPUT, SIZES],
     'foreign-disk-voters': ["an ensemble that reaches an outsider's epoch"],
+    'neighbour-guard': [PEERS, safety('neighbours, which only the fault matrix and directed tests have')],
   },
   'core/src/member': {
     'member-lifecycle': [SETTINGS, LATE, 'violated invariants'],
     'election-backoff': [SETTINGS, IO],
+    'epoch-skip': [safety('a restore that skips epochs')],
   },
   'core/src/session': {
     'session-id': ['ids that wrap around or collide'],
@@ -35,6 +39,9 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'core/src/zab': {
     'committed-window': [VIEWS, SIZES, TYPES],
+    'archive-observer': [ARCHIVES],
+    'epoch-ack-disk-tracker': [safety('a leader that is outvoted in discovery')],
+    'restore-epoch-rules': [INPUT, safety('a restore that skips epochs or ends sessions')],
     'leader-transfer': [PEERS, TYPES, VIEWS],
     'server-join-times': ['a resumption on a server outside the configuration'],
     'retained-connections': [SETTINGS, safety('a session that moves or expires during a change of leader')],
@@ -56,6 +63,9 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'server/src/ensemble': {
     'client-frontend': [SETTINGS],
+    'archive-member-policy': [ARCHIVES],
+    'disk-probe': [IO],
+    'membership-store': [IO, DAMAGE, LATE],
     'ensemble-membership': ['a proposed configuration that an older proposal replaces'],
     'join-status-reporter': [VIEWS],
     'epoch-store': [IO, safety('data that a running member sets aside')],
@@ -68,6 +78,8 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'read-only-service': [VIEWS],
     role: [INPUT],
     'election/election-handshake-reader': [INPUT, LATE],
+    'election/election-handshakes': [SETTINGS, INPUT, SIZES, LATE],
+    'election/peer-screening': [VIEWS, SIZES, 'one history under two cluster IDs'],
     'election/election-link': [INPUT, LATE],
     'election/election-links': [SETTINGS, PEERS, SIZES, LATE],
     'election/election-listener': [SETTINGS, IO, LATE],
@@ -80,6 +92,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'sync/observer-master-service': [SETTINGS, PEERS, IO, VIEWS],
     'sync/learner-sync-sender': [SIZES, PEERS, IO, SETTINGS],
     'leader/backup-receiver': [INPUT, IO],
+    'leader/archive-monitor': [ARCHIVES],
     'leader/leader-role': [VIEWS, PEERS, IO, LATE, 'an approval that comes after the election'],
     'leader/active-leader': [PEERS, IO, 'a list of members from a later epoch'],
     'leader/quorum-port-bind-monitor': [SETTINGS, LATE],
@@ -95,6 +108,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'learner/proposed-configs': [INPUT, PEERS],
     'learner/unknown-transaction-check': [INPUT, 'transactions of later releases'],
     'link/authenticated-network': [SETTINGS],
+    'link/archive-packets': [ARCHIVES],
     'link/backup-packets': [PEERS, IO],
     'link/leader-connector': [SETTINGS, LATE],
     'link/learner-packets': ['a request without a connection'],
@@ -109,6 +123,8 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   'storage/src/directory': {
     'data-directories': [INPUT, IO, SETTINGS],
     'misplaced-data': [VIEWS],
+    'pinned-files': [safety('a directory that is swapped under a running server')],
+    'swapped-directory': [safety('a directory that is swapped under a running server')],
     'directory-lock': [IO, safety('two servers on one directory')],
     'disk-inspection': [IO, VIEWS, 'a standalone server with damage'],
     'disk-owner': [PEERS],
