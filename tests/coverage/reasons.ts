@@ -23,7 +23,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     electorate: [INPUT],
     'fast-leader-election': [VIEWS, LATE, INPUT, SIZES],
     'foreign-disk-voters': ["an ensemble that reaches an outsider's epoch"],
-    'neighbour-guard': [PEERS, safety('neighbours, which only the fault matrix and directed tests have')],
+    'neighbour-guard': [PEERS, safety('meetings with a neighbour, of which the fault matrix has more')],
   },
   'core/src/member': {
     'member-lifecycle': [SETTINGS, LATE, 'violated invariants'],

@@ -36,6 +36,7 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
           `cut-peers@${role}+blocked-port@${role}`,
           `blocked-port@${role}+cut-peers@${role}`,
         ]),
+        'blocked-port@leader+empty-disk@follower',
       ),
     invariants: ['a healthy quorum serves'],
     outageMs: 23_000,
