@@ -1,12 +1,11 @@
 // Tests edits in the web console over HTTP: who may make them, and that they take the same path as a client's writes.
 
-import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { CreateNodeReply, DeletionReply, NodeReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
-import { eventually } from '../../packages/testing/src/eventually.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'
+import { finalAuditText } from './audit-file.ts'
 import { ConsoleVisitor } from './console-visitor.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
@@ -56,12 +55,7 @@ test('operators create, change and delete nodes, and the audit log names them', 
   expect(logger.text('info')).not.toContain('secret')
   await server.stop()
   const file = /written to (\S+)/.exec(logger.text('info'))?.[1] ?? join(directory, 'zookeeper_audit.log')
-  // A stop does not wait for an opening of the file that is in progress, which the first lines start.
-  await eventually(
-    () => (existsSync(file) && readFileSync(file, 'utf8').includes('operation=serverStop')) || null,
-    () => `${file} does not record the stop`,
-  )
-  const lines = readFileSync(file, 'utf8').split('\n')
+  const lines = (await finalAuditText(file)).split('\n')
   const deeds = lines.flatMap(
     (line) => /user=ops\tip=127\.0\.0\.1\toperation=(\w+)\tznode=(\S+)/.exec(line)?.slice(1).join(' ') ?? [],
   )

@@ -8,6 +8,7 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { keeperOps as op, RawKeeper } from '../support/raw-keeper.ts'
 import { RawCreateMode, type RawStat } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'
+import { finalAuditText } from './audit-file.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
 
@@ -87,7 +88,7 @@ test('writes that change nothing fire no watch, need no quota, and are logged as
 
   const file = /written to (\S+)/.exec(server.logger.text('info'))?.[1] ?? join(server.directory, 'zookeeper_audit.log')
   await server.stop()
-  const audited = [...readFileSync(file, 'utf8').matchAll(/operation=(\w+)\tznode=(\/[a-y]\S*).*result=(\w+)/g)]
+  const audited = [...(await finalAuditText(file)).matchAll(/operation=(\w+)\tznode=(\/[a-y]\S*).*result=(\w+)/g)]
   expect(audited.map((match) => match.slice(1).join(' '))).toEqual([
     ...['create /a success', 'create /a/b success', 'create /a/c failure', 'delete /a/b success', 'create /d success'],
   ])
