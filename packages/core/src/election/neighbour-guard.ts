@@ -67,8 +67,6 @@ export class NeighbourGuard {
   private servingEpoch = 0
   /** The voters that have shown this server's cluster ID since its last role. */
   private readonly identifiedIds = new Set<number>()
-  /** The voters whose last word since this server's last role was that they are empty. */
-  private readonly emptyIds = new Set<number>()
   private hasServed = false
   private firstAnswerMs = Number.POSITIVE_INFINITY
   private lastFindings: Findings | null = null
@@ -149,7 +147,6 @@ export class NeighbourGuard {
 
   roleEnded(): void {
     this.identifiedIds.clear()
-    this.emptyIds.clear()
     this.servingEpoch = 0
   }
 
@@ -186,8 +183,6 @@ export class NeighbourGuard {
     else if (relation !== 'same' && relation !== 'unknown') return
     if (relation === 'same' && findings.joined?.witnesses.has(serverId) === true) findings.joined = null
     if (relation === 'same') this.identifiedIds.add(serverId)
-    if (notification.identity?.isEmpty === true) this.emptyIds.add(serverId)
-    else this.emptyIds.delete(serverId)
     reports.delete(serverId)
     const epoch = servingEpochIn(notification)
     if (epoch !== this.refusedEpochs.get(serverId)) this.refusedEpochs.delete(serverId)
@@ -217,14 +212,10 @@ export class NeighbourGuard {
 
   /**
    * Whether a newer list in this peer's vote may be stored. An empty server cannot tell its cluster from a neighbour with the same host
-   * names, so it believes most of its voters. It may be wrong all the same, so members with data do not believe it,
-   * unless a quorum is empty: nobody else may have the list then, and a leader refuses followers whose list is newer than its own.
+   * names, so it believes most of its voters. It may be wrong all the same, so members with data do not believe it.
    */
   trustsListOf(peer: ClusterIdentity | undefined, nowMs: number): boolean {
-    if (!this.isEmpty) {
-      const { committed } = this.server.election().electorate
-      return peer?.isEmpty !== true || !this.server.hasTransactions() || committed.containsQuorum(this.emptyIds)
-    }
+    if (!this.isEmpty) return peer?.isEmpty !== true || !this.server.hasTransactions()
     if (peer === undefined || peer.clusterId === 0) return true
     const others = [...this.server.election().electorate.voters].filter((id) => id !== this.server.serverId)
     const answers = others.flatMap((id) => this.dialledIds.get(id) || [])

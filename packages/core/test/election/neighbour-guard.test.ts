@@ -184,20 +184,6 @@ test('a member takes no list from an empty server', () => {
   expect([true, false].map((isEmpty) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), 0))).toEqual([false, true])
 })
 
-test('a member takes a list from an empty server while a quorum of its voters is empty', () => {
-  const { guard, hear } = setUp()
-  const empty = { clusterId: 0, isEmpty: true }
-  const trustsAfter = (step: () => unknown): boolean => {
-    step()
-    return guard.trustsListOf(identityOf(2, empty), 0)
-  }
-  expect(trustsAfter(() => hear(2, empty))).toBe(false)
-  expect(trustsAfter(() => hear(3, empty))).toBe(true)
-  expect(trustsAfter(() => hear(3, { clusterId: OURS }))).toBe(false)
-  expect(trustsAfter(() => hear(3, empty))).toBe(true)
-  expect(trustsAfter(() => guard.roleEnded())).toBe(false)
-})
-
 test('one of two voters joins its partner if it has no transaction to lose', () => {
   expect(setUp({ clusterId: OURS, hasTransactions: false }, listOf('x1', 'x2')).hear(2)).toBe('host')
 })
