@@ -1,6 +1,6 @@
 // The operations of `keeper.extensions`, one by one: their results, permissions and limits, and what they leave in the logs.
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
