@@ -11,6 +11,7 @@ import {
   LearnerSync,
   MemberLifecycle,
   MemberReplacements,
+  NeighbourGuard,
   type QuorumVerifier,
   ReachableVoters,
   ReplacedDiskFence,
@@ -188,6 +189,18 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackAcceptedEpoch', false)),
   'no-late-supporters': { breaks: OUTAGE, plant: always(FastLeaderElection, 'lateSupporters', null) },
   'nobody-is-passed-over': { breaks: OUTAGE, plant: always(FastLeaderElection, 'excludeCandidate') },
+  'proposed-list-is-distrusted': {
+    breaks: OUTAGE,
+    plant: () =>
+      patchMethod(
+        NeighbourGuard,
+        'trustsListOf',
+        (original) =>
+          function (this: NeighbourGuard, peer: unknown, list: object, nowMs: number) {
+            return original.call(this, peer, { ...list, version: 0 }, nowMs)
+          },
+      ),
+  },
   'replaced-machine-is-answered': {
     breaks: [/^replaced: .* must not answer/],
     plant: always(MemberReplacements, 'whyFormerMachine', null),

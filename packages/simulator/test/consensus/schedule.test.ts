@@ -128,6 +128,15 @@ test.each([
   expect(lines.join()).toMatch(/(\d) {3}This server stays outside.*\1 establishes/)
 })
 
+test.each([9270, 11786, 16753])(
+  'a winner that has missed the commit of a list learns of it from empty servers (schedule %i)',
+  async (seed) => {
+    const bug = PLANTED_BUGS['proposed-list-is-distrusted'] ?? expect.unreachable()
+    const result = await hunt(bug, [seed], () => runSchedule(seed).failure)
+    expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
+  },
+)
+
 /** Few schedules replace a machine, so this runs only those. */
 function* replacements(voterCount: number, count: number) {
   const chosen = seeds(20 * count).filter((seed) =>
