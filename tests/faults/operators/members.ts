@@ -44,6 +44,11 @@ export class Members {
     return this.#asked === null ? [this.#ids] : [this.#ids, this.#asked.ids]
   }
 
+  /** Whether this round has asked for a new address. A member that was away may not know it. */
+  get isMoving(): boolean {
+    return this.#asked?.moved != null
+  }
+
   /** Requests the change and waits for the answer. */
   async change({ kind, id, isEmptied }: PlannedChange): Promise<void> {
     const { ensemble, emptyDisk, tell } = this.#parts

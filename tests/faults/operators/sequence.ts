@@ -31,7 +31,7 @@ const OUTSIDE = /waits for an operator: its data are of another history/
 const UNDECIDED = /a majority for one of two histories/
 /** The message of a member that has given way to another history. One other member alone cannot elect a leader. */
 const OUTVOTED = /does not belong to the ensemble/
-/** The message of a member that has another cluster ID than a voter. It joins by itself only if the others can serve without it. */
+/** The message of a member that has another cluster ID than a voter. */
 const FOREIGN = /If a member has another cluster's disk, stop that member/
 /** Members that are starting may decide the case themselves. They have this time, which is more than initLimit. */
 const UNDECIDED_MS = 12_000
@@ -277,7 +277,7 @@ class Sequence implements AsyncDisposable {
     const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr', 5000).catch(() => '')
     const mayBePair = this.#site.members.possibleIds.some((ids) => ids.length === 2)
     if (isLasting && (UNDECIDED.test(answer) || (mayBePair && OUTVOTED.test(answer)))) await this.#decide()
-    else if (isLasting && FOREIGN.test(answer) && (await this.#servesNobody())) await this.#decide()
+    else if (isLasting && FOREIGN.test(answer) && !(await this.#canForeignDiskJoin())) await this.#decide()
     if (!OUTSIDE.test(answer)) return
     expect(
       !(await this.#ledger.isFilled(id)),
@@ -286,9 +286,10 @@ class Sequence implements AsyncDisposable {
     await this.#moveAway(id, 'does not join because its data has another lineage')
   }
 
-  async #servesNobody(): Promise<boolean> {
+  /** Another cluster's disk is replaced without an operator only if the other members serve at the addresses that its server knows. */
+  async #canForeignDiskJoin(): Promise<boolean> {
     const { ensemble, members } = this.#site
-    return (await Promise.all(members.ids.map((id) => ensemble.mode(id)))).every((mode) => mode === null)
+    return !members.isMoving && (await Promise.all(members.ids.map((id) => ensemble.mode(id)))).some((mode) => mode !== null)
   }
 
   /** There are two histories without a majority for either. The operators know the origin of each disk. */
