@@ -14,6 +14,8 @@ export interface DiskChange {
   /** A directory `version-2` to copy; null for an empty disk. */
   readonly source: string | null
   readonly worth: DiskWorth
+  /** The disk has another cluster ID. */
+  readonly isForeign?: boolean
 }
 
 /**
@@ -27,6 +29,8 @@ export class DiskLedger {
   readonly #acknowledgedZxid: () => number
   /** Members with new disks that have not served since. A leader may have filled them meanwhile, or not. */
   readonly #unfilled = new Set<number>()
+  /** Members whose last new disk came from another cluster. */
+  readonly #foreign = new Set<number>()
 
   constructor(site: Site, acknowledgedZxid: () => number) {
     this.#site = site
@@ -48,10 +52,12 @@ export class DiskLedger {
       if (performance.now() > deadlineMs) return false
       await delay(POLL_MS)
     }
-    for (const { id, source, worth } of changes) {
+    for (const { id, source, worth, isForeign } of changes) {
       this.#site.replaceDisk(id, source)
       if (worth === 'own') this.#unfilled.delete(id)
       else this.#unfilled.add(id)
+      if (isForeign === true) this.#foreign.add(id)
+      else this.#foreign.delete(id)
     }
     return true
   }
@@ -60,6 +66,16 @@ export class DiskLedger {
   async isFilled(id: number): Promise<boolean> {
     await this.#noteFilled()
     return !this.#unfilled.has(id)
+  }
+
+  /**
+   * Whether this member has another cluster's disk, and needs an operator. It joins by itself if the members with data are a quorum at the
+   * addresses that it knows.
+   */
+  async isStranded(id: number): Promise<boolean> {
+    if (!this.#foreign.has(id) || (await this.isFilled(id))) return false
+    const { possibleIds, movedId } = this.#site.members
+    return possibleIds.some((ids) => 2 * ids.filter((each) => !this.#unfilled.has(each) && each !== movedId).length <= ids.length)
   }
 
   async #noteFilled(): Promise<void> {

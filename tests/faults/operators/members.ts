@@ -44,9 +44,10 @@ export class Members {
     return this.#asked === null ? [this.#ids] : [this.#ids, this.#asked.ids]
   }
 
-  /** Whether this round has asked for a new address. A member that was away may not know it. */
-  get isMoving(): boolean {
-    return this.#asked?.moved != null
+  /** The member that has got a new address in this round, or null. */
+  get movedId(): number | null {
+    const moved = this.#asked?.moved
+    return moved != null && this.#parts.ensemble.portsOf(moved.id) === moved.ports ? moved.id : null
   }
 
   /** Requests the change and waits for the answer. */

@@ -277,19 +277,14 @@ class Sequence implements AsyncDisposable {
     const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr', 5000).catch(() => '')
     const mayBePair = this.#site.members.possibleIds.some((ids) => ids.length === 2)
     if (isLasting && (UNDECIDED.test(answer) || (mayBePair && OUTVOTED.test(answer)))) await this.#decide()
-    else if (isLasting && FOREIGN.test(answer) && !(await this.#canForeignDiskJoin())) await this.#decide()
+    else if (isLasting && FOREIGN.test(answer) && (await this.#ledger.isStranded(id)))
+      await this.#moveAway(id, "has another cluster's disk, and finds no quorum of the others")
     if (!OUTSIDE.test(answer)) return
     expect(
       !(await this.#ledger.isFilled(id)),
       `server ${id} does not join, although its disk belongs to this ensemble: ${answer}\n${server.logTail()}`,
     )
     await this.#moveAway(id, 'does not join because its data has another lineage')
-  }
-
-  /** Another cluster's disk is replaced without an operator only if the other members serve at the addresses that its server knows. */
-  async #canForeignDiskJoin(): Promise<boolean> {
-    const { ensemble, members } = this.#site
-    return !members.isMoving && (await Promise.all(members.ids.map((id) => ensemble.mode(id)))).some((mode) => mode !== null)
   }
 
   /** There are two histories without a majority for either. The operators know the origin of each disk. */

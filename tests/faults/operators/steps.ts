@@ -103,7 +103,7 @@ export class Steps {
       case 'foreign-disk': {
         const { folder, epoch } = foreign.choose(pick)
         await this.#replace(step, `disk of another installation (epoch ${epoch}) for ${id}`, [
-          { id, source: folder, worth: 'new' },
+          { id, source: folder, worth: 'new', isForeign: true },
         ])
         break
       }

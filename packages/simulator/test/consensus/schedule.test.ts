@@ -128,7 +128,7 @@ test.each([
   expect(lines.join()).toMatch(/(\d) {3}This server stays outside.*\1 establishes/)
 })
 
-test.each([9270, 11786, 16753])(
+test.each([9270, 11786, 13698, 16002, 16753])(
   'a winner that has missed the commit of a list learns of it from empty servers (schedule %i)',
   async (seed) => {
     const bug = PLANTED_BUGS['proposed-list-is-distrusted'] ?? expect.unreachable()
