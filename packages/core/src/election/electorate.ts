@@ -28,8 +28,6 @@ export class Electorate {
   readonly text: string
   /** The voters of the configuration in force, followed by the voters of a newer one. */
   readonly voters: ReadonlySet<number>
-  /** The text of a newer configuration that this server has seen proposed, or null. */
-  private readonly proposedText: string | null
   private readonly isMultiAddressEnabled: boolean
 
   constructor({ role, committed, lastSeen, isArchive }: ElectionConfiguration, isMultiAddressEnabled: boolean) {
@@ -38,7 +36,6 @@ export class Electorate {
     this.text = formatMembership(isArchive === true ? { ...committed.membership, version: 0 } : committed.membership)
     const isNewer = lastSeen !== null && lastSeen.version > committed.version
     this.voters = new Set([...committed.voters, ...(isNewer ? lastSeen.voters : [])])
-    this.proposedText = isNewer ? formatMembership(lastSeen.membership) : null
     this.isMultiAddressEnabled = isMultiAddressEnabled
   }
 
@@ -63,11 +60,6 @@ export class Electorate {
     if (text === null || text === this.text) return null
     const membership = this.parse(text)
     return membership !== null && membership.version > this.committed.version ? membership : null
-  }
-
-  /** Whether this is the newer configuration that this server has seen proposed, with the same version and members. */
-  isProposed(membership: Membership): boolean {
-    return formatMembership(membership) === this.proposedText
   }
 
   /** Whether a peer's configuration has no address in common with the one in force. */

@@ -5,7 +5,6 @@
 // prove nothing, because a whole neighbouring ensemble dials a member that has inherited one of its addresses (rule `only-dialled-count`).
 
 import { type ClusterIdentity, type ElectionNotification, PeerState, RELATED_IDS_MAX } from '@tskeeper/protocol/server'
-import type { Membership } from '../membership/membership.ts'
 import type { Electorate } from './electorate.ts'
 import type { Vote } from './vote.ts'
 
@@ -213,14 +212,12 @@ export class NeighbourGuard {
 
   /**
    * Whether a newer list in this peer's vote may be stored. An empty server cannot tell its cluster from a neighbour with the same host
-   * names, so it believes most of its voters. It may be wrong all the same, so members with data believe it only about a list that
-   * their own leader has proposed. They may have missed its commit, and a leader refuses followers whose list is newer than its own.
+   * names, so it believes most of its voters. It may be wrong all the same, so members with data do not believe it.
    */
-  trustsListOf(peer: ClusterIdentity | undefined, list: Membership, nowMs: number): boolean {
-    const { electorate } = this.server.election()
-    if (!this.isEmpty) return peer?.isEmpty !== true || !this.server.hasTransactions() || electorate.isProposed(list)
+  trustsListOf(peer: ClusterIdentity | undefined, nowMs: number): boolean {
+    if (!this.isEmpty) return peer?.isEmpty !== true || !this.server.hasTransactions()
     if (peer === undefined || peer.clusterId === 0) return true
-    const others = [...electorate.voters].filter((id) => id !== this.server.serverId)
+    const others = [...this.server.election().electorate.voters].filter((id) => id !== this.server.serverId)
     const answers = others.flatMap((id) => this.dialledIds.get(id) || [])
     const count = answers.filter((clusterId) => clusterId === peer.clusterId).length
     return 2 * count > (nowMs - this.firstAnswerMs < OTHER_ANSWERS_MS ? others.length : answers.length)

@@ -78,6 +78,8 @@ export class Leader<Link extends object> {
   /** The confirmation round of the last heartbeat or `pingAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
+  /** The empty voters that were refused for their configuration. */
+  private readonly newerListSids = new Set<number>()
   private greetingCount = 0
   /** The voters with empty disks that should connect before the leader decides its epoch. */
   private expected: readonly number[] = []
@@ -150,6 +152,11 @@ export class Leader<Link extends object> {
     }
     const fenced = this.sidsIn('fenced')
     const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
+    if (this.newerListSids.size > 0)
+      return (
+        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members. ` +
+        'If only this server has data, do not create the file initialize: copy that dynamic configuration file here, name it in dynamicConfigFile, and restart'
+      )
     if (fenced.length > 0)
       return (
         `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only when a quorum serves or all other voters have connected after it. ` +
@@ -481,7 +488,10 @@ export class Leader<Link extends object> {
     const info = readLearnerInfoData(data)
     const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, this.state === 'leading') ?? null
     if (refusal !== null) return this.close(link, refusal)
-    if (info.configVersion > this.configs.committed.version) {
+    const isEmpty = info.identity?.isEmpty === true
+    if (info.configVersion > this.newestVersionFor(isEmpty)) {
+      if (isEmpty && info.serverId !== null && this.configs.lastSeen.voters.has(info.serverId))
+        this.newerListSids.add(info.serverId)
       this.close(
         link,
         `its configuration version ${bareHexText(info.configVersion)} is newer than this server's version ${bareHexText(this.configs.committed.version)}`,
@@ -489,6 +499,7 @@ export class Leader<Link extends object> {
       return
     }
     const sid = info.serverId ?? --this.anonymousSid
+    this.newerListSids.delete(sid)
     if (sid === this.options.sid) {
       // The leader would mistake this learner's acknowledgements for those of its own log.
       this.close(link, `it has the id of this server, ${sid}: one of the two servers has a wrong myid file`)
@@ -514,6 +525,15 @@ export class Leader<Link extends object> {
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= IMPORTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
+  }
+
+  /**
+   * The newest configuration that a learner may have. Members take a newer one from a vote, but not from an empty server's. So an empty
+   * learner may have the proposed one, whose commit this leader may have missed. That activates nothing: both quorums are still needed.
+   */
+  private newestVersionFor(isEmpty: boolean): number {
+    const { committed, lastSeen } = this.configs
+    return isEmpty ? Math.max(committed.version, lastSeen.version) : committed.version
   }
 
   /**

@@ -13,10 +13,8 @@ const ELECTED = { leader: 3, zxid: 0, peerEpoch: 5 }
 const listOf = (...hosts: string[]) => hosts.map((host, index) => `server.${index + 1}=${host}:2888:3888:participant`).join('\n')
 const OUR_LIST = listOf('0.0.0.0', 'x2', 'x3')
 const OTHER_LIST = listOf('0.0.0.0', 'y2', 'y3')
-const NEWER_LIST = `${listOf('0.0.0.0', 'x2', 'x3', 'x4')}\nversion=100000003`
-const membershipOf = (list: string) => parseMembershipText(list, false)
 const configurationOf = (list: string) =>
-  ({ role: 'participant', committed: makeQuorumVerifier(membershipOf(list)), lastSeen: null }) as const
+  ({ role: 'participant', committed: makeQuorumVerifier(parseMembershipText(list, false)), lastSeen: null }) as const
 
 function identityOf(serverId: number, fields: Partial<ClusterIdentity> = {}): ClusterIdentity {
   return {
@@ -38,9 +36,8 @@ function voteOf(serverId: number, config = OUR_LIST): ElectionNotification {
 }
 
 /** The guard of server 1. `hear` with null for the fields stands for Apache's server or an earlier release. */
-function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIST, proposedList?: string) {
-  const lastSeen = proposedList === undefined ? null : configurationOf(proposedList).committed
-  const electorate = new Electorate({ ...configurationOf(list), lastSeen }, false)
+function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIST) {
+  const electorate = new Electorate(configurationOf(list), false)
   const guard = new NeighbourGuard({
     serverId: 1,
     clusterId: () => disk.clusterId,
@@ -173,7 +170,7 @@ test('a leader with another ID is a suspect only for as long as it serves in tha
 
 test('an empty server takes the list of the cluster that most of its voters have', () => {
   const { guard, hear } = setUp({ clusterId: 0, hasTransactions: false })
-  const trusts = (nowMs: number) => guard.trustsListOf(identityOf(3), membershipOf(NEWER_LIST), nowMs)
+  const trusts = (nowMs: number) => guard.trustsListOf(identityOf(3), nowMs)
   hear(3)
   expect([trusts(0), trusts(1000)]).toEqual([false, true])
   hear(2, { clusterId: OURS })
@@ -182,18 +179,9 @@ test('an empty server takes the list of the cluster that most of its voters have
   expect(trusts(0)).toBe(true)
 })
 
-test('a member takes no unknown list from an empty server', () => {
+test('a member takes no list from an empty server', () => {
   const { guard } = setUp()
-  const trusts = (isEmpty: boolean) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), membershipOf(NEWER_LIST), 0)
-  expect([trusts(true), trusts(false)]).toEqual([false, true])
-})
-
-test('a member believes an empty server that the list which its own leader has proposed is committed', () => {
-  const { guard } = setUp(undefined, OUR_LIST, NEWER_LIST)
-  const trusts = (list: string) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty: true }), membershipOf(list), 0)
-  expect(trusts(NEWER_LIST)).toBe(true)
-  expect(trusts(NEWER_LIST.replace('x4', 'y4'))).toBe(false)
-  expect(trusts(NEWER_LIST.replace('100000003', '100000004'))).toBe(false)
+  expect([true, false].map((isEmpty) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), 0))).toEqual([false, true])
 })
 
 test('one of two voters joins its partner if it has no transaction to lose', () => {

@@ -1,4 +1,4 @@
-import { ByteWriter, QuorumPacketType as Packet, writeExtension } from '@tskeeper/protocol/server'
+import { ByteWriter, QuorumPacketType as Packet, writeExtension, writeLearnerInfo } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { MemberReplacements } from '../../src/membership/member-replacements.ts'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
@@ -337,6 +337,39 @@ test('a learner that knows a newer configuration is refused', () => {
   bench.send(bench.open('s2'), Packet.followerInfo, zxidOf(1, 0), learnerInfoBytes(2, 5))
 
   expect(bench.take()).toEqual(["s2 closed: its configuration version 5 is newer than this server's version 0"])
+})
+
+/** The winner holds version 5 as a proposal, and server 2 has committed `configVersion`. */
+function greetedWith(configVersion: number, isEmpty: boolean): Bench {
+  const bench = new Bench({ lastSeen: makeConfig([1, 2, 3], { observers: [4], version: 5 }), isReconfigEnabled: true })
+  const identity = { clusterId: 0, serverId: 2, recipientId: 1, servingEpoch: 0, joinedId: 0, isEmpty, relatedIds: [], marks: [] }
+  const out = new ByteWriter(128)
+  writeLearnerInfo(out, { serverId: 2, protocolVersion: 0x10000, configVersion })
+  writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, identity })
+  bench.send(bench.open('s2'), Packet.followerInfo, 0, out.bytes.slice(0, out.position))
+  return bench
+}
+
+test.each([
+  [5, true, /s2 leaderInfo/],
+  [5, false, /^s2 closed: its configuration version 5 is newer/],
+  [6, true, /^s2 closed: its configuration version 6 is newer/],
+])(
+  'only an empty learner may have committed the proposed configuration (version %i, empty: %s)',
+  (version, isEmpty, reaction) => {
+    expect(greetedWith(version, isEmpty).take().join()).toMatch(reaction)
+  },
+)
+
+test('a winner tells the operator about an empty voter with an unknown configuration, until that voter is accepted', () => {
+  const bench = greetedWith(6, true)
+  expect(bench.leader.waitReason).toMatch(
+    /refuses server 2 for an empty disk with a newer member list.*do not create the file initialize/,
+  )
+
+  bench.greet(2, 0)
+
+  expect(bench.leader.waitReason).not.toMatch(/refuses/)
 })
 
 test('the leader resigns if a voter has accepted a later epoch, so that a new epoch begins', () => {

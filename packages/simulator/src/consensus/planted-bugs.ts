@@ -11,7 +11,6 @@ import {
   LearnerSync,
   MemberLifecycle,
   MemberReplacements,
-  NeighbourGuard,
   type QuorumVerifier,
   ReachableVoters,
   ReplacedDiskFence,
@@ -189,15 +188,15 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackAcceptedEpoch', false)),
   'no-late-supporters': { breaks: OUTAGE, plant: always(FastLeaderElection, 'lateSupporters', null) },
   'nobody-is-passed-over': { breaks: OUTAGE, plant: always(FastLeaderElection, 'excludeCandidate') },
-  'proposed-list-is-distrusted': {
+  'proposed-list-is-refused': {
     breaks: OUTAGE,
     plant: () =>
       patchMethod(
-        NeighbourGuard,
-        'trustsListOf',
+        Leader,
+        'newestVersionFor',
         (original) =>
-          function (this: NeighbourGuard, peer: unknown, list: object, nowMs: number) {
-            return original.call(this, peer, { ...list, version: 0 }, nowMs)
+          function (this: Leader<object>) {
+            return original.call(this, false)
           },
       ),
   },

@@ -129,9 +129,9 @@ test.each([
 })
 
 test.each([9270, 11786, 13698, 16002, 16753])(
-  'a winner that has missed the commit of a list learns of it from empty servers (schedule %i)',
+  'a winner that has missed the commit of a list accepts empty servers that have it (schedule %i)',
   async (seed) => {
-    const bug = PLANTED_BUGS['proposed-list-is-distrusted'] ?? expect.unreachable()
+    const bug = PLANTED_BUGS['proposed-list-is-refused'] ?? expect.unreachable()
     const result = await hunt(bug, [seed], () => runSchedule(seed).failure)
     expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
   },

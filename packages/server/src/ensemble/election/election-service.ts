@@ -276,7 +276,7 @@ export class ElectionService {
         this.events.decided(state, vote, supporters)
       },
       adoptConfiguration: (membership, sender) => {
-        if (!this.screening.guard.trustsListOf(sender, membership, this.nowMs())) return false
+        if (!this.screening.guard.trustsListOf(sender, this.nowMs())) return false
         if (
           this.mayBeSuccessor &&
           mayMembershipPredateReplacement(this.serverId, this.configuration.committed.membership, membership)
