@@ -154,8 +154,8 @@ export class Leader<Link extends object> {
     const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
     if (this.newerListSids.size > 0)
       return (
-        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members. ` +
-        'If only this server has data, do not create the file initialize: copy that dynamic configuration file here, name it in dynamicConfigFile, and restart'
+        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members, and rule out a reused address. ` +
+        'If only this server has data, do not create the file initialize: copy that dynamic configuration file here with its name, set dynamicConfigFile to it, and restart'
       )
     if (fenced.length > 0)
       return (
@@ -488,8 +488,9 @@ export class Leader<Link extends object> {
     const info = readLearnerInfoData(data)
     const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, this.state === 'leading') ?? null
     if (refusal !== null) return this.close(link, refusal)
-    const isEmpty = info.identity?.isEmpty === true
-    if (info.configVersion > this.newestVersionFor(isEmpty)) {
+    // This includes the proposed version. Once synchronised, a learner with a wrong file would announce it as committed, and be believed.
+    if (info.configVersion > this.configs.committed.version) {
+      const isEmpty = info.identity?.isEmpty === true
       if (isEmpty && info.serverId !== null && this.configs.lastSeen.voters.has(info.serverId))
         this.newerListSids.add(info.serverId)
       this.close(
@@ -525,15 +526,6 @@ export class Leader<Link extends object> {
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= IMPORTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
-  }
-
-  /**
-   * The newest configuration that a learner may have. Members take a newer one from a vote, but not from an empty server's. So an empty
-   * learner may have the proposed one, whose commit this leader may have missed. That activates nothing: both quorums are still needed.
-   */
-  private newestVersionFor(isEmpty: boolean): number {
-    const { committed, lastSeen } = this.configs
-    return isEmpty ? Math.max(committed.version, lastSeen.version) : committed.version
   }
 
   /**

@@ -350,16 +350,9 @@ function greetedWith(configVersion: number, isEmpty: boolean): Bench {
   return bench
 }
 
-test.each([
-  [5, true, /s2 leaderInfo/],
-  [5, false, /^s2 closed: its configuration version 5 is newer/],
-  [6, true, /^s2 closed: its configuration version 6 is newer/],
-])(
-  'only an empty learner may have committed the proposed configuration (version %i, empty: %s)',
-  (version, isEmpty, reaction) => {
-    expect(greetedWith(version, isEmpty).take().join()).toMatch(reaction)
-  },
-)
+test.each([true, false])('a learner that has committed the proposed configuration is refused (empty: %s)', (isEmpty) => {
+  expect(greetedWith(5, isEmpty).take()).toEqual(["s2 closed: its configuration version 5 is newer than this server's version 0"])
+})
 
 test('a winner tells the operator about an empty voter with an unknown configuration, until that voter is accepted', () => {
   const bench = greetedWith(6, true)

@@ -188,18 +188,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackAcceptedEpoch', false)),
   'no-late-supporters': { breaks: OUTAGE, plant: always(FastLeaderElection, 'lateSupporters', null) },
   'nobody-is-passed-over': { breaks: OUTAGE, plant: always(FastLeaderElection, 'excludeCandidate') },
-  'proposed-list-is-refused': {
-    breaks: OUTAGE,
-    plant: () =>
-      patchMethod(
-        Leader,
-        'newestVersionFor',
-        (original) =>
-          function (this: Leader<object>) {
-            return original.call(this, false)
-          },
-      ),
-  },
   'replaced-machine-is-answered': {
     breaks: [/^replaced: .* must not answer/],
     plant: always(MemberReplacements, 'whyFormerMachine', null),

@@ -128,15 +128,6 @@ test.each([
   expect(lines.join()).toMatch(/(\d) {3}This server stays outside.*\1 establishes/)
 })
 
-test.each([9270, 11786, 13698, 16002, 16753])(
-  'a winner that has missed the commit of a list accepts empty servers that have it (schedule %i)',
-  async (seed) => {
-    const bug = PLANTED_BUGS['proposed-list-is-refused'] ?? expect.unreachable()
-    const result = await hunt(bug, [seed], () => runSchedule(seed).failure)
-    expect(result.found, describeRejected(result).join('\n')).not.toBeNull()
-  },
-)
-
 /** Few schedules replace a machine, so this runs only those. */
 function* replacements(voterCount: number, count: number) {
   const chosen = seeds(20 * count).filter((seed) =>
