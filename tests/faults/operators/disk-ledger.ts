@@ -14,8 +14,7 @@ export interface DiskChange {
   /** A directory `version-2` to copy; null for an empty disk. */
   readonly source: string | null
   readonly worth: DiskWorth
-  /** The disk has another cluster ID. */
-  readonly isForeign?: boolean
+  readonly origin?: DiskOrigin
 }
 
 /**
@@ -24,13 +23,16 @@ export interface DiskChange {
  */
 type DiskWorth = 'own' | 'new' | 'nothing'
 
+/** Where a disk comes from, if not from its member. Until it is synchronised, it does not count towards a quorum. */
+type DiskOrigin = 'member' | 'cluster'
+
 export class DiskLedger {
   readonly #site: Site
   readonly #acknowledgedZxid: () => number
   /** Members with new disks that have not served since. A leader may have filled them meanwhile, or not. */
   readonly #unfilled = new Set<number>()
-  /** Members whose last new disk came from another cluster. */
-  readonly #foreign = new Set<number>()
+  /** Members with disks from elsewhere that have not served since. */
+  readonly #origins = new Map<number, DiskOrigin>()
 
   constructor(site: Site, acknowledgedZxid: () => number) {
     this.#site = site
@@ -52,12 +54,12 @@ export class DiskLedger {
       if (performance.now() > deadlineMs) return false
       await delay(POLL_MS)
     }
-    for (const { id, source, worth, isForeign } of changes) {
+    for (const { id, source, worth, origin } of changes) {
       this.#site.replaceDisk(id, source)
       if (worth === 'own') this.#unfilled.delete(id)
       else this.#unfilled.add(id)
-      if (isForeign === true) this.#foreign.add(id)
-      else this.#foreign.delete(id)
+      if (origin === undefined) this.#origins.delete(id)
+      else this.#origins.set(id, origin)
     }
     return true
   }
@@ -73,14 +75,17 @@ export class DiskLedger {
    * addresses that it knows.
    */
   async isStranded(id: number): Promise<boolean> {
-    if (!this.#foreign.has(id) || (await this.isFilled(id))) return false
+    await this.#noteFilled()
     const { possibleIds, movedId } = this.#site.members
-    return possibleIds.some((ids) => 2 * ids.filter((each) => !this.#unfilled.has(each) && each !== movedId).length <= ids.length)
+    const counts = (each: number): boolean => !this.#unfilled.has(each) && !this.#origins.has(each) && each !== movedId
+    return this.#origins.get(id) === 'cluster' && possibleIds.some((ids) => 2 * ids.filter(counts).length <= ids.length)
   }
 
   async #noteFilled(): Promise<void> {
-    for (const id of this.#unfilled) {
-      if (this.#site.ensemble.isRunning(id) && (await this.#site.ensemble.mode(id)) !== null) this.#unfilled.delete(id)
+    for (const id of new Set([...this.#unfilled, ...this.#origins.keys()])) {
+      if (!this.#site.ensemble.isRunning(id) || (await this.#site.ensemble.mode(id)) === null) continue
+      this.#unfilled.delete(id)
+      this.#origins.delete(id)
     }
   }
 

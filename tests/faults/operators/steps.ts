@@ -103,7 +103,7 @@ export class Steps {
       case 'foreign-disk': {
         const { folder, epoch } = foreign.choose(pick)
         await this.#replace(step, `disk of another installation (epoch ${epoch}) for ${id}`, [
-          { id, source: folder, worth: 'new', isForeign: true },
+          { id, source: folder, worth: 'new', origin: 'cluster' },
         ])
         break
       }
@@ -173,8 +173,8 @@ export class Steps {
     await Promise.all([site.ensemble.kill(id), site.ensemble.kill(other)])
     const [own, others] = [id, other].map((each) => site.shelve(site.historyFolder(each)))
     const changes: readonly DiskChange[] = [
-      { id, source: others ?? null, worth: 'own' },
-      { id: other, source: own ?? null, worth: 'own' },
+      { id, source: others ?? null, worth: 'own', origin: 'member' },
+      { id: other, source: own ?? null, worth: 'own', origin: 'member' },
     ]
     const isReplaced = await ledger.replace(changes)
     tell(`${id} and ${other} ${isReplaced ? 'have swapped' : 'keep'} their disks`)
