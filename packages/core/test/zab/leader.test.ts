@@ -345,7 +345,7 @@ function greetedWith(configVersion: number, isEmpty: boolean): Bench {
   const identity = { clusterId: 0, serverId: 2, recipientId: 1, servingEpoch: 0, joinedId: 0, isEmpty, relatedIds: [], marks: [] }
   const out = new ByteWriter(128)
   writeLearnerInfo(out, { serverId: 2, protocolVersion: 0x10000, configVersion })
-  writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, identity })
+  writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, hasLeases: true, identity })
   bench.send(bench.open('s2'), Packet.followerInfo, 0, out.bytes.slice(0, out.position))
   return bench
 }
