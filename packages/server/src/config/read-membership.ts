@@ -128,7 +128,8 @@ function* readDynamicFile(sources: MembershipSources, path: string, hasVersionIn
     if (key === 'version') {
       throw new ConfigError(
         `dynamic file shouldn't have version inside`,
-        `remove the version line: the version belongs in the name of ${path}, as hexadecimal digits after the last dot`,
+        'do not use a copy of a .next file, because that proposal may never have been committed. ' +
+          `In any other file, remove the version line: the version belongs in the name of ${path}, as hexadecimal digits after the last dot`,
       )
     }
     throw new ConfigError(

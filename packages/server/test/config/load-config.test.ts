@@ -429,6 +429,12 @@ test.each([
   expect(refused.cause.slice(0, cause.length)).toBe(cause)
 })
 
+test('the refusal of a copied .next file warns against using it', () => {
+  const files = { '/zoo.cfg.dynamic.next': 'server.1=a:1:2\nversion=200000001' }
+  const refused = catchConfigError(() => load('dataDir=/d\ndynamicConfigFile=/zoo.cfg.dynamic.next\n', { files }))
+  expect(refused.cause).toContain('do not use a copy of a .next file')
+})
+
 test('a configuration can be built from keys and values without a file', () => {
   const { config } = loadProperties({ dataDir: './data', clientPort: '2181' })
   expect(config).toMatchObject({ configPath: null, configText: '', dataDir: '/srv/data', clientPort: 2181 })
