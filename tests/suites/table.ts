@@ -37,6 +37,7 @@ const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
 const SWITCH = 'npm run --silent test:switch -- --seed "$TSKEEPER_SEED"'
+const COMPARE_SPEED = 'npx tsx tests/upgrade/compare-speed.ts'
 const FAULTS_PROGRAM = 'npm run --silent test:faults --'
 const FAULTS = `${FAULTS_PROGRAM} --seed "$TSKEEPER_SEED"`
 const QUICK_FAULTS = `${FAULTS} --size quick`
@@ -321,7 +322,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
       'npm run test:upgrade --',
     ),
   },
-  { name: 'performance regressions', command: 'npx tsx tests/upgrade/compare-speed.ts' },
+  { name: 'performance regressions', command: [COMPARE_SPEED, `${COMPARE_SPEED} --ensemble 3`] },
   {
     name: 'applications',
     packages: `${NIGHTLY_PACKAGES} postgresql-15 clickhouse-common python3-venv krb5-kdc krb5-admin-server krb5-user`,

@@ -17,7 +17,5 @@ const PLAN = '--max-loss 10 --starts 5 --repeat 6 --duration 2 --warmup 1'.split
 process.once('exit', setup())
 compile()
 const words = [COMPARE, '--a', `ours:${checkoutOf(RELEASES[0].version)}`, '--only', TYPICAL_SCENARIO_PATTERN.source, ...PLAN]
-for (const size of [[], ['--ensemble', '3']]) {
-  const { status } = spawnSync(process.execPath, [...words, ...size, ...process.argv.slice(2)], { stdio: 'inherit' })
-  if (status !== 0) process.exitCode = 1
-}
+const { status } = spawnSync(process.execPath, [...words, ...process.argv.slice(2)], { stdio: 'inherit' })
+if (status !== 0) process.exitCode = 1
