@@ -155,7 +155,8 @@ export class Leader<Link extends object> {
     if (this.newerListSids.size > 0)
       return (
         `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members, and rule out a reused address. ` +
-        'If only this server has data, do not create the file initialize: copy that dynamic configuration file here with its name, set dynamicConfigFile to it, and restart'
+        'If that does not help, do not create the file initialize. To go on, and risk losing writes that only absent or removed servers have, ' +
+        'copy the dynamic configuration file that it uses here with its name, set dynamicConfigFile to it, and restart'
       )
     if (fenced.length > 0)
       return (

@@ -357,7 +357,7 @@ test.each([true, false])('a learner that has committed the proposed configuratio
 test('a winner tells the operator about an empty voter with an unknown configuration, until that voter is accepted', () => {
   const bench = greetedWith(6, true)
   expect(bench.leader.waitReason).toMatch(
-    /refuses server 2 for an empty disk with a newer member list.*do not create the file initialize/,
+    /refuses server 2 for an empty disk with a newer member list.*do not create the file initialize.*risk losing writes/,
   )
 
   bench.greet(2, 0)
