@@ -46,6 +46,8 @@ export class ReplayReport {
   /** The snapshot with which the replay began. */
   loaded: { readonly snapshot: string; readonly nodeCount: number; readonly bytes: number } | null = null
   replayed: { count: number; fromMs: number | null; untilMs: number | null } = { count: 0, fromMs: null, untilMs: null }
+  /** Where the usable data ends, in a log or a snapshot. Null if there is none. */
+  lastZxid: string | null = null
   /** Counts the replayed transactions by the result of their digest check. A `failed` request has no digest. */
   digests = { equal: 0, different: 0, fuzzy: 0, failed: 0, absent: 0 }
   mismatches: Mismatch[] = []
@@ -151,6 +153,7 @@ class SegmentCheck {
       this.report.skipped.push(
         `the transactions up to ${hexText(heldZxid)}, of which the fuzzy ${file?.name} may hold only a part: the logs lack them`,
       )
+    this.report.lastZxid = hexText(database.lastZxid)
     this.report.lastTree = collectTreeStatistics(database)
     return null
   }

@@ -90,7 +90,7 @@ function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs, t
 }
 
 function reportText(result: Verification, notes: readonly string[]): string {
-  const { loaded, replayed, mismatches, settings, start } = result
+  const { loaded, replayed, lastZxid, mismatches, settings, start } = result
   const mismatchTexts = (wanted: string): string[] =>
     mismatches
       .filter(({ verdict }) => verdict === wanted)
@@ -104,6 +104,7 @@ function reportText(result: Verification, notes: readonly string[]): string {
       loaded === null ? 'no snapshot' : `${loaded.snapshot}: ${grouped(loaded.nodeCount)} nodes, ${megabytes(loaded.bytes)}`,
     ],
     replayed: [replayed.count === 0 ? 'no transactions' : `${grouped(replayed.count)} transactions, ${periodText(replayed)}`],
+    'last zxid': lastZxid === null ? [] : [lastZxid],
     digests: [digestText(result)],
     different: mismatchTexts('different'),
     mismatch: mismatchTexts('inconclusive').map((text) => `inconclusive: ${text}`),

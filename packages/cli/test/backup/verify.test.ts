@@ -131,6 +131,17 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     expect(restorable).toEqual([{ fromMs: replayed.fromMs + digests.fuzzy, untilMs: replayed.untilMs }])
   })
 
+  test('has a last zxid, whether it ends in a log or in a snapshot', async () => {
+    const history = new History(seed).grow(2)
+    expect((await history.verify()).lastZxid).toBe(hexText(history.zxid))
+    // A member that was far behind has its old logs and the leader's snapshot.
+    history.write(20)
+    history.snapshot(0)
+    expect((await history.run('.')).text).toMatch(new RegExp(`^last zxid +${hexText(history.zxid)}$`, 'm'))
+    for (const index of [0, 1, 2]) rmSync(history.log(index))
+    expect(await history.verify()).toMatchObject({ replayed: { count: 0 }, lastZxid: hexText(history.zxid) })
+  })
+
   test('shows a transaction that this server applies wrongly', async () => {
     const history = new History(seed).grow(1)
     history.apply({ type: Op.create, txn: history.creation('/planted') })

@@ -124,8 +124,21 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
 }
 
 function summaryOf(report: ReplayReport, settings: readonly NeededSetting[], start: TrialStart): Verification {
-  const { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, truncatedLogs, restorable } = report
-  return { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, truncatedLogs, restorable, settings, start }
+  const { loaded, replayed, lastZxid, digests, mismatches, corrupt, skipped, lacksLogs, truncatedLogs, restorable } = report
+  return {
+    loaded,
+    replayed,
+    lastZxid,
+    digests,
+    mismatches,
+    corrupt,
+    skipped,
+    lacksLogs,
+    truncatedLogs,
+    restorable,
+    settings,
+    start,
+  }
 }
 
 async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap<string, string>): Promise<HistorySource> {
