@@ -154,8 +154,8 @@ export class Leader<Link extends object> {
     const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
     if (this.newerListSids.size > 0)
       return (
-        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members, and rule out a reused address. ` +
-        'If that does not help, do not create the file initialize. To go on, and risk losing writes that only absent or removed servers have, ' +
+        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members that have data, and rule out a reused address. ` +
+        'If that does not help, do not create the file initialize. To go on, and risk losing writes that only other servers have, ' +
         'copy the dynamic configuration file that it uses here with its name, set dynamicConfigFile to it, and restart'
       )
     if (fenced.length > 0)
