@@ -66,8 +66,14 @@ export class ZabHistoryMonitor {
       throw new Violation('one leader an epoch', `${server} is established in epoch ${epoch}, which ${other.leader} leads`)
     }
     const base = this.transactionAt(lastZxid)
+    const what = `${server} begins to lead epoch ${epoch} at ${hexText(base)}`
+    const next = this.epochs.get(Math.min(...[...this.epochs.keys()].filter((each) => each > epoch)))
     this.epochs.set(epoch, { leader: server, base })
-    this.commitUpTo(base, 'leader completeness', `${server} begins to lead epoch ${epoch} at ${hexText(base)}`)
+    // A paused winner can read its quorum's acknowledgements of NEWLEADER after a later epoch has begun. That quorum has adopted its
+    // history, so the later epoch must have begun with exactly that. The late leader can commit nothing, which `leaderCommits` checks.
+    if (next === undefined) this.commitUpTo(base, 'leader completeness', what)
+    else if (next.base !== base)
+      throw new Violation('leader completeness', `${what}, but the next epoch has begun at ${hexText(next.base)}`)
   }
 
   /** Records a standalone server's start, which commits all transactions on its disk. Later ones are dropped: no client has seen them. */

@@ -27,6 +27,29 @@ test('a leader that lacks a committed transaction is a violation', () => {
   expect(() => history.established('b', 2, EPOCH + 2)).toThrow(/^leader completeness/)
 })
 
+/** Epoch 3 has begun after two transactions, and has committed one of its own. */
+function afterSkippedEpoch(): ZabHistoryMonitor {
+  const history = threeProposed()
+  history.established('c', 3, EPOCH + 2)
+  history.proposed('c', 3, createBytes(3 * EPOCH + 1, '/x'))
+  history.leaderCommits('c', 3 * EPOCH + 1)
+  return history
+}
+
+test('a winner may be established after a later epoch, but must commit nothing', () => {
+  const history = afterSkippedEpoch()
+  history.established('b', 2, EPOCH + 2)
+  history.proposed('b', 2, createBytes(2 * EPOCH + 1, '/y'))
+  expect(() => history.leaderCommits('b', 2 * EPOCH + 1)).toThrow(/^agreement/)
+})
+
+test.each([EPOCH + 1, EPOCH + 3, 3 * EPOCH + 1])(
+  'a late leader at %i differs from the next epoch, which is a violation',
+  (zxid) => {
+    expect(() => afterSkippedEpoch().established('b', 2, zxid)).toThrow(/^leader completeness/)
+  },
+)
+
 test('the initial history of a new leader is committed, and other proposals are not', () => {
   const history = threeProposed()
   history.established('b', 2, EPOCH + 2)
