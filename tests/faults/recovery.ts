@@ -5,6 +5,7 @@ import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { codeBlocks } from '../support/documented-file.ts'
+import { freePort } from '../support/server-process.ts'
 import { RecoveryLab } from './recovery-lab.ts'
 import { expect, type FaultCase, type FaultSuite } from './suite.ts'
 
@@ -113,6 +114,29 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.run(takeOver)
     await lab.whenServing([1, 2, 3])
     expect((await lab.has(3, '/kept')) && !(await lab.has(3, '/other')), 'server 3 does not hold the data of the ensemble')
+  },
+
+  'Only empty members have the new member list': async (lab, [copyList = '']) => {
+    for (const id of [1, 2, 3]) lab.writeConfig(id, 'zoo.cfg', [1, 2, 3], RECONFIGURABLE)
+    await lab.startEnsemble()
+    await lab.create(1, '/kept')
+    await lab.sync(3)
+    await lab.run('# zk3\nzkServer.sh stop')
+    await lab.whenServing([1, 2])
+    await lab.run(
+      `# zk1\ntskeeper shell reconfig -add "server.4=127.0.0.1:${lab.quorumPort(4)}:${lab.spare}:observer;127.0.0.1:${await freePort()}"`,
+    )
+    for (const id of [1, 2]) await lab.sync(id)
+    await lab.run('# zk1 zk2\nzkServer.sh stop')
+    for (const id of [1, 2]) rmSync(lab.path(id, '/var/lib/tskeeper/version-2'), { recursive: true })
+    // The member with data starts first, because the other two alone would start an empty ensemble.
+    await lab.run('# zk3 zk1\nzkServer.sh start')
+    await lab.untilStatus(1, /its own disk is new/)
+    await lab.run('# zk2\nzkServer.sh start')
+    await lab.untilLog(3, /its configuration version \w+ is newer/)
+    await lab.run(copyList)
+    await lab.whenServing([1, 2, 3])
+    for (const id of [1, 2, 3]) expect(await lab.has(id, '/kept'), `server ${id} does not hold the surviving data`)
   },
 
   Restore: async (lab) => {
