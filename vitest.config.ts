@@ -71,7 +71,6 @@ const SIMULATIONS = [
   'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
   'tests/integration/parser-fuzz.test.ts',
-  'tests/unit/public-surface.test.ts',
 ]
 /** The playground is not installed with the product, so its tests are a suite of their own. */
 const LESSONS = ['packages/playground/test/**/*.test.ts']

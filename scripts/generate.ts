@@ -9,21 +9,17 @@ import { choiceOption, readCommandLine } from '../packages/bench/src/command-lin
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
 /** The parts run in this order, and load their modules late, because the later ones import the generated records. */
-const PARTS = { protocol, configuration, monitoring, api, commands, kubernetes, surface }
+const PARTS = { protocol, configuration, monitoring, api, commands, kubernetes }
 const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[]
 
 const USAGE = `usage: generate [options]
 
-Writes the generated records, reference pages and manifests, and records the public surface.
+Writes the generated records, reference pages and manifests.
 
-  --only PART   ${NAMES.join(', ')} (all of them)
-  --force       records the surface even if an entry is gone or narrower; only for entries that no release has had`
+  --only PART   ${NAMES.join(', ')} (all of them)`
 
-const options = { only: { type: 'string' }, force: { type: 'boolean' } } as const
-const { only, isForced } = readCommandLine(USAGE, { options }, ({ values }) => ({
-  only: choiceOption(values, 'only', null, NAMES),
-  isForced: values.force === true,
-}))
+const options = { only: { type: 'string' } } as const
+const only = readCommandLine(USAGE, { options }, ({ values }) => choiceOption(values, 'only', null, NAMES))
 
 let isBuilt = false
 for (const name of only === null ? NAMES : [only]) await PARTS[name]()
@@ -63,17 +59,6 @@ async function kubernetes(): Promise<void> {
   const isLeftOut = only === null && spawnSync('helm', ['version']).error !== undefined
   if (isLeftOut) console.log(`${MANIFESTS} was not generated, because there is no helm on the PATH.`)
   else write(MANIFESTS, plainManifests())
-}
-
-async function surface(): Promise<void> {
-  build()
-  const { formatRecord, losses, parseRecord, RECORD_PATH, readSurface } = await import('./surface/surface.ts')
-  const today = await readSurface(ROOT)
-  const lost = losses(parseRecord(read(RECORD_PATH)), today)
-  for (const loss of lost) console.error(loss)
-  if (lost.length === 0 || isForced) return write(RECORD_PATH, formatRecord(today))
-  console.error('\nThe surface was not recorded. Restore these entries, or add `-- --force` if no release has had them.')
-  process.exitCode = 1
 }
 
 /** A package's sources import the other packages in their built form. */

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { COMMAND_GROUPS, runCommand } from '../../packages/cli/src/run-command.ts'
 import { commandPages } from '../../scripts/generate-command-docs.ts'
 import { anchorOf } from '../../scripts/manual.ts'
 
@@ -26,16 +27,28 @@ test('each command has a usage and a description, and each option a meaning', ()
   }
 })
 
-test('the reference has every flag of the public surface that the help shows', () => {
+/** The flags in the option tables that `--help` prints. */
+async function flagsInHelp(name: string): Promise<string[]> {
+  let text = ''
+  const print = (more: string): void => void (text += more)
+  const environment = { variables: {}, workingDirectory: '/', hasOneOutput: true, sleep: async () => undefined }
+  await runCommand([...name.split(' '), '--help'], { ...environment, out: print, error: print })
+  return [...text.matchAll(/^ +(?:(-\w), )?(--?[a-zA-Z][\w-]*)/gm)].flatMap(([, ...flags]) => flags.filter(Boolean))
+}
+
+test('the reference has every flag that the help shows', async () => {
   const sections = (pages.get('commands.md') ?? '').split('\n### ')
   const sectionOf = (title: string): string => sections.find((each) => each.startsWith(`${title}\n`)) ?? ''
-  const surface = readFileSync(new URL('public-surface.txt', import.meta.url), 'utf8')
-  const flags = [...surface.matchAll(/^command (\S+) (-\S+)$/gm)].filter(([, , flag]) => flag !== '-h')
-  const missing = flags.filter(([, name, flag]) => {
-    const own = sectionOf(name ?? '')
+  const names = Object.values(COMMAND_GROUPS).flatMap((group) => group.flatMap(([usage]) => usage.replace(/ .*/, '').split('|')))
+  const flags: [name: string, flag: string][] = []
+  // `serve` writes directly to the file descriptor, and the reference quotes its help whole.
+  for (const name of [...names, 'server init'].filter((each) => each !== 'serve'))
+    for (const flag of await flagsInHelp(name)) flags.push([name, flag])
+  const missing = flags.filter(([name, flag]) => {
+    const own = sectionOf(name)
     const shared = ['Authentication and TLS', 'Source of the history'].filter((title) => own.includes(`(#${anchorOf(title)})`))
     return !new RegExp(`(?<![\\w-])${flag}(?![\\w-])`).test(own + shared.map(sectionOf).join(''))
   })
   expect(flags.length).toBeGreaterThan(200)
-  expect(missing.map(([line]) => line)).toEqual([])
+  expect(missing).toEqual([])
 })
