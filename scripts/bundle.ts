@@ -29,29 +29,26 @@ import { specifierOf, writeTypes } from './library-types.ts'
 import { linksOf } from './manual.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-
-/** The input of the bundle: the compiler's output, or the TypeScript sources when the tests of earlier releases build it. */
-export type BundleSource = 'dist' | 'src'
+const PROGRAM = 'packages/cli/dist/main.js'
 
 /**
  * Empties the directory and writes `main.js` and its chunks: one for each command, loaded on demand, and a shared one for the
  * server.
  */
-export async function bundleProgram(source: BundleSource, outDirectory: string): Promise<void> {
+async function bundleProgram(outDirectory: string): Promise<void> {
   rmSync(outDirectory, { force: true, recursive: true })
-  const common = { directory: outDirectory, source }
-  await bundle({ ...common, entries: { main: entryOf('cli', source) }, partPrefix: 'cli-', plugins: [SERVER_APART] })
+  await bundle({ directory: outDirectory, entries: { main: PROGRAM }, partPrefix: 'cli-', plugins: [SERVER_APART] })
   const { plugin, splitting } = neededAtOnce()
   await bundle({
-    ...common,
-    entries: { server: entryOf('server', source, 'launcher-api') },
+    directory: outDirectory,
+    entries: { server: 'packages/server/dist/launcher-api.js' },
     partPrefix: 'serve-',
     plugins: [plugin],
     splitting,
   })
   // A thread loads this file and nothing else.
-  const thread = `packages/server/${source}/connections/threads/io-thread-main.${source === 'dist' ? 'js' : 'ts'}`
-  await bundle({ ...common, entries: { 'io-thread-main': thread }, splitting: false })
+  const thread = 'packages/server/dist/connections/threads/io-thread-main.js'
+  await bundle({ directory: outDirectory, entries: { 'io-thread-main': thread }, splitting: false })
   await bundlePage(resolve(outDirectory, PAGE_DIRECTORY))
   // Messages name this file to users without a configuration.
   copyFileSync(resolve(ROOT, 'conf/zoo_sample.cfg'), resolve(outDirectory, 'zoo_sample.cfg'))
@@ -80,15 +77,10 @@ const WRITTEN_SOURCES: Plugin = {
   },
 }
 
-function entryOf(packageName: string, source: BundleSource, name = 'main'): string {
-  return `packages/${packageName}/${source}/${name}.${source === 'dist' ? 'js' : 'ts'}`
-}
-
 interface Bundle {
   /** The modules, by the names of their output files. */
   readonly entries: Readonly<Record<string, string>>
   readonly directory: string
-  readonly source?: BundleSource
   /** The start of the names of all other files. */
   readonly partPrefix?: string
   readonly plugins?: readonly Plugin[]
@@ -109,7 +101,7 @@ type Splitting = NonNullable<OutputOptions['codeSplitting']>
  * entry exports.
  */
 async function bundle(options: Bundle): Promise<Map<string, readonly string[]>> {
-  const { entries, directory, source = 'dist', partPrefix = '', plugins = [], splitting = true, banner = '' } = options
+  const { entries, directory, partPrefix = '', plugins = [], splitting = true, banner = '' } = options
   const { format = 'esm', hasMaps = false, outside = {} } = options
   const bundled = await rolldown({
     cwd: ROOT,
@@ -117,7 +109,7 @@ async function bundle(options: Bundle): Promise<Map<string, readonly string[]>> 
     input: { ...entries },
     plugins: [...plugins],
     external: Object.keys(outside),
-    resolve: { conditionNames: [source === 'dist' ? 'module' : '@tskeeper/source', 'import', 'node'] },
+    resolve: { conditionNames: ['module', 'import', 'node'] },
     transform: { target: TARGET, define: commitDefinition() },
     preserveEntrySignatures: 'allow-extension',
   })
@@ -195,7 +187,7 @@ export async function bundleSingleFile(outfile: string): Promise<void> {
   const files = readdirSync(page).map((file) => [file, readFileSync(resolve(page, file)).toString('base64')] as const)
   rmSync(page, { recursive: true })
   await bundle({
-    entries: { [name]: entryOf('cli', 'dist') },
+    entries: { [name]: PROGRAM },
     directory: dirname(outfile),
     splitting: false,
     plugins: [embed(Object.fromEntries(files))],
@@ -272,7 +264,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   await bundleLibrary({ name: 'recipes', directory: 'dist/recipes', hasOwnClient: true })
   await bundleLibrary({ name: 'testing' })
   copyFileSync(resolve(ROOT, 'packages/cli', LICENSES), resolve(ROOT, 'packages/testing/dist/commonjs', LICENSES))
-  await bundleProgram('dist', resolve(ROOT, 'packages/cli/dist/bundle'))
+  await bundleProgram(resolve(ROOT, 'packages/cli/dist/bundle'))
   // The server's package contains the page, too.
   await bundlePage(resolve(ROOT, 'packages/server/dist/admin/console', PAGE_DIRECTORY))
   // The package `tskeeper` needs the sources only if it was installed without a build; see `install/tskeeper.mjs`.

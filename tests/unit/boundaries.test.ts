@@ -47,17 +47,6 @@ test('an import of the server, of a hidden file of the client or of another pack
   expect(['@tskeeper/client', '../line/place.ts', './lease.ts'].some(inLock)).toBe(false)
 })
 
-test("no package imports one of the server's frozen subpaths", () => {
-  const packages = join(RECIPES, '..')
-  const imports = readdirSync(packages)
-    .filter((name) => !name.startsWith('.'))
-    .flatMap((name) => importsBelow(join(packages, name, 'src')))
-    .filter(({ specifier }) => specifier.startsWith('@tskeeper/server/'))
-  expect(imports.length).toBeGreaterThan(20)
-  const frozen = imports.filter(({ specifier }) => !/^@tskeeper\/server\/internal(s$|\/(?!deprecated\/))/.test(specifier))
-  expect(frozen, 'import @tskeeper/server/internal/PATH for packages/server/src/PATH.ts').toEqual([])
-})
-
 /** Reads the folder tables of ARCHITECTURE.md. Each lists the folders of one package from the highest layer to the lowest. */
 function documentedLayers(): [name: string, layers: string[]][] {
   const page = readFileSync(new URL('../../ARCHITECTURE.md', import.meta.url), 'utf8')
@@ -72,8 +61,8 @@ test('ARCHITECTURE.md has the folder tables of the layered packages', () => {
 })
 
 function upwardImports(imports: readonly Import[], layers: readonly string[]): string[] {
-  // The files outside any folder are above all folders, except the one that re-exports them.
-  const order = ['deprecated', '.', ...layers]
+  // The files outside any folder are above all folders.
+  const order = ['.', ...layers]
   const layerOf = (file: string): number => order.indexOf(file.includes('/') ? file.slice(0, file.indexOf('/')) : '.')
   return imports
     .filter(({ specifier }) => specifier.startsWith('.'))
