@@ -17,6 +17,7 @@ export function installRecipeHooks(client: object, session: Session, chroot: Chr
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
     defer: (call) => session.deferred.add(call),
     guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),
+    onDeletion: (path, listener) => session.deletions.add(chroot.toServer(path), listener),
     justRead: (path) => {
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null

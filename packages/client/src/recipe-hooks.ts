@@ -17,6 +17,14 @@ export interface WriteGuard {
   refusal(found: FoundNode): ZooKeeperError | null
 }
 
+/** Observes how a client removes one of its own ephemeral nodes. Its functions must not throw. */
+export interface DeletionListener {
+  /** The client submits a delete of the node, alone or in a transaction. The returned function gets the request's error, or null. */
+  onDelete(): (error: ZooKeeperError | null) => void
+  /** The client is about to close its session. */
+  onClose(): void
+}
+
 export interface RecipeHooks {
   /** `ClientOptions.name`, or an empty string. */
   readonly name: string
@@ -26,6 +34,8 @@ export interface RecipeHooks {
   defer(call: () => void): () => void
   /** Returns the options that put a call's writes under a guard. */
   guard(guard: WriteGuard): OperationOptions
+  /** Sets the node's only listener, for this client and its views. Returns a function that removes it. */
+  onDeletion(path: string, listener: DeletionListener): () => void
   /** Returns the node's Stat if the client's most recent request was a read of that node, or else null. */
   justRead(path: string): Stat | null
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */

@@ -28,6 +28,7 @@ import { ConnectErrorReporter, nameNotAcceptedError } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
+import { DeletionListeners } from './deletion-listeners.ts'
 import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { ReadFence } from './read-fence.ts'
@@ -70,6 +71,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
   readonly pathWrites: WriteTracker = new WriteTracker()
+  readonly deletions: DeletionListeners = new DeletionListeners()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
@@ -247,6 +249,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
+      if (operation.isWrite) this.deletions.submitted(request)
       const deadlineMs = normalizeDeadlineMs(options.deadlineMs ?? this.settings.requestTimeoutMs)
       if (deadlineMs !== null || options.signal !== undefined) {
         applySignalAndDeadline(request, options, deadlineMs, this.#runtime)
@@ -307,6 +310,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   close(deadlineMs: number | null, signal?: AbortSignal): Promise<void> {
     this.deferred.drain()
     if (this.#closing === null) {
+      this.deletions.closing()
       this.#closing = new Promise((resolve) => {
         this.#resolveClosed = resolve
       })
