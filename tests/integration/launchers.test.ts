@@ -305,7 +305,7 @@ test.each([
 test.each([
   ['CRLF', Buffer.from('ZK_SERVER_HEAP=512\r\nNODE_FLAGS=--no-warnings\r\n')],
   ['a byte-order mark', Buffer.from('\uFEFFZK_SERVER_HEAP=512\nNODE_FLAGS=--no-warnings')],
-  ['UTF-16', Buffer.from('ZK_SERVER_HEAP=512\nNODE_FLAGS=--no-warnings\n', 'utf16le')],
+  ['UTF-16', Buffer.from('\uFEFFZK_SERVER_HEAP=512\nNODE_FLAGS=--no-warnings\n', 'utf16le')],
 ])('the environment file may have %s', { timeout: PATIENCE_MS }, async (_, bytes) => {
   writeFileSync(join(directory, 'java.env'), bytes)
   const { stdout, stderr } = await run('zkServer.sh', ['--config', directory, 'print-cmd'])

@@ -90,12 +90,13 @@ function isPublished(files: readonly string[], file: string): boolean {
   })
 }
 
-test('published packages depend on published ones of the same version, and only the server and the exporter on third parties', () => {
+test('published packages depend on published ones of the same version, and only server, storage and exporter on third parties', () => {
   const versions = new Map(published.map(({ manifest }) => [manifest.name, manifest.version]))
   for (const { manifest } of published) {
     for (const [name, version] of Object.entries(manifest.dependencies ?? {})) {
       if (name.startsWith('@tskeeper/')) expect([name, version]).toEqual([name, versions.get(name)])
-      else expect(manifest.name).toBe(name.startsWith('@opentelemetry/') ? '@tskeeper/opentelemetry' : '@tskeeper/server')
+      else if (name.startsWith('@opentelemetry/')) expect(manifest.name).toBe('@tskeeper/opentelemetry')
+      else expect(['@tskeeper/server', '@tskeeper/storage']).toContain(manifest.name)
     }
   }
 })
@@ -106,7 +107,7 @@ test('the command line bundle includes the licences of its dependencies', () => 
     .flatMap(({ manifest }) =>
       Object.keys({ ...manifest.dependencies, ...(manifest.name === '@tskeeper/cli' ? manifest.devDependencies : {}) }),
     )
-    .filter((name) => !name.startsWith('@'))
+    .filter((name) => !/^@(?:tskeeper|opentelemetry|types)\//.test(name))
   expect(foreign.length).toBeGreaterThan(0)
   for (const name of foreign) {
     expect(notice).toContain(

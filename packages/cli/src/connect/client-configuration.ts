@@ -6,8 +6,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
 import { messageOf, nearestName } from '@tskeeper/protocol/basics'
-import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { decodeProperties, parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
+import { NON_ASCII, readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { JVM_FLAG_VARIABLES } from './options.ts'
@@ -136,7 +136,7 @@ export class ClientConfiguration {
     const path = this.text(LOGIN_FILE)
     if (path === '' || this.text('zookeeper.sasl.client') === 'false') return null
     const logins = await import('@tskeeper/server/internal/security/sasl/logins')
-    const text = this.readFile(path, `${LOGIN_FILE}: `, readText)
+    const text = this.readFile(path, `${LOGIN_FILE}: `, logins.readLoginText)
     const section = properties.get('zookeeper.sasl.clientconfig')
     try {
       const file = logins.parseLoginFile(text, path, logins.loginFileProperties(properties, environment.workingDirectory))
@@ -226,7 +226,7 @@ export class ClientConfiguration {
     const key = `${prefix}.location`
     const file = this.text(key)
     if (file === '') return null
-    const content = this.readFile(file, `${key}: `, (bytes) => (isBinaryStore(bytes) ? bytes : readText(bytes, file)))
+    const content = this.readFile(file, `${key}: `, (bytes) => (isBinaryStore(bytes) ? bytes : readText(bytes, file, NON_ASCII)))
     if (typeof content === 'string') {
       if (content.includes('-----BEGIN ')) return content
       throw configurationError(`${key}: ${file} is not a PEM, PKCS12 or JKS file`)
@@ -250,7 +250,8 @@ export class ClientConfiguration {
       throw configurationError(
         `${source} ${isOption ? 'names no file' : 'names no file, and has no PEM text (-----BEGIN ...)'}. Its value is not shown, because it may be a secret`,
       )
-    const text = given ?? this.readFile(value, `${source}: `, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, value)))
+    const text =
+      given ?? this.readFile(value, `${source}: `, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, value, NON_ASCII)))
     if (text.includes(mark)) return text
     throw configurationError(`${source}: ${given === null ? `${value} has no` : 'the text has no complete'} ${content}`)
   }
@@ -286,10 +287,8 @@ function findUnclearFlag(variables: Environment['variables']): string | null {
 }
 
 function findUnclearLine(bytes: Uint8Array, file: string): string | null {
-  // ASCII text appended to a UTF-16 file decodes as other characters, so search the raw bytes.
-  if (bytes.subarray(0, -1).includes(0) && Buffer.from(bytes).includes('secure')) return `${file}, in a part that is not UTF-16,`
   let isContinued = false
-  for (const [index, line] of readText(bytes, file).split('\n').entries()) {
+  for (const [index, line] of decodeProperties(bytes, file).text.split('\n').entries()) {
     if (!isContinued && /^\s*[#!]/.test(line)) continue
     const setsKey = !isContinued && line.trim().split(/[\s=:]/, 1)[0] === SECURE
     if (!setsKey && !/^\s*(?:;|\/\/)/.test(line) && mayAskForTls(line)) return `${file}, line ${index + 1},`

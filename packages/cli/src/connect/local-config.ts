@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { addressText, silentLogger } from '@tskeeper/protocol/basics'
 import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
-import { parseLoginFile } from '@tskeeper/server/internal/security/sasl/logins'
+import { parseLoginFile, readLoginText } from '@tskeeper/server/internal/security/sasl/logins'
 import {
   EXPORTER_MISSING,
   EXPORTER_PACKAGE,
@@ -13,7 +13,6 @@ import {
   sharedLimits,
 } from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
 import { parseAdminUrl } from './admin-client.ts'
@@ -106,7 +105,7 @@ export function localClientAddress(environment: Environment): string {
 function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfig): readonly string[] {
   if (loginFile === null) return []
   try {
-    return parseLoginFile(readText(readFileSync(loginFile), loginFile), loginFile, loginProperties).warnings ?? []
+    return parseLoginFile(readLoginText(readFileSync(loginFile), loginFile), loginFile, loginProperties).warnings ?? []
   } catch {
     // Ignore errors: `examineKeytabs` reports syntax errors, and the file may be readable only by the server's user.
     return []

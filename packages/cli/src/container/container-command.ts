@@ -12,7 +12,7 @@ import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeep
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { NON_ASCII, readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
@@ -132,7 +132,7 @@ function serverFlags(directory: string, setup: ContainerSetup, { variables }: En
   const { properties } = parseLaunchArguments([], { ...variables, ...Object.fromEntries(setup.exported) })
   return [
     ...[...properties].map(([name, value]) => `-D${name}=${value}`),
-    ...scripts.map((file) => (isAllowed(file, constants.R_OK) ? readTextFile(file).replace(/^[ \t]*#.*/gm, '') : '')),
+    ...scripts.map((file) => (isAllowed(file, constants.R_OK) ? readTextFile(file, NON_ASCII).replace(/^[ \t]*#.*/gm, '') : '')),
   ].join(' ')
 }
 
@@ -282,6 +282,6 @@ function mountPoints(): string[] {
     : []
 }
 
-function readTextFile(path: string): string {
-  return readText(readFileSync(path), path)
+function readTextFile(path: string, ignored?: RegExp): string {
+  return readText(readFileSync(path), path, ignored)
 }

@@ -11,9 +11,9 @@ import {
   kerberosLoginOf,
   LoginFileError,
   parseLoginFile,
+  readLoginText,
 } from '@tskeeper/server/internal/security/sasl/logins'
 import { KERBEROS_MISSING } from '@tskeeper/server/internal/tools'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { loadKerberos } from '../connect/kerberos-package.ts'
 import type { Finding } from './finding.ts'
@@ -80,7 +80,7 @@ function kerberosUse({ sasl, isDistributed }: ServerConfig): KerberosUse | Login
   try {
     if (sasl.loginFile === null) return null
     const { loginFile, serverSection, quorum } = sasl
-    const file = parseLoginFile(readText(readFileSync(loginFile), loginFile), loginFile, sasl.loginProperties)
+    const file = parseLoginFile(readLoginText(readFileSync(loginFile), loginFile), loginFile, sasl.loginProperties)
     const checked = (section: string, check: typeof checkAcceptingLogin) => {
       const login = kerberosLoginOf(file, section)
       if (login === null) return []

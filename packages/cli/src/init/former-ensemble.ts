@@ -8,7 +8,7 @@ import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
 import { formatProperty, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { readText, SHELL_COMMENTS } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
@@ -120,7 +120,7 @@ function hasOnlyApacheFiles(directory: string): boolean {
 
 function readIfPresent(path: string): string | null {
   try {
-    return existsSync(path) ? readText(readFileSync(path), path) : null
+    return existsSync(path) ? readText(readFileSync(path), path, SHELL_COMMENTS) : null
   } catch (error) {
     throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
   }

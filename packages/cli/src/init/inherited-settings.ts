@@ -11,9 +11,8 @@ import {
   shownLine,
   shownValue,
 } from '@tskeeper/server/internal/config/index'
-import { parseLoginFile } from '@tskeeper/server/internal/security/sasl/logins'
+import { parseLoginFile, readLoginText } from '@tskeeper/server/internal/security/sasl/logins'
 import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/internal/tools'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/credentials.ts'
@@ -159,7 +158,7 @@ export function referencedCredentialFiles(
 
 function keytabsOf(path: string): string[] {
   try {
-    const modules = [...parseLoginFile(readText(readFileSync(path), path), path).sections.values()].flat()
+    const modules = [...parseLoginFile(readLoginText(readFileSync(path), path), path).sections.values()].flat()
     return [...new Set(modules.flatMap(({ options }) => options.get('keyTab') ?? []))]
   } catch {
     // Ignore an unreadable JAAS file, which may exist only on the members' machines.

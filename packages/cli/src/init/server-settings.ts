@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { messageOf } from '@tskeeper/protocol/basics'
+import { messageOf, shellQuote } from '@tskeeper/protocol/basics'
 import {
   entryOfProperty,
   mergeSettings,
@@ -11,10 +11,9 @@ import {
   redactFlagName,
 } from '@tskeeper/server/internal/config/index'
 import { isSameDirectory } from '@tskeeper/server/internal/tools'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { NON_ASCII, readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { shellQuote } from './member-folder.ts'
 
 export interface SystemPropertyFlags {
   /** The environment variables, including the assignments in zookeeper-env.sh and java.env. */
@@ -111,7 +110,7 @@ function readDebianFlags(
 }
 
 function textOf(path: string): string {
-  return readText(readFileSync(path), path)
+  return readText(readFileSync(path), path, NON_ASCII)
 }
 
 /** Parses a script's plain assignments. Returns null for conditions, includes and the like: a wrong guess could drop security flags. */

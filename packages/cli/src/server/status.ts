@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/internal/config/index'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { LATER_LINES, readText } from '@tskeeper/storage/disk/text-file'
 import { configuredDirectory, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings } from '../command/launch-settings.ts'
@@ -77,7 +77,7 @@ function readMyId(dataDir: string | null): string | null {
   if (dataDir === null) return null
   const path = `${dataDir}/myid`
   try {
-    return readText(readFileSync(path), path).split('\n', 1)[0]?.trim() || null
+    return readText(readFileSync(path), path, LATER_LINES).split('\n', 1)[0]?.trim() || null
   } catch {
     return null
   }

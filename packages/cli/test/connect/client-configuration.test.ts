@@ -242,9 +242,10 @@ test('the properties and password files may be UTF-16, and true is case-insensit
 test.each([
   ['zookeeper.client.secure=true # since May', 'zookeeper.client.secure must be true or false'],
   ['# by PowerShell\nz\0o\0o\0', 'bad.properties, line 2: it has a zero byte'],
+  ['\xff\xfe#\0\n\0zookeeper.client.secure = true', 'bad.properties, line 2: the file starts in UTF-16'],
   ['\njava.security.auth.login.config=C:\\users\\jaas.conf', 'bad.properties, line 2: after a backslash'],
 ])('%j does not let the shell connect without TLS or login', async (text, message) => {
-  writeFileSync(join(folder, 'bad.properties'), text)
+  writeFileSync(join(folder, 'bad.properties'), text, 'latin1')
   await expect(read('bad.properties')).rejects.toMatchObject({ exitCode: 2, message: expect.stringContaining(message) })
 })
 
@@ -259,7 +260,6 @@ test.each([
   '{\\rtf1\\ansi\n\\f0\\fs24 \\cf0 zookeeper.client.secure=true\\\n}',
   'zookeeper.client.secure',
   'zookeeper.client.secrue=true',
-  '\xff\xfe#\0\n\0zookeeper.client.secure = true',
 ])('%j is refused, because it may ask for TLS', async (text) => {
   writeFileSync(join(folder, 'unclear'), text, 'latin1')
   await expect(read('unclear')).rejects.toMatchObject({ exitCode: 2, message: expect.stringContaining('secure') })

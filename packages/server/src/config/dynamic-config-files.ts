@@ -15,8 +15,7 @@ import { writeFileAtomicallyJob } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
-import { readTextAsBytes } from '@tskeeper/storage/disk/text-file'
-import { formatProperty, type PropertyWithSource, readPropertiesWithSource } from './properties-file.ts'
+import { decodeProperties, formatProperty, type PropertyWithSource, readPropertiesWithSource } from './properties-file.ts'
 import { mayHoldSecret } from './secret-redaction.ts'
 
 export interface DynamicConfigFilesOptions {
@@ -76,17 +75,18 @@ export class DynamicConfigFiles {
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
   private *rewriteMainFile(dynamicPath: string, local: Member | null): DiskJob {
     const { disk, configPath } = this.options
-    const written = readPropertiesWithSource(readTextAsBytes(yield* io(disk, 'readFile', configPath), configPath), configPath)
+    const { text, encoding } = decodeProperties(yield* io(disk, 'readFile', configPath), configPath)
+    const written = readPropertiesWithSource(text, configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
     const retained = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
     const lines = [...retained.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
     const isSecret = retained.some(mayHoldSecret)
-    yield* this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
+    yield* this.write(configPath, lines.map((line) => `${line}\n`).join(''), encoding, isSecret)
   }
 
-  private *write(path: string, text: string, isSecret = false): DiskJob {
+  private *write(path: string, text: string, encoding: BufferEncoding = 'latin1', isSecret = false): DiskJob {
     const { disk, logger, configPath } = this.options
-    const bytes = Buffer.from(text, 'latin1')
+    const bytes = Buffer.from(text, encoding)
     if (this.written.get(path) === text && (yield* io(disk, 'exists', path)) && bytes.equals(yield* io(disk, 'readFile', path)))
       return
     this.written.delete(path)
@@ -107,7 +107,7 @@ function fileText(lines: readonly string[]): string {
  */
 function rewrittenLine({ key, value, text }: PropertyWithSource): string {
   // Remove a trailing backslash, which would join this line with the next.
-  return /[\x80-\xff]/.test(text) ? text.replace(/(?<!\\)((?:\\\\)*)\\$/, '$1') : formatProperty(key, value)
+  return /[\x80-\uffff]/.test(text) ? text.replace(/(?<!\\)((?:\\\\)*)\\$/, '$1') : formatProperty(key, value)
 }
 
 const KEYS_OF_ENSEMBLE = ['server.', 'group', 'weight', 'dynamicConfigFile', 'peerType']

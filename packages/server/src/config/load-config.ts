@@ -10,7 +10,6 @@ import { type Disk } from '@tskeeper/storage/disk/disk'
 import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { parseAclInheritPaths } from './acl-inherit.ts'
 import { readAdminSettings, readMetricsEndpoint } from './admin-settings.ts'
@@ -30,7 +29,7 @@ import { formerMember } from './former-member.ts'
 import { rejectIgnoredSecuritySettings, warnOfIneffectiveSecuritySettings } from './ignored-security-settings.ts'
 import { logFormatOf } from './log-format.ts'
 import { activeMembershipRecord } from './membership-fallback-file.ts'
-import { lastValueByKey, type Property, readPropertyLines } from './properties-file.ts'
+import { decodeProperties, lastValueByKey, type Property, readPropertyLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { readMembership, validateIsEnsemble } from './read-membership.ts'
 import { readSaslSettings } from './sasl-settings.ts'
@@ -62,7 +61,7 @@ export function loadConfig(path: string, sources: ConfigSources): ServerConfig {
       throw new ConfigError(`${path} file is missing`, 'give the path of an existing file; serve --quickstart needs none')
     }
     const bytes = sources.disk.readFile(absolutePath)
-    const text = readText(bytes, path)
+    const text = decodeProperties(bytes, path).text
     const lines = readPropertyLines(text, path)
     warnOfStrayText(lines, path, sources.logger)
     return makeConfig(

@@ -2,7 +2,7 @@
 // that cannot be loaded.
 
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { decodeFile } from '@tskeeper/storage/disk/text-file'
 import { ConsoleLogger, type LogFormat } from '../runtime/node/console-logger.ts'
 import { isRegularFile } from '../runtime/node/system-info.ts'
 import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
@@ -34,8 +34,8 @@ function valueIn(path: string): string | null {
     // Read only regular files. A pipe can be read only once, and loading the configuration needs it.
     if (!isRegularFile(path)) return null
     // Parse only the lines with `log.format`, so that a syntax error elsewhere does not hide the setting.
-    const lines = readText(new NodeDisk().readFile(path), path)
-      .split(/[\r\n]/)
+    const lines = decodeFile(new NodeDisk().readFile(path))
+      .split('\n')
       .filter((line) => line.includes(KEY))
     return lastValueByKey(readPropertyLines(lines.join('\n'), path)).get(KEY) ?? null
   } catch {

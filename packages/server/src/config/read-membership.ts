@@ -6,10 +6,9 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import { entryOfFileKey } from './config-table.ts'
 import { type DuplicateKey, findDuplicateKeys, warnOfDuplicateKeys } from './duplicate-keys.ts'
-import { lastValueByKey, readPropertyLines } from './properties-file.ts'
+import { decodeProperties, lastValueByKey, readPropertyLines } from './properties-file.ts'
 import { shownValue } from './secret-redaction.ts'
 
 /** The membership found in the configuration files. */
@@ -121,7 +120,7 @@ function* readDynamicFile(sources: MembershipSources, path: string, hasVersionIn
     throw new ConfigError(`Error processing ${path}`, 'the file is missing; dynamicConfigFile names it')
   const bytes = yield* io(sources.disk, 'readFile', path)
   // Treat a file of zeros, which a power failure can leave, as empty.
-  const lines = bytes.every((byte) => byte === 0) ? [] : readPropertyLines(readText(bytes, path), path)
+  const lines = bytes.every((byte) => byte === 0) ? [] : readPropertyLines(decodeProperties(bytes, path).text, path)
   const properties = lastValueByKey(lines)
   for (const key of properties.keys()) {
     if (isMembershipKey(key) || (hasVersionInside && key === 'version')) continue

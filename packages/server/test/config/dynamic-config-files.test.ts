@@ -339,8 +339,9 @@ function refusing(disk: MemoryDisk, code: string): MemoryDisk['open'] {
   }
 }
 
-test('rewriting the main file preserves non-ASCII characters', () => {
-  const more = Buffer.from('dataLogDir=/données/voilà\nconsole.password=gr\\u00fcn\n').toString('latin1')
+test.each(['utf8', 'latin1'] as const)('rewriting the main file keeps the bytes of a line in %s', (encoding) => {
+  const line = Buffer.from('dataLogDir=/données/voilà\n', encoding).toString('latin1')
+  const more = `# ge\xe4ndert\n${line}console.password=gr\\u00fcn\n`
   const { disk } = machine('')
   const configPath = '/réglages/zoo.cfg'
   disk.makeDirectory('/réglages')
@@ -352,4 +353,5 @@ test('rewriting the main file preserves non-ASCII characters', () => {
     consolePassword: 'grün',
     dynamicConfigFile: `${configPath}.dynamic.100000003`,
   })
+  expect(Buffer.from(disk.readFile(configPath)).toString('latin1')).toContain(line)
 })

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseProperties } from '../../src/config/properties-file.ts'
 
@@ -43,14 +44,48 @@ test.each([
   ['UTF-8 with a mark', Buffer.from('\ufeffa=\u00e9\u6f22')],
   ['UTF-16 with a mark', Buffer.from('\ufeffa=\u00e9\u6f22', 'utf16le')],
   ['UTF-16 with a mark, the high byte first', Buffer.from('\ufeffa=\u00e9\u6f22', 'utf16le').swap16()],
-  ['UTF-16 without a mark', Buffer.from('a=\u00e9\u6f22', 'utf16le')],
-  ['UTF-16 without a mark, the high byte first', Buffer.from('a=\u00e9\u6f22', 'utf16le').swap16()],
 ])('a file is read in the encoding in which it was saved: %s', (_, bytes) => {
   expect(Object.fromEntries(parseProperties(bytes))).toEqual({ a: '\u00e9\u6f22' })
 })
 
 test('a file in UTF-16 that lacks a byte is refused', () => {
-  expect(() => parseProperties(Buffer.from('\ufeffa=b', 'utf16le').subarray(0, 7))).toThrow('the file is cut short')
+  expect(() => parseProperties(Buffer.from('\ufeffa=b', 'utf16le').subarray(0, 7))).toThrow('line 1: it has an invalid character')
+})
+
+test('whatever the encoding of each line, a file gives the settings that were typed, or is refused with its line', () => {
+  const encodings = ['utf8', 'latin1', 'utf16le'] as const
+  const settings = { dataDir: '/srv/grün', password: 'sécret', 'zookeeper.client.secure': 'true', tickTime: '2000' }
+  const typed = ['# geändert', ...Object.entries(settings).map(([key, value]) => `${key}=${value}`)]
+  const encodingOfEach = fc.array(fc.constantFrom(...encodings), { minLength: typed.length, maxLength: typed.length })
+  const shuffled = fc.shuffledSubarray(typed, { minLength: typed.length })
+  fc.assert(
+    fc.property(shuffled, encodingOfEach, fc.boolean(), fc.constantFrom('\n', '\r\n'), (lines, drawn, hasMark, end) => {
+      // Programs append to a file in their own encoding, so it changes at most once.
+      const change = drawn.findIndex((encoding) => encoding !== drawn[0])
+      const used = drawn.map((_, index) => drawn[index < change ? 0 : Math.max(change, 0)] ?? 'utf8')
+      const mark = hasMark && used[0] !== 'latin1' ? '\uFEFF' : ''
+      const bytes = Buffer.concat(lines.map((line, index) => Buffer.from((index === 0 ? mark : '') + line + end, used[index])))
+      const isClean = change < 0 && (used[0] !== 'utf16le' || hasMark)
+      let outcome: unknown
+      try {
+        outcome = Object.fromEntries(parseProperties(bytes, 'zoo.cfg'))
+      } catch (error) {
+        if (!isClean && /^TextError: zoo.cfg, line \d: /.test(String(error))) return
+        outcome = error
+      }
+      expect(outcome).toEqual(settings)
+    }),
+    { numRuns: 3000 },
+  )
+})
+
+test('a comment in another encoding does not change a setting', () => {
+  const bytes = Buffer.concat([Buffer.from('dataDir=/srv/grün\n'), Buffer.from('# geändert\r\n  ! \xe4\n', 'latin1')])
+  expect(parseProperties(bytes).get('dataDir')).toBe('/srv/grün')
+})
+
+test('a setting that an editor has garbled is refused', () => {
+  expect(() => parseProperties(Buffer.from('a=b\ndataDir=/srv/gr\uFFFDn'))).toThrow('line 2: it has an invalid character')
 })
 
 test('a file with comments at the start of lines is read', () => {

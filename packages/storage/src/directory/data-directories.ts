@@ -4,7 +4,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { directoryOf, LOG_PREFIX, listRegularFiles, removeUnfinishedFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
-import { readText } from '../disk/text-file.ts'
+import { LATER_LINES, readText } from '../disk/text-file.ts'
 
 export const VERSION_DIRECTORY = 'version-2'
 
@@ -82,7 +82,7 @@ export function openDirectories(options: OpenDirectoriesOptions): DataDirectorie
 export function readMyId(disk: Disk, dataDir: string): number | null {
   const path = `${withoutTrailingSlash(dataDir)}/myid`
   if (!disk.exists(path)) return null
-  const text = (readText(disk.readFile(path), path).split('\n', 1)[0] ?? '').trim()
+  const text = (readText(disk.readFile(path), path, LATER_LINES).split('\n', 1)[0] ?? '').trim()
   if (!/^[+-]?[0-9]{1,15}$/.test(text)) throw new StartupError(`serverid ${text} is not a number (in ${path})`, 2)
   return Number(text)
 }

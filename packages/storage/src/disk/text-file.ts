@@ -1,5 +1,9 @@
-// Decodes text files that users write: configuration, passwords, JAAS files, PEM, imports and scripts. Accepts UTF-8 and UTF-16,
-// with or without a byte-order mark, and the line endings LF, CRLF and CR.
+// Decodes text that users write: configuration, passwords, JAAS files, PEM, imports and scripts. Accepts UTF-8, UTF-16 with a
+// byte-order mark, and the line endings LF, CRLF and CR.
+
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
+
+export { getBOMEncoding as markedEncoding }
 
 /**
  * The input is not valid text. The message names the file and line but quotes nothing, because the line may contain a password.
@@ -19,123 +23,88 @@ export interface TextLine {
   readonly number: number
 }
 
-const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const ZERO_BYTE = 'it has a zero byte, so the file is binary, corrupt, or in UTF-16 without a byte-order mark'
+const INVALID_BYTES = 'it has an invalid character, so the file is corrupt or in another encoding'
+const LINE_END = /\r\n?|\n/
+/** Concatenated files may have a byte-order mark on any line. */
+const MARK = /^\uFEFF/
 
-/**
- * Decodes a whole file and normalizes line endings to LF. A line that is neither UTF-16 nor valid UTF-8 is read as ISO-8859-1,
- * like Java's properties files. This is decided per line, so a comment in another encoding cannot change a path or a password.
- * Throws `TextError`.
- */
-export function readText(bytes: Uint8Array, name: string): string {
-  const text = readTextAsBytes(bytes, name)
-  return fromUtf8(text) ?? text.replace(/[^\n]+/g, (line) => fromUtf8(line) ?? line)
+/** For `readText`, if only the first line of the file counts. */
+export const LATER_LINES: RegExp = /\n.*/gs
+/** For `readText`, if only the ASCII in the file counts, as in PEM. */
+export const NON_ASCII: RegExp = /[\x80-\uffff]/g
+/** For `readText`: the comments of a shell script. */
+export const SHELL_COMMENTS: RegExp = /(?<!\S)#[^\n]*/g
+
+/** Decodes a whole file, with LF for each line ending and U+FFFD for invalid bytes. */
+export function decodeFile(bytes: Uint8Array): string {
+  return legacyHookDecode(bytes, 'utf-8')
+    .split(LINE_END)
+    .map((line) => line.replace(MARK, ''))
+    .join('\n')
 }
 
 /**
- * Like `readText`, but returns one character per byte, so that a file can be rewritten without changing its other lines. UTF-16
- * is converted to UTF-8.
+ * Like `decodeFile`, but throws `TextError` for a character that shows a wrong encoding, which could hide a setting, or change a
+ * path or a password. The parts that match `ignored`, such as comments, may be in any encoding.
  */
-export function readTextAsBytes(bytes: Uint8Array, name: string): string {
-  const splitter = new LineSplitter(name)
-  return [...splitter.push(bytes), splitter.end()].map(({ line }) => line).join('\n')
+export function readText(bytes: Uint8Array, name: string, ignored?: RegExp): string {
+  const text = decodeFile(bytes)
+  const checked = ignored === undefined ? text : text.replace(ignored, (part) => part.replace(/[^\n]/g, ''))
+  for (const [index, line] of checked.split('\n').entries()) checkLine({ line, number: index + 1 }, name, true)
+  return text
+}
+
+function checkLine({ line, number }: TextLine, name: string, isReplacementInvalid: boolean): void {
+  if (line.includes('\0')) throw new TextError(name, number, ZERO_BYTE)
+  if (isReplacementInvalid && line.includes('\uFFFD')) throw new TextError(name, number, INVALID_BYTES)
 }
 
 /**
- * Yields the lines of a stream. There is no fallback to ISO-8859-1, because the lines are stored as node data, and a wrongly
- * guessed encoding would corrupt them permanently. Invalid UTF-8 throws `TextError`, or becomes U+FFFD with `isLenient`.
+ * Yields the lines of a stream. Invalid bytes throw `TextError`, or become U+FFFD with `isLenient`. A U+FFFD that the stream
+ * itself contains is kept, because an export must carry any text.
  */
 export async function* textLines(input: AsyncIterable<Uint8Array>, name: string, isLenient = false): AsyncGenerator<TextLine> {
-  const splitter = new LineSplitter(name)
-  const decode = ({ line, number }: TextLine): TextLine => {
-    const text = isLenient ? Buffer.from(line, 'latin1').toString() : fromUtf8(line)
-    if (text === null) throw new TextError(name, number, 'it is neither UTF-8 nor UTF-16')
-    return { line: text, number }
+  let [rest, number, isAfterReturn, isCorrupt] = ['', 0, false, false]
+  const finish = (end: string): TextLine => {
+    const finished = { line: (rest + end).replace(MARK, ''), number: ++number }
+    rest = ''
+    checkLine(finished, name, isCorrupt && !isLenient)
+    return finished
   }
-  for await (const chunk of input) for (const line of splitter.push(chunk)) yield decode(line)
-  const last = splitter.end()
-  if (last.line !== '') yield decode(last)
+  for await (const piece of decodePieces(input)) {
+    isCorrupt ||= !piece.isValid
+    if (piece.text === '') continue
+    const lines = piece.text.slice(Number(isAfterReturn && piece.text.startsWith('\n'))).split(LINE_END)
+    isAfterReturn = piece.text.endsWith('\r')
+    const open = lines.pop() ?? ''
+    for (const line of lines) yield finish(line)
+    rest += open
+  }
+  if (rest !== '') yield finish('')
 }
 
-function fromUtf8(byteText: string): string | null {
-  try {
-    return strictDecoder.decode(Buffer.from(byteText, 'latin1'))
-  } catch {
-    return null
+/** A fatal decoder does not say where it failed, so it only checks, and a second one supplies the text. */
+async function* decodePieces(input: AsyncIterable<Uint8Array>): AsyncGenerator<{ text: string; isValid: boolean }> {
+  let decoders: Record<'lenient' | 'fatal', InstanceType<typeof TextDecoder>> | undefined
+  const decode = (bytes: Uint8Array, stream: boolean): { text: string; isValid: boolean } => {
+    const encoding = getBOMEncoding(bytes) ?? 'utf-8'
+    decoders ??= { lenient: new TextDecoder(encoding), fatal: new TextDecoder(encoding, { fatal: true }) }
+    const text = decoders.lenient.decode(bytes, { stream })
+    try {
+      decoders.fatal.decode(bytes, { stream })
+      return { text, isValid: true }
+    } catch {
+      return { text, isValid: false }
+    }
   }
-}
-
-type Encoding = 'bytes' | 'utf16le' | 'utf16be'
-
-/** Without a byte-order mark, UTF-16 is recognized by the zero byte in its first ASCII character. */
-function detectEncoding([first, second]: Uint8Array): Encoding {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf16le'
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? 'utf16be' : 'bytes'
-}
-
-/** Splits chunks into lines, as strings with one character per byte. */
-class LineSplitter {
-  private readonly name: string
-  private encoding: Encoding | null = null
-  /** A byte that cannot be decoded without the next one: the first byte of the input, or half a UTF-16 code unit. */
-  private held: Uint8Array = new Uint8Array(0)
-  /** The incomplete last line. */
-  private rest = ''
-  private isAfterReturn = false
-  private number = 0
-
-  constructor(name: string) {
-    this.name = name
+  let held: Uint8Array = new Uint8Array(0)
+  for await (const chunk of input) {
+    const bytes = held.length === 0 ? chunk : Buffer.concat([held, chunk])
+    // The mark of UTF-16 has two bytes.
+    const isTooShort = decoders === undefined && bytes.length < 2
+    held = isTooShort ? bytes : new Uint8Array(0)
+    if (!isTooShort) yield decode(bytes, true)
   }
-
-  *push(chunk: Uint8Array): Generator<TextLine> {
-    const text = this.codeUnits(Buffer.concat([this.held, chunk]))
-    if (text === '') return
-    const pieces = text.slice(Number(this.isAfterReturn && text.startsWith('\n'))).split(/\r\n|\r|\n/)
-    this.isAfterReturn = text.endsWith('\r')
-    const open = pieces.pop() ?? ''
-    for (const piece of pieces) yield this.finishLine(piece)
-    this.rest += open
-  }
-
-  /** Returns the text after the last line ending, which may be empty. */
-  end(): TextLine {
-    if (this.encoding === null) return this.finishLine(String.fromCharCode(...this.held).replace(/[\r\n]/, ''))
-    // Detect ASCII appended to a UTF-16 file, as by `echo >>`. It would otherwise decode as valid Chinese characters.
-    const lastBytes = Buffer.concat([this.inFileOrder(Buffer.from(this.rest.slice(-3), 'utf16le')), this.held])
-    if (this.encoding !== 'bytes' && /[\t\n\r -~]{5}\n$/.test(lastBytes.toString('latin1')))
-      throw new TextError(this.name, this.number + 1, 'the file starts in UTF-16 and continues in another encoding')
-    if (this.held.length > 0)
-      throw new TextError(this.name, this.number + 1, 'the file is cut short in the middle of a character of UTF-16')
-    // Some C programs write their string's terminating zero to the file.
-    if (this.rest === '\0') this.rest = ''
-    return this.finishLine('')
-  }
-
-  private codeUnits(bytes: Buffer): string {
-    if (bytes.length >= 2) this.encoding ??= detectEncoding(bytes)
-    const length = this.encoding === 'bytes' ? bytes.length : bytes.length - (bytes.length % 2)
-    this.held = bytes.subarray(length)
-    return this.inFileOrder(bytes.subarray(0, length)).toString(this.encoding === 'bytes' ? 'latin1' : 'utf16le')
-  }
-
-  private inFileOrder(bytes: Buffer): Buffer {
-    return this.encoding === 'utf16be' ? bytes.swap16() : bytes
-  }
-
-  private finishLine(piece: string): TextLine {
-    const units = this.rest + piece
-    const number = ++this.number
-    this.rest = ''
-    if (units.includes('\0'))
-      throw new TextError(
-        this.name,
-        number,
-        'it has a zero byte, so the file is binary, corrupt, in UTF-32 or in mixed encodings',
-      )
-    if (/\p{Surrogate}/u.test(units)) throw new TextError(this.name, number, 'it has an unpaired UTF-16 surrogate')
-    const isWide = this.encoding === 'utf16le' || this.encoding === 'utf16be'
-    const line = isWide ? Buffer.from(units).toString('latin1') : units
-    // Concatenated files may have a byte-order mark on any line.
-    return { line: line.replace(/^\xef\xbb\xbf/, ''), number }
-  }
+  yield decode(held, false)
 }

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { decodeText, type ReconfigOptions } from '@tskeeper/client'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { decodeProperties } from '@tskeeper/server/internal/config/index'
 import { ShellError } from '../../command/shell-error.ts'
 import { toShellErrorAtPath } from '../../text/error-text.ts'
 import { statJson } from '../../text/json-values.ts'
@@ -134,7 +134,7 @@ function readMembers(file: string, context: CommandContext): string[] {
     throw new ShellError(`Error processing ${file}${file} (${reason})`, { code: 'NO_FILE', cause: error })
   }
   const members: string[] = []
-  for (const [index, written] of readText(bytes, file).split('\n').entries()) {
+  for (const [index, written] of decodeProperties(bytes, file).text.split('\n').entries()) {
     const line = written.trim()
     const location = `${file}, line ${index + 1}`
     if (line.startsWith('server.')) members.push(line)

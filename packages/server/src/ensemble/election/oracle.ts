@@ -1,6 +1,6 @@
 import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { LATER_LINES, readText } from '@tskeeper/storage/disk/text-file'
 
 const ALLOWED = '1'
 
@@ -22,7 +22,7 @@ export class QuorumOracleFile {
   isAllowed(): boolean {
     try {
       const { disk, path } = this
-      const isAllowed = readText(disk.readFileOrTimeOut?.(path) ?? disk.readFile(path), path).startsWith(ALLOWED)
+      const isAllowed = readText(disk.readFileOrTimeOut?.(path) ?? disk.readFile(path), path, LATER_LINES).startsWith(ALLOWED)
       this.logAnswer(isAllowed ? 'allows this server to lead alone' : 'does not allow this server to lead alone')
       return isAllowed
     } catch (error) {

@@ -1,6 +1,6 @@
 // The CAs that TLS trusts if no trust store is configured.
 
-import { readText } from '@tskeeper/storage/disk/text-file'
+import { NON_ASCII, readText } from '@tskeeper/storage/disk/text-file'
 
 // A static import would load all of `node:fs` in every I/O thread.
 const { readFileSync } = process.getBuiltinModule('node:fs')
@@ -18,7 +18,7 @@ export const EXTRA_AUTHORITIES = 'TSKEEPER_EXTRA_CA_CERTS'
 export function defaultCaCertificates(path: string | undefined = process.env[EXTRA_AUTHORITIES]): readonly string[] | null {
   if (path === undefined || path === '') return null
   try {
-    return [...process.getBuiltinModule('node:tls').rootCertificates, readText(readFileSync(path), path)]
+    return [...process.getBuiltinModule('node:tls').rootCertificates, readText(readFileSync(path), path, NON_ASCII)]
   } catch (error) {
     process.emitWarning(`Ignoring the CA certificates in ${path} (NODE_EXTRA_CA_CERTS): ${(error as Error).message}`)
     return null

@@ -8,6 +8,8 @@
 // A section has one or more modules. Each has a class name, a flag and options, and ends with a semicolon. Comments are as in Java.
 // Any name may be quoted, and `${name}` in a value stands for a system property.
 
+import { readText } from '@tskeeper/storage/disk/text-file'
+
 /** A login module of a section: its Java class name and its options. */
 export interface LoginModule {
   readonly className: string
@@ -37,6 +39,11 @@ const FLAGS: ReadonlySet<string> = new Set(['required', 'requisite', 'sufficient
 
 /** The options of password modules. */
 const CREDENTIAL_OPTION = /^(?:user_|username$|password$)/
+
+/** Decodes a login file, whose comments may be in any encoding. Throws `TextError`. */
+export function readLoginText(bytes: Uint8Array, path: string): string {
+  return readText(bytes, path, /(?<![^\s;{}"])(?:\/\/[^\n]*|\/\*[^]*?\*\/)/g)
+}
 
 /** Parses the text of a login file. `properties` come from `loginFileProperties`. Throws `LoginFileError`. */
 export function parseLoginFile(text: string, path: string, properties: ReadonlyMap<string, string> = new Map()): LoginFile {

@@ -1,7 +1,7 @@
 // The login file parser, exported for clients such as the shell.
 
 export { loginFileProperties } from '../../config/sasl-settings.ts'
-export { LoginFileError, parseLoginFile } from './jaas-file.ts'
+export { LoginFileError, parseLoginFile, readLoginText } from './jaas-file.ts'
 export {
   checkAcceptingLogin,
   checkConnectingLogin,

@@ -3,12 +3,11 @@
 
 import { CLIENT_SERVICE, DigestMd5Client, DigestMd5Server, NONCE_BYTES, nonceOf, QUORUM_SERVICE } from '@tskeeper/protocol/sasl'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { readText } from '@tskeeper/storage/disk/text-file'
 import type { QuorumSaslSettings, SaslSettings } from '../../config/sasl-settings.ts'
 import type { StartOptions } from '../../runtime/runtime.ts'
 import { AuthToLocalRules } from './auth-to-local-rules.ts'
 import { ClientSaslAuthenticator, type ClientSaslMechanism, shortPrincipalName } from './client-sasl-authenticator.ts'
-import { type LoginFile, LoginFileError, parseLoginFile } from './jaas-file.ts'
+import { type LoginFile, LoginFileError, parseLoginFile, readLoginText } from './jaas-file.ts'
 import { jaasPasswordsByUser, type KerberosLogin, kerberosLoginOf, type Login, loginOf } from './jaas-section.ts'
 import { KerberosAcceptor } from './kerberos-acceptor.ts'
 import type { KerberosCredentials } from './kerberos-package.ts'
@@ -37,7 +36,7 @@ export async function openSasl(path: string, settings: SaslSettings, options: St
 
 function readLoginFile(path: string, { loginProperties }: SaslSettings, disk: Disk): LoginFile {
   if (!disk.exists(path)) throw new LoginFileError(path, null, 'there is no such file (java.security.auth.login.config)')
-  return parseLoginFile(readText(disk.readFile(path), path), path, loginProperties)
+  return parseLoginFile(readLoginText(disk.readFile(path), path), path, loginProperties)
 }
 
 /** The connecting side of DIGEST-MD5 between members. */

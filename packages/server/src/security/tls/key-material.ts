@@ -2,7 +2,7 @@
 
 import { type Disk } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { readText, TextError } from '@tskeeper/storage/disk/text-file'
+import { NON_ASCII, readText, TextError } from '@tskeeper/storage/disk/text-file'
 import { type StoreSettings, type TlsSettings } from '../../config/tls-settings.ts'
 import { type TlsIdentity, type TlsOptions, type TlsVersion } from '../../runtime/tls.ts'
 import { excludesTls13, opensslCiphers } from './cipher-suites.ts'
@@ -132,7 +132,7 @@ function parseStore(bytes: Uint8Array, path: string, type: string | null, passwo
   if (type === 'BCFKS')
     throw new KeyStoreError('stores of the type BCFKS cannot be read; convert it to PKCS12 with keytool -importkeystore')
   if (type !== null && isPem !== (type === 'PEM')) throw new KeyStoreError(`it is not of the type ${type}`)
-  if (isPem) return readPemStore(readText(bytes, path), password)
+  if (isPem) return readPemStore(readText(bytes, path, NON_ASCII), password)
   return magic === JKS_MAGIC ? readJksStore(bytes, password) : readPkcs12Store(bytes, password)
 }
 

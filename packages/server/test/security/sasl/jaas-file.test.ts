@@ -1,7 +1,7 @@
 import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { loginFileProperties } from '../../../src/config/sasl-settings.ts'
-import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
+import { LoginFileError, parseLoginFile, readLoginText } from '../../../src/security/sasl/jaas-file.ts'
 import { jaasPasswordsByUser, kerberosLoginOf, loginOf } from '../../../src/security/sasl/jaas-section.ts'
 
 const DIGEST = 'org.apache.zookeeper.server.auth.DigestLoginModule'
@@ -142,4 +142,14 @@ test.each([
 test('apostrophes in comments and texts, and escaped backslashes, cause no warning', () => {
   const text = `// bob's\nServer { ${DIGEST} required user_bob="'a'" user_eve="C:\\\\admin" user_al=it's; };`
   expect(parseLoginFile(text, 'jaas.conf').warnings).toEqual([])
+})
+
+test('the comments of a login file may be in any encoding, but its passwords may not', () => {
+  const read = (password: string): string =>
+    readLoginText(
+      Buffer.from(`/* \xe4\n\xe4 */ Server { // \xe4\nM required user_a="${password}";// \xe4\n};`, 'latin1'),
+      'jaas.conf',
+    )
+  expect(parseLoginFile(read('a'), 'jaas.conf').sections.get('Server')?.[0]?.options.get('user_a')).toBe('a')
+  expect(() => read('a//\xe4')).toThrow('jaas.conf, line 3: it has an invalid character')
 })

@@ -170,5 +170,5 @@ test('a PEM file and its password file may be UTF-16 with CRLF, and an error nam
       Object.assign(new NodeDisk(), { readFile: (path: string) => (path === '/password' ? password : pem) }),
     )
   expect(loadWith(wide(`${PASSWORD}\n`)).identity?.privateKey).toBe(plain.identity?.privateKey)
-  expect(() => loadWith(wide(PASSWORD).subarray(0, -1))).toThrow('/password, line 1: the file is cut short')
+  expect(() => loadWith(wide(PASSWORD).subarray(0, -1))).toThrow('/password, line 1: it has an invalid character')
 })
