@@ -1,6 +1,7 @@
 // Plans the ports, directories and configuration files of a local ensemble, without I/O.
 
 import { join } from 'node:path'
+import { formatProperty } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 
 /** The members listen on loopback only. */
@@ -85,7 +86,7 @@ export function memberConfig(member: PlannedMember, { members, consolePassword }
     'tickTime=2000',
     'initLimit=10',
     'syncLimit=5',
-    `dataDir=${escapePropertyValue(member.directory)}`,
+    formatProperty('dataDir', member.directory),
     `clientPort=${member.clientPort}`,
     `clientPortAddress=${LOCAL_ENSEMBLE_HOST}`,
     '4lw.commands.whitelist=*',
@@ -100,9 +101,4 @@ export function memberConfig(member: PlannedMember, { members, consolePassword }
 
 function memberLine({ id, quorumPort, electionPort, isObserver, clientPort }: PlannedMember): string {
   return `server.${id}=${LOCAL_ENSEMBLE_HOST}:${quorumPort}:${electionPort}:${isObserver ? 'observer' : 'participant'};${LOCAL_ENSEMBLE_HOST}:${clientPort}`
-}
-
-/** Escapes a path for a Java properties file. */
-export function escapePropertyValue(path: string): string {
-  return path.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('\t', '\\t')
 }

@@ -9,11 +9,12 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { shellQuote } from '@tskeeper/protocol/basics'
+import { formatProperty } from '@tskeeper/server/internal/config/index'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { escapePropertyValue } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
 import {
   checkInheritedPorts,
@@ -30,7 +31,6 @@ import {
   installInstructionsText,
   type MemberFolder,
   planMemberFolder,
-  shellQuote,
   writeFilesOrRollBack,
 } from './member-folder.ts'
 
@@ -164,7 +164,7 @@ function configText(
 tickTime=2000
 initLimit=10
 syncLimit=5
-dataDir=${escapePropertyValue(thisMember.dataDir)}
+${formatProperty('dataDir', thisMember.dataDir)}
 
 # Purge every hour, but keep a week of history for tskeeper why and revert.
 autopurge.purgeInterval=1

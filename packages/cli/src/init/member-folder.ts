@@ -2,7 +2,7 @@
 
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, posix } from 'node:path'
-import { messageOf } from '@tskeeper/protocol/basics'
+import { messageOf, shellQuote } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import type { NewMember } from './init-members.ts'
@@ -80,9 +80,4 @@ export function installInstructionsText({
   install -o tskeeper -g tskeeper -m 600 ${folder}/zoo.cfg /etc/tskeeper/${file}
   mkdir -p ${shellQuote(dataDir)} && cp -rn ${folder}/data/. ${shellQuote(dataDir)} && chown -R tskeeper: ${shellQuote(dataDir)}
   systemctl enable --now ${unit}\n`
-}
-
-/** Quotes a word for a POSIX shell, if necessary. */
-export function shellQuote(word: string): string {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }
