@@ -32,7 +32,7 @@ function connect(options: object = {}): Promise<Loose> {
   return loose.connect(server.connectString, { logger: silentLogger, ...options })
 }
 
-describe('a mistake that would lose data, change a mode, drop a version check or open access is refused with the right form', () => {
+describe('a call that would not do what its author meant is refused with the right form', () => {
   const world = { scheme: 'world', id: 'anyone' }
   const mistakes: [() => unknown, string][] = [
     [
@@ -85,6 +85,46 @@ describe('a mistake that would lose data, change a mode, drop a version check or
     [() => connect({ sessionTimeoutMs: '5000' }), 'options.sessionTimeoutMs is the string "5000"'],
     [() => connect({ auth: 'bob:secret' }), 'options.auth is a string; it must be an array'],
     [() => loose.digestMd5('bob'), 'password is undefined'],
+    [() => connect({ chroot: '/other' }), 'put it into the connect string'],
+    [() => loose.connect(`${server.connectString}/apps`, { chroot: '/app' }), 'put it into the connect string'],
+    [() => connect({ sessionTimeout: 5000 }), 'write { sessionTimeoutMs: ... }'],
+    [() => connect({ renewSesion: true }), 'write { renewSession: ... }'],
+    [() => connect({ retryWrite: false }), 'write { retryWrites: ... }'],
+    [() => connect({ watcher: noop }), "use zk.on('state', listener)"],
+    [() => connect({ retry: 3 }), 'retries.bounded'],
+    [() => connect({ retry: 0 }), 'retries.none'],
+    [() => connect({ recipeTimeoutMs: '5s' }), 'options.recipeTimeoutMs is the string "5s"'],
+    [() => connect({ name: 7 }), 'options.name is 7'],
+    [() => connect({ name: 'n'.repeat(201) }), 'at most 200 characters'],
+    [() => connect({ tls: { cert: 'pem' } }), 'write { certificate: ... }'],
+    [() => new loose.ZooKeeper(server.connectString, {}, noop), 'would never be called'],
+    [() => zk.connect({ auth: [{ scheme: 'digest', auth: 'a:b' }] }), 'auth is an option of the client'],
+    [() => zk.create('/x', '', noop), 'Calls take no callback'],
+    [() => zk.create('/x', '', { withProtection: true }), 'write { protected: ... }'],
+    [() => zk.multi([{ type: 'create', path: '/x', protected: true }]), 'does not support protected creates'],
+    [() => zk.set('/v', 'lost', -1, noop), 'would never be called'],
+    [() => zk.set('/v', 'lost', { abortSignal: AbortSignal.abort() }), 'write { signal: ... }'],
+    [() => zk.get('/v', true), '{ watch: (event) => ... }'],
+    [() => zk.get('/v', { watch: true }), 'it must be a function'],
+    [() => zk.get('/v', { watcher: noop }), 'write { watch: ... }'],
+    [() => zk.get('/v', { watch: noop, persistent: true }), 'this watch fires once'],
+    [() => zk.get('/v', { timeout: 500 }), 'write { deadlineMs: ... }'],
+    [() => zk.get('/v', { linearisable: true }), 'write { linearizable: ... }'],
+    [() => zk.get('/v', AbortSignal.abort()), 'options is an AbortSignal'],
+    [async () => (await zk.get('/v')).text('hex'), 'Buffer.from(value.data)'],
+    [() => zk.get('/x').catch((error: unknown) => loose.isZooKeeperError(error, 'NoNode')), "write 'NO_NODE'"],
+    [() => zk.getAcl('/v', { watch: noop }), 'this call sets no watch'],
+    [() => zk.addWatch('/v', 'persistent', noop, { recursive: true }), "'persistent-recursive'"],
+    [() => zk.watch('/v', { mode: 'persistent-recursive' }), 'write { recursive: true }'],
+    [() => zk.children('/v', { recursive: true }), 'this call lists one level'],
+    [() => zk.observe('/v', { recursive: true }), 'use observeTree'],
+    [() => zk.observe('/v', { linearizable: true }), 'only single reads'],
+    [() => zk.observeTree('/v', { deadlineMs: 500 }), 'AbortSignal.timeout(ms)'],
+    [() => zk.multiRead([{ type: 'getChildren', path: '/v' }]), "one of 'get', 'children'"],
+    [() => zk.on('connected', noop), "it must be 'state' or 'suspect'"],
+    [() => zk.on('error', noop), 'failed calls reject their promises'],
+    [() => loose.retries.bounded({ maxAttempts: 2 }), 'write { attemptsMax: ... }'],
+    [() => loose.retries.bounded(2), 'options is 2'],
   ]
 
   test.each(mistakes)('%s', async (call, message) => {
@@ -97,38 +137,85 @@ describe('a mistake that would lose data, change a mode, drop a version check or
   })
 })
 
-describe('any other mistake that an earlier release accepted gets a warning with the right form', () => {
+describe('no option takes an invalid value', () => {
+  const calls: [string, (options: object) => unknown][] = [
+    [
+      'sessionTimeoutMs connectTimeoutMs requestTimeoutMs recipeTimeoutMs deadlineMs readOnly renewSession retryWrites retry signal maxReplyBytes',
+      async (options) => (await connect(options)).close(),
+    ],
+    ['withParents protected mode acl ttlMs deadlineMs retry signal', (options) => zk.create('/x', '', options)],
+    ['recursive missingOk version deadlineMs', (options) => zk.delete('/v', options)],
+    ['watch linearizable withPin deadlineMs', (options) => zk.children('/v', options)],
+    ['local', (options) => zk.removeWatches('/v', 'any', options)],
+    ['recursive signal', (options) => zk.watch('/v', options)],
+    ['resume signal', (options) => zk.observe('/v', options)],
+    ['attemptsMax delayMs delayMsMax elapsedMsMax repeatsAmbiguousWrites', (options) => loose.retries.bounded(options)],
+  ]
+
+  test.each(calls.flatMap(([keys, call]) => keys.split(' ').map((key) => [key, call] as const)))('%s', async (key, call) => {
+    const timestamps = /Ms/.test(key) ? [Date.now() + 200, new Date()] : []
+    for (const value of ['never', '10m', '500', Number.NaN, { on: true }, ...timestamps]) {
+      await expect(async () => await call({ [key]: value })).rejects.toMatchObject({
+        code: 'BAD_ARGUMENTS',
+        message: expect.stringMatching(`options.${key} .*${value === timestamps[0] ? 'a point in time' : 'must be'}`),
+      })
+    }
+    expect([await zk.exists('/x'), await zk.exists('/v')]).toMatchObject([null, { version: 1 }])
+  })
+})
+
+test.each([Number.POSITIVE_INFINITY, Number.MAX_SAFE_INTEGER, 1e12, 100 * 365 * 86_400_000])(
+  '%d ms means for ever',
+  async (ms) => {
+    await using client = await connect({ deadlineMs: ms, requestTimeoutMs: ms, recipeTimeoutMs: ms })
+    const retry = loose.retries.bounded({ elapsedMsMax: ms })
+    for (const options of [{}, { deadlineMs: ms }, { retry }]) expect((await client.get('/v', options)).text()).toBe('second')
+  },
+)
+
+test.each<[unknown[]]>([
+  [[{ deadlineMs: Date.now() + 200 }]],
+  [[{ deadlineMs: 'soon', signal: 7 }]],
+  [[{ timeoutMs: 500, abortSignal: AbortSignal.abort() }]],
+  [[AbortSignal.abort()]],
+  [[noop]],
+  [[undefined, noop]],
+  [[null, { deadlineMs: 500 }]],
+])('close is never refused: %o', async (values) => {
+  const client = await connect()
+  await client.close(...values)
+  expect(client.state).toBe('closed')
+})
+
+describe('a key that may be a setting of the program, or that cannot change the result, gets a warning with the right form', () => {
   const warn = vi.fn()
-  const logger = { ...silentLogger, warn }
+  let logger: object
   const opened = async (options: object) => (await connect({ ...options, logger })).close()
   const mistakes: [(client: Loose) => unknown, string][] = [
     [() => opened({ user: 'bob', password: 'secret' }), "write { auth: [{ scheme: 'digest'"],
     [() => opened({ namespace: '/app' }), 'put it into the connect string'],
-    [() => opened({ chroot: '/other' }), 'put it into the connect string'],
-    [() => opened({ timeout: 5 }), 'write { deadlineMs: ... }'],
-    [() => opened({ sessionTimeout: 5000 }), 'write { sessionTimeoutMs: ... }'],
+    [() => opened({ timeout: 5 }), '{ deadlineMs: ... }'],
+    [() => opened({ requestTimeout: 5000 }), 'write { requestTimeoutMs: ... }'],
+    [() => opened({ sessionTimeout: 5, sessionTimeoutMs: 5000 }), 'write { sessionTimeoutMs: ... }'],
     [() => opened({ sessionId: 'abc' }), 'write { session: ... }'],
-    [() => opened({ retry: 3 }), 'retries.bounded'],
-    [() => new loose.ZooKeeper(server.connectString, { logger }, noop).close(), 'is never called'],
-    [() => new loose.ZooKeeper(server.connectString, { logger, tls: { cert: 'pem' } }).close(), 'write { certificate: ... }'],
-    [(client) => client.connect({ auth: [{ scheme: 'digest', auth: 'a:b' }] }), 'auth is an option of the client'],
-    [(client) => client.delete('/none', { recursive: 'perhaps', missingOk: true }), 'it must be true or false'],
-    [(client) => client.create('/called', '', noop), 'Calls take no callback'],
-    [(client) => client.set('/', '', -1, noop), 'is never called'],
-    [(client) => client.get('/v', true), '{ watch: (event) => ... }'],
-    [(client) => client.get('/v', { watch: true }), 'it must be a function'],
-    [(client) => client.get('/v', { timeout: 0.001 }), 'write { deadlineMs: ... }'],
-    [(client) => client.get('/v', { linearisable: true }), 'write { linearizable: ... }'],
-    [(client) => client.get('/v', AbortSignal.abort()), 'passed as the options is ignored'],
-    [(client) => client.getAcl('/v', { watch: noop }), 'this call sets no watch'],
-    [(client) => client.addWatch('/v', 'persistent', noop, { recursive: true }), "'persistent-recursive'"],
-    [(client) => client.children('/v', { recursive: true }), 'this call lists one level'],
-    [(client) => client.observe('/v', { recursive: true }), 'use observeTree'],
-    [(client) => client.on('disconnected', noop), "counts as 'suspect'"],
+    [() => opened({ signals: ['SIGTERM'] }), 'write { signal: ... }'],
+    [() => opened({ chroot: '/' }), '"chroot" is ignored'],
+    [async () => (await loose.connect(`${server.connectString}/app`, { chroot: 'app', logger })).close(), '"chroot" is ignored'],
+    [(client) => client.get('/v', { timeout: 0 }), 'write { deadlineMs: ... }'],
+    [(client) => client.get('/v', { timeouts: { http: 5 } }), 'write { deadlineMs: ... }'],
+    [(client) => client.get('/v', { timeout: 60, deadlineMs: 60_000 }), 'write { deadlineMs: ... }'],
+    [(client) => client.get('/v', { timeout: 60, signal: new AbortController().signal }), '"timeout" is ignored'],
+    [(client) => client.get('/v', { sync: 'daily' }), 'write { linearizable: ... }'],
+    [(client) => client.get('/v', { linearisable: false }), 'write { linearizable: ... }'],
+    [(client) => client.get('/v', { watchers: ['ann'] }), 'write { watch: ... }'],
+    [(client) => client.delete('/none', { missingOk: true, linearisable: true }), 'write { linearizable: ... }'],
+    [(client) => client.children('/v', { recursive: false }), '"recursive" is ignored'],
   ]
 
   test.each(mistakes)('%s', async (call, message) => {
     warn.mockClear()
+    // A logger gets each warning once.
+    logger = { ...silentLogger, warn }
     await using client = await connect({ logger })
     await call(client)
     expect(warn.mock.calls).toEqual([[expect.stringContaining(message)]])
@@ -137,12 +224,8 @@ describe('any other mistake that an earlier release accepted gets a warning with
 
   test('a call without a client warns through the process', async () => {
     using emitted = vi.spyOn(process, 'emitWarning').mockImplementation(noop)
-    loose.retries.bounded({ maxAttempts: 2 })
-    expect((await zk.get('/v')).text('hex')).toBe('second')
-    expect(await zk.get('/x').catch((error: unknown) => loose.isZooKeeperError(error, 'NoNode'))).toBe(false)
-    expect(emitted.mock.calls.map(([message]) => String(message))).toEqual(
-      ['write { attemptsMax: ... }', 'Buffer.from(value.data)', "write 'NO_NODE'"].map((part) => expect.stringContaining(part)),
-    )
+    loose.retries.bounded({ colour: 'red' })
+    expect(emitted.mock.calls.map(([message]) => String(message))).toEqual([expect.stringContaining('"colour" is ignored')])
   })
 })
 
@@ -175,9 +258,7 @@ test('every public entry refuses a value that it cannot use, or is known to need
   // Helpers for libraries and result classes need no check. The platform checks the arguments of the two decoders.
   const others =
     'TransactionBuilder TransactionError ZooKeeperError afterChange afterDeadline decodeJson decodeText isZooKeeperError makeUuid nodeRuntime whenAborted'
-  // These take only options that can be ignored, so they warn.
-  const warning = ['transaction.commit', 'zk.getConfig', 'zk.whoAmI']
-  expect(unchecked.sort()).toEqual([...others.split(' '), ...warning].sort())
+  expect(unchecked.sort()).toEqual(others.split(' ').sort())
 })
 
 test('loose arguments that give the right result keep working', async () => {
@@ -195,7 +276,7 @@ test('loose arguments that give the right result keep working', async () => {
   const client = await connect({ ...settings, sessionTimeout: 30_000, tls: null, logger: { warn: noop } })
   expect(await client.create('/loose/a', '', { ...settings, withParents: 1, recursive: true })).toBe('/loose/a')
   await client.create('/loose/b', '', OPEN_ACL, 0)
-  await client.create('/loose/c', null, { ephemeral: true, mode: 'ephemeral', acl: [{ ...OPEN_ACL[0], perms: '31' }] })
+  await client.create('/loose/c', null, { ephemeral: true, mode: 'ephemeral', acl: [{ ...OPEN_ACL[0] }] })
   const stat = await client.set('/loose/a', 'one', -1)
   await client.set('/loose/a', 'two', stat)
   await expect(client.set('/loose/a', 'lost', stat)).rejects.toMatchObject({ code: 'BAD_VERSION' })
@@ -216,16 +297,15 @@ test('loose arguments that give the right result keep working', async () => {
   expect([client.state, await zk.exists('/loose')]).toEqual(['closed', null])
 })
 
-test('calls that gave the right result in earlier releases work, with at most one warning', async () => {
+test('calls that do what their author meant work, with at most one warning', async () => {
   const warn = vi.fn()
   const logger = { ...silentLogger, warn }
   const client = await connect({ logger })
   const opened = async (options: object) => (await connect({ ...options, logger })).close()
-  const listener = vi.fn()
   const calls: (() => unknown)[] = [
-    () => client.on('error', listener),
+    () => client.addWatch('/v', 'persistent-recursive', noop, { recursive: true }),
     () => opened({ readOnly: 'yes', renewSession: 'TRUE', ssl: 0, tls: undefined, ca: 'ca.pem', user: 'bob' }),
-    () => client.create('/old/a', '', { withParents: 'always', acls: OPEN_ACL, persistent: true, ttl: 0 }),
+    () => client.create('/old/a', '', { withParents: 'on', acls: OPEN_ACL, persistent: true, ttl: 0 }),
     () => client.create('/old/b', '', OPEN_ACL, 'persistent'),
     () => client.put('/old/b', 'b', OPEN_ACL),
     () => client.get('/old/a', 'utf8'),
@@ -244,7 +324,6 @@ test('calls that gave the right result in earlier releases work, with at most on
   }
   expect([await client.children('/old'), (await client.get('/old/a')).text()]).toEqual([['a'], 'd'])
   await client.close()
-  expect(listener).not.toHaveBeenCalled()
 })
 
 test('a harmless unknown key gives one warning, to the logger or else to the platform', async () => {

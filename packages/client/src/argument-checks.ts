@@ -13,7 +13,7 @@ export { asError, callAndLogFailure, inspected, messageOf } from './callback-err
 export { expectingErrors, withCallerFrames } from './caller-stack.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
-export { loggerOf } from './warning-logger.ts'
+export { loggerOf, warnOfIncident } from './warning-logger.ts'
 export { rules, type WarningTarget, warn }
 
 function error(message: string, path: string | null): Error {
@@ -70,16 +70,31 @@ export function orOff(inner: rules.Rule): rules.Rule {
 
 export const client: rules.Rule = rules.implementing('a client, from await connect(...)', 'create', 'multi')
 
-export const signal: rules.Rule = rules.implementing('an AbortSignal, such as controller.signal', 'addEventListener')
+const anySignal = rules.implementing('an AbortSignal, such as controller.signal', 'addEventListener')
 
-export const deadlineMs: rules.Rule = {
-  ...rules.rule('a number of milliseconds', isDeadline),
-  takesNull: true,
-  usual: Number.POSITIVE_INFINITY,
+export const signal: rules.Rule = rules.neverIgnored(
+  rules.withDefault((value: unknown) => !isSignal(value) && !isSignal(Object(value).signal), anySignal),
+  isSignal,
+)
+
+function isSignal(value: unknown): boolean {
+  return typeof Object(value).throwIfAborted === 'function'
 }
+
+export const deadlineMs: rules.Rule = rules.neverIgnored({
+  ...rules.duration(rules.rule('a number of milliseconds', isDeadline)),
+  takesNull: true,
+  usual: (value: unknown) => !isTimeLimit(value),
+})
 
 function isDeadline(value: unknown): boolean {
   return value === null || (typeof value === 'number' && !Number.isNaN(value))
+}
+
+/** Whether a value such as 500, '5s' or a date limits a wait. Other libraries write 0 or -1 for no limit. */
+export function isTimeLimit(value: unknown): boolean {
+  const amount = Object(value) === value ? Number(rules.kindOf(value) === 'Date') : Number.parseFloat(String(value))
+  return amount > 0 && amount < Number.MAX_SAFE_INTEGER
 }
 
 const versionNumber = rules.rule(
@@ -96,7 +111,7 @@ const ACL_ENTRY = "{ perms: Perm.read | Perm.write, scheme: 'world', id: 'anyone
 
 const aclEntry = rules.options<Acl>(
   {
-    perms: rules.required(rules.numeric(rules.rule(`a number, as in ${ACL_ENTRY}; Perm.all is ${Perm.all}`, Number.isInteger))),
+    perms: rules.required(rules.rule(`a number, as in ${ACL_ENTRY}; Perm.all is ${Perm.all}`, Number.isInteger)),
     scheme: rules.required(rules.text),
     id: rules.required(rules.secret(rules.rule('a string', (value) => typeof value === 'string' || value === null))),
   },
@@ -114,26 +129,39 @@ function isOpenAcl(value: unknown): boolean {
   return Array.isArray(value) && value.length === 1 && value[0]?.scheme === 'world' && value[0].perms === Perm.all
 }
 
-const retryPolicy = rules.lenient(
-  'retry',
-  rules.implementing('a policy such as retries.bounded({ attemptsMax: 3 })', 'nextDelayMs'),
-)
+const retryPolicy = rules.implementing('a policy such as retries.bounded({ attemptsMax: 3 }), or retries.none', 'nextDelayMs')
 
-/** `false` and 0 mean no retries, as in earlier releases. */
+/** `false` means no retries. */
 export const retry: rules.Rule = {
-  usual: 0,
   check: (value, warning) =>
-    value === false || value === 0
-      ? { repeatsAmbiguousWrites: false, nextDelayMs: () => null }
-      : retryPolicy.check(value, warning),
+    value === false ? { repeatsAmbiguousWrites: false, nextDelayMs: () => null } : retryPolicy.check(value, warning),
 }
 
 export const operationOptions: rules.OptionRules<OperationOptions> = { signal, deadlineMs, retry }
 
 /** Maps common wrong option names to the right ones. */
-export const waitAdvice: Readonly<Record<string, string>> = {
-  timeoutMs: 'deadlineMs',
-  waitMs: 'deadlineMs',
-  maxWaitMs: 'deadlineMs',
+export const waitAdvice: NonNullable<rules.OptionAdvice['instead']> = {
+  // A program that passes a signal too has probably made it from its own time limit.
+  ...rules.sameAdviceFor('timeoutMs waitMs maxWaitMs', (given: { readonly signal?: unknown }) =>
+    given.signal ? null : 'deadlineMs',
+  ),
   abortSignal: 'signal',
+}
+
+/** The options of `close` and `release`. They are never refused, because the locks would stay held. */
+export const cleanupOptions: rules.Rule = {
+  ...rules.lenient(
+    'options',
+    rules.options<Omit<OperationOptions, 'retry'>>(
+      {
+        signal: rules.lenient('signal', signal),
+        deadlineMs: rules.lenient('deadlineMs', {
+          ...deadlineMs,
+          check: (value, warning) => deadlineMs.check(rules.isNumeric(value) ? Number(value) : value, warning),
+        }),
+      },
+      { instead: waitAdvice },
+    ),
+  ),
+  ignoresSurplus: true,
 }

@@ -2,7 +2,20 @@
 
 import { PASSWORD_LENGTH } from '@tskeeper/protocol'
 import { rules, shownText } from '@tskeeper/protocol/basics'
-import { acl, data, deadlineMs, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './argument-checks.ts'
+import {
+  acl,
+  cleanupOptions,
+  data,
+  deadlineMs,
+  isTimeLimit,
+  operationOptions,
+  orOff,
+  path,
+  retry,
+  signal,
+  version,
+  waitAdvice,
+} from './argument-checks.ts'
 import { CREATE_FLAGS } from './operations/arguments.ts'
 import type * as Options from './options.ts'
 import { SESSION_TIMEOUT_MS_DEFAULT } from './session/session-settings.ts'
@@ -23,7 +36,8 @@ const {
   callback,
   sameAdviceFor,
   flag,
-  lenient,
+  duration,
+  errorWhenSet,
   list,
   oneOf,
   optional,
@@ -32,9 +46,20 @@ const {
   rule,
   secret,
   text,
-  truthyFlag,
   neverIgnored,
 } = rules
+
+/** Advice for a key that is an error if it asks for a watch or holds a listener, because the program would wait for its events. */
+function errorForListener(right: string): Instead[string] {
+  return (_, value, key) => {
+    if (isListener(value)) throw rules.unknownKeyError(key, right)
+    return null
+  }
+}
+
+function isListener(value: unknown): boolean {
+  return typeof value === 'function' || value === true
+}
 
 // ---- connecting
 
@@ -55,10 +80,10 @@ const tlsOptions = options<TlsOptions>(
     ca: neverIgnored({
       check: (value, warn) => (typeof value === 'string' || rules.isBytes(value) ? value : pems.check(value, warn)),
     }),
-    certificate: pem,
-    key: pem,
+    certificate: neverIgnored(pem),
+    key: neverIgnored(pem),
     passphrase: secret(text),
-    serverName: text,
+    serverName: neverIgnored(text),
     verifyCertificate: {
       usual: true,
       check: (value, warn) => (typeof value === 'function' ? value : verification.check(value, warn)),
@@ -114,6 +139,14 @@ const sessionPassword: rules.Rule = {
 
 const positive = rules.number('a number that is more than 0 and at most 2147483647', Number.MIN_VALUE, 0x7fffffff)
 
+const limitMs = duration(rules.number('a number of milliseconds above 0, or Infinity', Number.MIN_VALUE))
+const defaultDeadline: rules.Rule = {
+  check: (value, warn) => (value === Number.POSITIVE_INFINITY ? undefined : limitMs.check(value, warn)),
+}
+
+/** A flag that changes a call's result when it is on. A similar key whose value is no flag is a setting of the program. */
+const decisiveFlag = neverIgnored(withDefault((value: unknown) => rules.parseBoolean(value) !== true, flag))
+
 const NAME_LENGTH_MAX = 200
 const clientName = rule(
   `a string of at most ${NAME_LENGTH_MAX} characters`,
@@ -121,7 +154,9 @@ const clientName = rule(
 )
 
 export const CLIENT_OPTION_RULES: rules.OptionRules<Options.ClientOptions> = {
-  sessionTimeoutMs: withDefault(SESSION_TIMEOUT_MS_DEFAULT, positive),
+  sessionTimeoutMs: neverIgnored(
+    withDefault((value: unknown) => !isTimeLimit(value) || Number(value) === SESSION_TIMEOUT_MS_DEFAULT, duration(positive)),
+  ),
   auth: secret(
     orOff(
       list(
@@ -134,8 +169,8 @@ export const CLIENT_OPTION_RULES: rules.OptionRules<Options.ClientOptions> = {
   ),
   tls: neverIgnored(secret(tls), (value) => value === true || /^(?:ssl|tls|secure)$/i.test(String(value))),
   retry,
-  connectTimeoutMs: positive,
-  readOnly: truthyFlag,
+  connectTimeoutMs: duration(positive),
+  readOnly: flag,
   session: orOff(
     options<Options.SessionCredentials>(
       {
@@ -148,11 +183,11 @@ export const CLIENT_OPTION_RULES: rules.OptionRules<Options.ClientOptions> = {
   sasl: secret(orOff(rules.implementing("a mechanism such as digestMd5('user', 'password')", 'start', 'step'))),
   maxPacketBytes: positive,
   maxReplyBytes: positive,
-  requestTimeoutMs: positive,
-  recipeTimeoutMs: lenient('recipeTimeoutMs', positive),
-  renewSession: truthyFlag,
-  retryWrites: lenient('retryWrites', flag),
-  name: lenient('name', orOff(clientName)),
+  requestTimeoutMs: defaultDeadline,
+  recipeTimeoutMs: defaultDeadline,
+  renewSession: decisiveFlag,
+  retryWrites: neverIgnored(withDefault(true, flag)),
+  name: orOff(clientName),
   logger: rules.logger,
   runtime: rule('a runtime such as nodeRuntime()', (value) =>
     ['clock', 'timers', 'random'].every((part) => part in Object(value)),
@@ -173,8 +208,10 @@ const CLIENT_ADVICE: Instead = {
     if (value && !rules.isDefaultValue(value, acl)) throw rules.unknownKeyError(key, 'pass { acl } to each create')
     return null
   }),
-  ...sameAdviceFor('watcher defaultWatcher', "use zk.on('state', listener)"),
-  timeout: ({ sessionTimeoutMs }) => (sessionTimeoutMs === undefined ? 'deadlineMs' : null),
+  ...sameAdviceFor('watcher defaultWatcher', errorForListener("use zk.on('state', listener)")),
+  // A program's settings often have a `timeout` for something else, so this only warns.
+  timeout: ({ sessionTimeoutMs }) =>
+    sessionTimeoutMs === undefined ? 'write { sessionTimeoutMs: ... }, or pass { deadlineMs: ... } to connect' : null,
   connectionTimeoutMs: 'connectTimeoutMs',
   canBeReadOnly: 'readOnly',
   saslOptions: 'sasl',
@@ -186,32 +223,47 @@ const waiting: rules.OptionRules<ConnectOptions> = { signal, deadlineMs }
 
 /** The arguments of the constructor, or of the function `connect` if `isWaiting` is true. */
 export function clientConstructorRules(servers: unknown, isWaiting: boolean): rules.Signature {
-  const chroot: Instead[string] = (_, root) =>
-    root === '/' || (typeof servers === 'string' && /[^/]\/[^/]/.test(servers))
-      ? null
-      : 'put it into the connect string: "zk1:2181/app"'
+  const right = 'put it into the connect string: "zk1:2181/app"'
+  const isMissing = (root: unknown): boolean => typeof root === 'string' && !hasChroot(String(servers), root)
+  const chroot: Instead[string] = (_, root, key) => {
+    if (isMissing(root)) throw rules.unknownKeyError(key, right)
+    return null
+  }
+  // Programs often have a `namespace` of their own, which they put before their paths.
+  const namespace: Instead[string] = (_, root) => (isMissing(root) ? right : null)
   return {
     connectString,
     options: options(isWaiting ? { ...CLIENT_OPTION_RULES, ...waiting } : CLIENT_OPTION_RULES, {
-      instead: { ...CLIENT_ADVICE, chroot, namespace: chroot, ...(isWaiting ? {} : { timeout: 'sessionTimeoutMs' }) },
+      instead: { ...CLIENT_ADVICE, ...sameAdviceFor('chroot chrootPath', chroot), namespace },
     }),
   }
+}
+
+/** Whether `root` is the real root, or a part of the connect string's chroot. */
+function hasChroot(servers: string, root: string): boolean {
+  const name = root.trim().replace(/^\/+|\/+$/g, '')
+  return name === '' || `${servers.replace(/[\s,;]/g, '/')}/`.includes(`/${name}/`)
 }
 
 // ---- operations
 
 const OPERATION_ADVICE: Instead = { ...waitAdvice, ...sameAdviceFor('retries maxRetries retryPolicy', 'retry') }
-const NO_WATCH: Instead = sameAdviceFor('watch watcher', 'this call sets no watch: use get, exists, children or addWatch')
+const NO_WATCH: Instead = sameAdviceFor(
+  'watch watcher',
+  errorForListener('this call sets no watch: use get, exists, children or addWatch'),
+)
 
 /** Stricter than other boolean options, because a mistyped value must not silently allow a stale read. */
 const linearizable: rules.Rule = {
-  usual: false,
   check(value) {
     if (typeof value === 'boolean') return value
     throw new rules.ValidationFailure(`must be true or false and not the ${typeof value} ${shownText(String(value))}`)
   },
 }
-const reading: rules.OptionRules<Options.ReadOptions> = { ...operationOptions, linearizable }
+const reading: rules.OptionRules<Options.ReadOptions> = {
+  ...operationOptions,
+  linearizable: { ...decisiveFlag, ...linearizable },
+}
 const READ_ADVICE: Instead = { ...OPERATION_ADVICE, ...sameAdviceFor('sync consistent', 'linearizable') }
 
 /**
@@ -222,7 +274,10 @@ function operation<T>(
   table: rules.OptionRules<Omit<T, keyof Options.OperationOptions>>,
   advice: rules.OptionAdvice = {},
 ): rules.Rule {
-  return options<unknown>({ ...table, ...reading }, { ...advice, instead: { ...OPERATION_ADVICE, ...advice.instead } })
+  return options<unknown>(
+    { ...table, ...operationOptions, linearizable },
+    { ...advice, instead: { ...OPERATION_ADVICE, ...advice.instead } },
+  )
 }
 
 const plain = operation<Options.OperationOptions>({})
@@ -230,11 +285,16 @@ const read = options<Options.ReadOptions>(reading, {
   instead: { ...READ_ADVICE, ...NO_WATCH },
 })
 
+const watchListener = neverIgnored(
+  withDefault((value: unknown) => !isListener(value), orOff(callback)),
+  isListener,
+)
+
 function watchedReadWith(table: Readonly<Record<string, rules.Rule>>, instead: Instead): rules.Rule {
-  const lasting: Instead[string] = ({ watch }) =>
-    typeof watch === 'function' ? 'this watch fires once: use watch or observe' : null
+  const lasting: Instead[string] = (given, value, key) =>
+    typeof given['watch'] === 'function' ? errorWhenSet('this watch fires once: use watch or observe')(given, value, key) : null
   return options<Options.WatchOptions>(
-    { watch: lenient('watch', orOff(callback)), ...reading, ...table },
+    { watch: watchListener, ...reading, ...table },
     {
       instead: { ...READ_ADVICE, watcher: 'watch', ...sameAdviceFor('persistent recursive', lasting), ...instead },
       example: '{ watch: (event) => ... }',
@@ -243,7 +303,7 @@ function watchedReadWith(table: Readonly<Record<string, rules.Rule>>, instead: I
 }
 
 const watchedRead = watchedReadWith({}, {})
-const childrenRead = watchedReadWith({ withPin: flag }, { recursive: 'this call lists one level: use observeTree' })
+const childrenRead = watchedReadWith({ withPin: flag }, { recursive: errorWhenSet('this call lists one level: use observeTree') })
 
 const VERSION_ADVICE = {
   instead: {
@@ -265,7 +325,7 @@ const creating: rules.OptionRules<Options.TransactionCreateOptions> = {
       Object(value) !== value && (Number(String(value)) > 0 || /true|ephemeral|sequen|container|ttl/i.test(String(value))),
   ),
   acl,
-  ttlMs: neverIgnored(withDefault(0, rules.number('a number of milliseconds'))),
+  ttlMs: neverIgnored(withDefault(0, duration())),
 }
 
 /**
@@ -297,8 +357,8 @@ const CREATE_ADVICE = {
 
 const createTable: rules.OptionRules<Omit<Options.CreateOptions, keyof Options.OperationOptions>> = {
   ...creating,
-  withParents: truthyFlag,
-  protected: truthyFlag,
+  withParents: flag,
+  protected: decisiveFlag,
 }
 const create = { path, data: optional(data), options: operation<Options.CreateOptions>(createTable, CREATE_ADVICE) }
 
@@ -308,7 +368,7 @@ const MULTI_OP_ADVICE: rules.OptionAdvice = {
   ...CREATE_ADVICE,
   instead: {
     ...CREATE_ADVICE.instead,
-    ...sameAdviceFor('protected withProtection', 'a transaction does not support protected creates: use create'),
+    ...sameAdviceFor('protected withProtection', errorWhenSet('a transaction does not support protected creates: use create')),
   },
 }
 
@@ -343,8 +403,7 @@ const transactionOps = byType(
 )
 
 const readOp = options<Options.ReadOperation>(part, { instead: NO_WATCH })
-// `getChildren` is an alias of `children` that earlier releases accepted.
-const readOps = byType({ get: readOp, children: readOp, getChildren: readOp }, "{ type: 'get', path }")
+const readOps = byType({ get: readOp, children: readOp }, "{ type: 'get', path }")
 
 const opVersion = options<{ readonly version?: number }>({ version }, VERSION_ADVICE)
 
@@ -365,9 +424,14 @@ export function transactionBuilderRules<Builder>(
 
 const ITERATION_ADVICE: Instead = {
   abortSignal: 'signal',
-  ...sameAdviceFor('watch watcher listener', 'use for await on the result'),
+  ...sameAdviceFor('watch watcher listener', errorForListener('use for await on the result')),
+  ...sameAdviceFor<Instead[string]>('deadlineMs timeoutMs', (given, value, key) => {
+    if (!given['signal'] && isTimeLimit(value)) throw rules.unknownKeyError(key, 'write { signal: AbortSignal.timeout(ms) }')
+    return null
+  }),
+  linearizable: errorWhenSet('only single reads, such as get, can be linearizable'),
 }
-const iteration = { instead: { ...ITERATION_ADVICE, recursive: 'use observeTree' } }
+const iteration = { instead: { ...ITERATION_ADVICE, recursive: errorWhenSet('use observeTree') } }
 const serverLines = list("an array such as ['server.4=zk4:2888:3888;2181']", text)
 
 const reconfigOptions = operation<Options.ReconfigOptions>(
@@ -392,22 +456,10 @@ const reconfigOptions = operation<Options.ReconfigOptions>(
   },
 )
 
-const eventName: rules.Rule = {
-  check(name, warn) {
-    if (name === 'state' || name === 'suspect') return name
-    // Programs often add an `error` listener to every emitter, so this only warns.
-    if (name === 'error') {
-      warn("there is no event 'error': failed calls reject their promises, and the event 'state' reports connection changes")
-      return name
-    }
-    if (typeof name === 'string' && /^(?:is)?susp[ei]c/i.test(name)) return 'suspect'
-    const form = "'state' or 'suspect'; changes such as { state: 'expired' } go to listeners of 'state'"
-    // Throw for names such as 'expired': a program that misses its session's expiry would keep writing without its locks.
-    if (typeof name !== 'string' || /expir/i.test(name)) throw rules.mustBe(form, name)
-    warn(`${rules.formatValue(name)} counts as 'suspect'; the event must be ${form}`)
-    return 'suspect'
-  },
-}
+const eventName = rule(
+  "'state' or 'suspect'; listeners of 'state' get changes such as { state: 'expired' }, and failed calls reject their promises",
+  (name) => name === 'state' || name === 'suspect',
+)
 
 type AsyncMethod =
   | 'connect'
@@ -454,7 +506,10 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
       // Accept `tls`, `sasl` and `auth` here: `connect` itself reports them as misplaced, unless the constructor also got them.
       options: options<ConnectOptions & Pick<Options.ClientOptions, 'tls' | 'sasl' | 'auth'>>(
         { ...waiting, tls: CLIENT_OPTION_RULES.tls, sasl: CLIENT_OPTION_RULES.sasl, auth: CLIENT_OPTION_RULES.auth },
-        { instead: { ...waitAdvice, ssl: 'tls' }, example: '{ deadlineMs, signal }' },
+        {
+          instead: { abortSignal: 'signal', timeout: 'write { deadlineMs: ... }', ssl: 'tls' },
+          example: '{ deadlineMs, signal }',
+        },
       ),
     },
   },
@@ -491,7 +546,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
     rejects: {
       path,
       options: operation<Options.DeleteOptions>(
-        { version, recursive: lenient('recursive', flag), missingOk: lenient('missingOk', flag) },
+        { version, recursive: flag, missingOk: flag },
         {
           ...VERSION_ADVICE,
           instead: {
@@ -521,29 +576,30 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
       path,
       mode: oneOf('persistent', 'persistent-recursive'),
       listener: callback,
-      options: operation<Options.OperationOptions>({}, { instead: { recursive: "use the mode 'persistent-recursive'" } }),
+      // `addWatch` itself refuses `recursive`, unless the mode says the same.
+      options: operation<{ readonly recursive?: boolean }>({ recursive: flag }),
     },
   },
   removeWatches: {
     rejects: {
       path,
       kind: optional(oneOf('data', 'children', 'persistent', 'persistent-recursive', 'any')),
-      options: operation<Options.RemoveWatchesOptions>({ local: lenient('local', flag) }),
+      options: operation<Options.RemoveWatchesOptions>({ local: flag }),
     },
   },
   watch: {
     throws: {
       path,
       options: options<Options.IterationOptions & { readonly recursive?: boolean }>(
-        { recursive: lenient('recursive', flag), signal },
-        { instead: { ...ITERATION_ADVICE, mode: ({ mode }) => (mode === 'persistent' ? null : 'recursive') } },
+        { recursive: decisiveFlag, signal },
+        { instead: { ...ITERATION_ADVICE, mode: ({ mode }) => (/recursive/i.test(String(mode)) ? 'recursive: true' : null) } },
       ),
     },
   },
   observe: {
     throws: {
       path,
-      options: options<Options.ObserveOptions>({ signal, resume: lenient('resume', withDefault(true, flag)) }, iteration),
+      options: options<Options.ObserveOptions>({ signal, resume: neverIgnored(withDefault(true, flag)) }, iteration),
     },
   },
   observeChildren: { throws: { path, options: options<Options.IterationOptions>({ signal }, iteration) } },
@@ -555,17 +611,5 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   reconfig: { rejects: { options: { ...reconfigOptions, check: (value, warn) => reconfigOptions.check(value ?? 0, warn) } } },
   addAuth: { rejects: { scheme, auth: neverIgnored(credentials, (value) => !rules.isOptionsObject(value)) } },
   updateServers: { throws: { connectString } },
-  // Invalid options must not prevent the close, because an open client keeps its locks.
-  close: {
-    isUnwrapped: true,
-    rejects: {
-      options: lenient(
-        'options',
-        options<ConnectOptions>(
-          { deadlineMs: rules.numeric(deadlineMs), signal: lenient('signal', signal) },
-          { instead: waitAdvice },
-        ),
-      ),
-    },
-  },
+  close: { isUnwrapped: true, rejects: { options: cleanupOptions } },
 }

@@ -1,6 +1,5 @@
 import { type ErrorName, errorEntry, parentPath } from '@tskeeper/protocol'
 import { inspected } from './callback-errors.ts'
-import { warn } from './warning-logger.ts'
 
 /** Error codes that originate in the client. No server sends them. */
 export type ClientErrorCode =
@@ -105,11 +104,13 @@ export function isZooKeeperError<Code extends ErrorCode = ErrorCode>(
   code?: Code,
 ): error is ZooKeeperError & { readonly code: Code } {
   if (!hasBrand(error, brand)) return false
-  const { code: own, wireCode } = error as ZooKeeperError
+  const { code: own, wireCode, mayHaveBeenApplied } = error as ZooKeeperError
   if (code === undefined || code === own) return true
-  // Warn if the caller spelled the code as other clients do, such as `NoNode` or -101. The result is still false.
-  if (letters(code) === letters(own) || (wireCode !== null && (code as unknown) === wireCode))
-    warn(`isZooKeeperError: the code ${code} matches no error; write '${own}'`, null)
+  // The caller spelled the code as other clients do, such as `NoNode` or -101, so its branch for this error would never run.
+  if (letters(code) === letters(own) || (wireCode !== null && (code as unknown) === wireCode)) {
+    const message = `isZooKeeperError: the code ${code} matches no error; write '${own}'`
+    throw new ZooKeeperError('BAD_ARGUMENTS', message, { cause: error, mayHaveBeenApplied })
+  }
   return false
 }
 

@@ -17,7 +17,7 @@ export class ReadValue implements ReadableValue {
     )
     // `json` checks its own argument, so that its errors can name the node.
     checkMethods<ReadValue>(ReadValue.prototype, '', {
-      text: { throws: { encoding: rules.optional(rules.lenient('the encoding', encoding)) } },
+      text: { throws: { encoding: rules.optional(encoding) } },
       json: null,
     })
   }

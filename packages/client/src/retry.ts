@@ -15,15 +15,18 @@ export interface BoundedRetryOptions {
   readonly repeatsAmbiguousWrites?: boolean
 }
 
-const time = rules.lenient('a time', rules.numeric(rules.number('a number of milliseconds')))
+const time = rules.neverIgnored(rules.duration())
 
 const BOUNDED = rules.options<BoundedRetryOptions>(
   {
-    attemptsMax: rules.withDefault(5, rules.lenient('attemptsMax', rules.numeric(rules.number('a number')))),
+    attemptsMax: rules.withDefault(
+      5,
+      rules.neverIgnored(rules.number('a number'), (value) => typeof value === 'number'),
+    ),
     delayMs: rules.withDefault(100, time),
     delayMsMax: rules.withDefault(10_000, time),
     elapsedMsMax: time,
-    repeatsAmbiguousWrites: rules.truthyFlag,
+    repeatsAmbiguousWrites: rules.neverIgnored(rules.flag),
   },
   {
     instead: {

@@ -5,7 +5,7 @@ import type { ClientRuntime } from './runtime/runtime.ts'
 
 /**
  * The default logger. It emits errors as platform warnings, so that an exception in a callback is never silent, and drops all
- * other messages.
+ * other messages. `warn` and `warnOfIncident` bypass it.
  */
 function warningLogger(runtime: Pick<ClientRuntime, 'warn'>): Logger {
   const known = loggers.get(runtime)
@@ -87,4 +87,51 @@ export function warn(message: string, client: WarningTarget | null): void {
   if (!rules.isNewWarning(logger, message)) return
   if (logger === warningLogger(runtime)) emitWarning(runtime, message, null)
   else logger.warn(message)
+}
+
+/** Of each kind of incident, the default logger emits at most `INCIDENTS_MAX` different messages in this time. */
+const INCIDENT_PERIOD_MS = 60_000
+const INCIDENTS_MAX = 5
+
+/** The incidents of one kind in the current period. */
+interface IncidentPeriod {
+  readonly startMs: number
+  readonly emitted: Set<string>
+  /** The incidents that were left out since the last emitted one. */
+  omittedCount: number
+}
+
+const incidents = new WeakMap<ClientRuntime, Map<string, IncidentPeriod>>()
+
+/**
+ * Reports an event that can recur and that the program must not miss, such as a lost claim. A custom logger gets each as a warning.
+ * Without one they become platform warnings, at a limited rate for each `kind`, which must be a constant such as 'lost claim'.
+ */
+export function warnOfIncident(
+  client: { readonly logger: Logger; readonly runtime: ClientRuntime },
+  kind: string,
+  message: string,
+  fields?: LogFields,
+): void {
+  const { runtime } = client
+  const logger = loggerOf(client)
+  if (logger !== warningLogger(runtime)) {
+    logger.warn(message, ...(fields === undefined ? [] : [fields]))
+    return
+  }
+  const periods = incidents.get(runtime) ?? new Map<string, IncidentPeriod>()
+  const nowMs = runtime.clock.monotonicMs()
+  let period = periods.get(kind)
+  if (period === undefined || nowMs - period.startMs >= INCIDENT_PERIOD_MS) {
+    period = { startMs: nowMs, emitted: new Set(), omittedCount: period?.omittedCount ?? 0 }
+    incidents.set(runtime, periods.set(kind, period))
+  }
+  if (period.emitted.has(message) || period.emitted.size >= INCIDENTS_MAX) {
+    period.omittedCount++
+    return
+  }
+  period.emitted.add(message)
+  const omitted = period.omittedCount === 0 ? '' : ` (${period.omittedCount} similar warnings were left out; a logger gets all)`
+  period.omittedCount = 0
+  emitWarning(runtime, message + omitted, fields?.['error'] ?? null)
 }

@@ -1,6 +1,6 @@
 import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { checkArguments, checkMethods, warn } from './argument-checks.ts'
+import { checkArguments, checkMethods } from './argument-checks.ts'
 import { CLIENT_METHOD_RULES, CLIENT_OPTION_RULES, clientConstructorRules } from './argument-rules.ts'
 import { callerRethrower, expectingErrors } from './caller-stack.ts'
 import { Chroot } from './chroot.ts'
@@ -89,14 +89,14 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
  * Requests are sent in the order of the calls, without waiting for each other, and answered in that order. When the connection is
  * lost, the requests already sent reject with `CONNECTION_LOSS`, whose `mayHaveBeenApplied` says whether a write may have taken
  * effect. Requests made without a connection wait for the next one. Every promise rejects with a `ZooKeeperError` and nothing
- * else. Invalid arguments are `BAD_ARGUMENTS`, or cause a warning if they can safely be ignored.
+ * else. Invalid values, and wrong names of options that affect the result, are `BAD_ARGUMENTS`. Other unknown keys cause a warning.
  *
  * Waiting requests reject at their deadline, when they are aborted, or when the session may have expired and another attempt to
  * connect has failed.
  *
  * A call gives at most one warning about its arguments, to `logger.warn` or else as a process warning. An option that is
  * `undefined` or `null` has its default. Boolean options also accept strings such as `'yes'` and `'off'`, except `linearizable`.
- * Convert numbers from environment variables with `Number`. Methods that return no promise throw their errors.
+ * Convert numbers from environment variables with `Number`. Times are durations, so `Date.now() + 200` is refused. Methods that return no promise throw their errors.
  *
  * Results and events can be passed to `JSON.stringify`. A `bigint` becomes a decimal string, and a map an object.
  */
@@ -221,9 +221,10 @@ export class ZooKeeper implements AsyncDisposable {
       const sessionValue = this.#session.settings[name]
       if ((options as ClientOptions)[name] === undefined || (sessionValue !== null && sessionValue !== EMPTY_CREDENTIALS))
         continue
-      const message = `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`
-      if (name === 'tls') throw badArgumentsError(null, message)
-      warn(message, this)
+      throw badArgumentsError(
+        null,
+        `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`,
+      )
     }
     await untilConnected(this.#session, options)
     return this
@@ -252,7 +253,7 @@ export class ZooKeeper implements AsyncDisposable {
   on(name: 'suspect', listener: (isSuspect: boolean) => void): () => void
   on(name: 'state' | 'suspect', listener: ((change: StateChange) => void) & ((isSuspect: boolean) => void)): () => void {
     if (name === 'state') return this.#session.stateEmitter.onState(listener)
-    return name === 'suspect' ? this.#session.stateEmitter.onSuspect(listener) : () => {}
+    return this.#session.stateEmitter.onSuspect(listener)
   }
 
   // ---- nodes
@@ -447,6 +448,11 @@ export class ZooKeeper implements AsyncDisposable {
    */
   async addWatch(path: string, mode: PersistentWatchMode, listener: WatchFn, options?: OperationOptions): Promise<WatchHandle> {
     checkPath(path)
+    if (mode === 'persistent' && Object(options).recursive === true)
+      throw badArgumentsError(
+        path,
+        `addWatch ${path}: options has the unknown key "recursive"; use the mode 'persistent-recursive'`,
+      )
     return this.#requester.repeat(true, options, (limits) =>
       this.#watches.add(path, this.#chroot.toServer(path), mode, listener, limits),
     )

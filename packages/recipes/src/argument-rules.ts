@@ -131,7 +131,7 @@ export function waitOptionsRule<T>(
   instead: UnknownOptionHints = {},
   claims: (value: unknown) => boolean = () => false,
 ): Rule {
-  const waits: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
+  const waits: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: checks.deadlineMs }
   return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, claims })
 }
 
@@ -148,7 +148,7 @@ export const BLOCKING_OPTION_HINTS: UnknownOptionHints = {
 
 /**
  * Like `waitOptionsRule`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
- * counts as `deadlineMs`. Keys without a unit, such as `timeout`, only cause a warning.
+ * counts as `deadlineMs`. Keys without a unit, such as `timeout`, are refused.
  */
 export function acquireOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints = {}): Rule {
   const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead })
@@ -182,11 +182,6 @@ export const BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: WAIT_O
 /** The signature of a method that waits only for the servers, not for other clients. */
 export const NON_BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: NON_BLOCKING_OPTIONS_RULE } }
 
-const CLEANUP_LIMITS = rules.options<WaitOptions>(
-  { signal: rules.lenient('signal', checks.signal), deadlineMs: rules.lenient('deadlineMs', rules.numeric(checks.deadlineMs)) },
-  { instead: checks.waitAdvice },
-)
-
 /** Whether an argument is meant as cleanup options. False for listener arguments such as 'SIGTERM', an error, or a lease. */
 function isMeantAsLimits(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return typeof value === 'function'
@@ -200,7 +195,7 @@ export const CLEANUP_METHOD_SIGNATURE: Rejecting = {
     options: {
       ignoresSurplus: true,
       check: (value, warn) =>
-        checks.inspected(() => (isMeantAsLimits(value) ? CLEANUP_LIMITS.check(value, warn) : undefined), undefined),
+        checks.inspected(() => (isMeantAsLimits(value) ? checks.cleanupOptions.check(value, warn) : undefined), undefined),
     },
   },
 }

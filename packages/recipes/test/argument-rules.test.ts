@@ -35,6 +35,9 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['use add(difference)', (zk) => new R.AtomicCounter(zk, '/a').increment({ by: 5 })],
   ['options is 5', (zk) => new R.AtomicCounter(zk, '/a').decrement(5)],
   ['controller.signal', (zk) => new R.Barrier(zk, '/a').wait({ signal: new AbortController() })],
+  ['write { deadlineMs: ... }', (zk) => new R.Lock(zk, '/a').acquire({ timeout: 500 })],
+  ['a point in time', (zk) => new R.Lock(zk, '/a').acquire({ deadlineMs: Date.now() + 200 })],
+  ['options is an AbortSignal', (zk) => new R.ReadWriteLock(zk, '/a').read.acquire(AbortSignal.abort())],
   ['must be a function', (zk) => new R.Lock(zk, '/a').withLock(Promise.resolve())],
   ['MultiLock.of(zk, paths) takes paths', (zk) => new R.MultiLock(zk, ['/a', '/b'])],
   ['an array of paths', (zk) => R.MultiLock.of(zk, '/a')],
@@ -81,13 +84,11 @@ test.each(MISTAKES)('an invalid call changes nothing, and its error says: %s', a
 
 /** Mistakes that an earlier release accepted, and that lose no data. */
 const WARNED: readonly [string, (zk: ZooKeeper) => unknown][] = [
-  ['write { deadlineMs: ... }', (zk) => new R.Lock(zk, '/a').acquire({ timeout: 0.001 })],
   ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').acquire(100)],
   ['use tryAcquire', (zk) => new R.Lock(zk, '/a').acquire({ blocking: false })],
   ['use tryAcquire', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 1 }).acquire({ wait: false })],
   ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').tryAcquire(100)],
   ['is ignored', (zk) => new R.Lock(zk, '/a', 'host-7')],
-  ['is ignored', (zk) => new R.ReadWriteLock(zk, '/a').read.acquire(AbortSignal.abort())],
   ['the options come last', (zk) => new R.ReentrantLock(zk, '/a').acquire({ deadlineMs: 100 })],
   ['write { permits: ... }', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 3 }).acquire({ count: 2 })],
   ['id is ignored', (zk) => new R.LeaderLatch(zk, '/a', { id: { host: 'a' } }).close()],
@@ -183,7 +184,7 @@ test('calls that gave the right result in earlier releases work, with at most on
     () => counter.get('SIGUSR2', 12),
     () => release(lock.tryAcquire(0)),
     () => release(lock.tryAcquire({ blocking: false })),
-    () => release(lock.acquire({ deadlineMs: '60000', wait: true })),
+    () => release(lock.acquire({ deadlineMs: 60_000, wait: true })),
     () => release(Promise.resolve('done').then(lock.acquire.bind(lock))),
     () => release(new R.Semaphore(zk, '/semaphore', { permitsMax: 2 }).acquire(1)),
     () => digits.update((old: bigint) => String(old + 46n)),

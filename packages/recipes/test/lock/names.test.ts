@@ -76,17 +76,6 @@ test('replicas with one name stay apart: it is in no node name or id, and follow
   await Promise.all([...runs, idle])
 })
 
-test.each([7, 'x'.repeat(201)])(
-  'an unusable name is ignored with a warning, as earlier releases ignored every name',
-  async (name) => {
-    await using world = await World.start()
-    const warn = vi.fn()
-    const zk = await world.client({ name: name as string, logger: { ...silentLogger, warn } })
-    expect((await zk.get((await new Lock(zk, '/lock').acquire()).path)).data).toHaveLength(0)
-    expect(warn.mock.calls[0]?.[0]).toContain('a string of at most 200 characters')
-  },
-)
-
 /** On a slow machine a deadline can pass before the client has seen the wait queue, so it grows until the error describes it. */
 async function deadlineError(acquire: (options: { deadlineMs: number }) => Promise<unknown>): Promise<ZooKeeperError> {
   for (let deadlineMs = 50; ; deadlineMs *= 2) {

@@ -1,7 +1,16 @@
 // Applies the rules of `value-rules.ts` to the arguments of functions and methods, and reports the mistakes.
 
 import { shownText } from '../escape-text.ts'
-import { formatValue, kindOf, NEVER_CALLED_HINT, type Rule, ValidationFailure, WARNINGS_MAX, type Warn } from './value-rules.ts'
+import {
+  callbackError,
+  formatValue,
+  kindOf,
+  NEVER_CALLED_HINT,
+  type Rule,
+  ValidationFailure,
+  WARNINGS_MAX,
+  type Warn,
+} from './value-rules.ts'
 
 /** The rules of a function's parameters, by name and in their order. */
 export type Signature = Readonly<Record<string, Rule>>
@@ -65,9 +74,9 @@ function isIteration(element: unknown, key: unknown, collection: unknown): boole
 function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly unknown[], warn: Warn): void {
   const last = parts.at(-1)
   if (value === undefined || value === null || value === false) return
-  if (typeof value === 'function') return warn(NEVER_CALLED_HINT)
   // Parameterless methods may be used as event listeners, so their extra arguments are ignored.
-  if (last === undefined || last.ignoresSurplus === true) return
+  if (last === undefined || last.ignoresSurplus === true) return typeof value === 'function' ? warn(NEVER_CALLED_HINT) : undefined
+  if (typeof value === 'function') throw callbackError()
   // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Flags of 0 are the default.
   if (value !== 0 && last.claims?.(value) === true && (last.isOptions !== true || values[parts.length - 1] === undefined))
     throw new ValidationFailure(`is ${typeof value === 'string' ? 'a string' : formatValue(value)}, and would be ignored`)

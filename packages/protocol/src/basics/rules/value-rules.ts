@@ -1,9 +1,9 @@
 // Validation rules for the arguments of the public APIs of client, recipes and testing kit. JavaScript callers can pass anything.
 //
-// A call that an earlier release accepted gets a warning that shows the right form. It is refused only if it would lose data, change
-// a node's mode, drop a version check, or leave a node or a connection more open than intended: see `neverIgnored`. Programs may also rely
-// on loosely typed values, such as null for a missing option or 1 for true. Rules convert those, so that the implementation sees
-// only the declared types.
+// A call is refused if it would not do what its author meant: it has an invalid value, or a wrong key for an option that affects the
+// result (see `neverIgnored`). Other unknown keys only cause a warning, because programs pass their own settings as options. Rules
+// convert the documented loose values, such as null for a missing option or 'yes' for true, so that the implementation sees only the
+// declared types.
 
 import { shownText } from '../escape-text.ts'
 import { silentLogger } from '../logger.ts'
@@ -19,7 +19,10 @@ export type Warn = (text: string) => void
 export interface Rule {
   /** Returns the value to work with, or throws a `ValidationFailure`. */
   readonly check: (value: unknown, warn: Warn) => unknown
-  /** The option's default value, or a predicate for it. A misspelt or misplaced option that has its default value is harmless. */
+  /**
+   * The option's default value. A misspelt or misplaced option that has it is harmless. A predicate accepts the default, and values
+   * that cannot be meant for this option, because they belong to a setting of the program with a similar name.
+   */
   readonly usual?: unknown
   /** Whether null is a value of this option. Otherwise null stands for a missing option. */
   readonly takesNull?: boolean
@@ -89,16 +92,6 @@ export const flag: Rule = {
   },
 }
 
-/** A flag that earlier releases tested for truthiness, so that any other value turns it on. */
-export const truthyFlag: Rule = {
-  usual: false,
-  check(value, warn) {
-    if (parseBoolean(value) !== null || isPromise(value)) return flag.check(value, warn)
-    warn(`a flag of type ${typeof value} counts as ${Boolean(value)}; write true or false`)
-    return Boolean(value)
-  },
-}
-
 /** Interprets a boolean, or a word such as `yes` or `0` from an environment variable. Returns null for other values. */
 export function parseBoolean(value: unknown): boolean | null {
   if (typeof value === 'boolean') return value
@@ -122,6 +115,27 @@ export function isNumeric(value: unknown): boolean {
 /** A rule for a number from `min` to `max`. Infinite bounds also admit infinite values. */
 export function number(form: string, min: number = Number.NEGATIVE_INFINITY, max: number = Number.POSITIVE_INFINITY): Rule {
   return rule(form, (value) => typeof value === 'number' && value >= min && value <= max)
+}
+
+/**
+ * The values of `Date.now()` from 2020 to 2068. As durations they are more than 50 and less than 100 years, so the usual ways to write
+ * "for ever" lie outside.
+ */
+const TIMESTAMP_MS_MIN = 1.6e12
+const TIMESTAMP_MS_MAX = 3.1e12
+
+/** A rule for a number of milliseconds. It refuses a point in time, such as `Date.now() + 200`, which would mean decades. */
+export function duration(inner: Rule = number('a number of milliseconds')): Rule {
+  return {
+    ...inner,
+    check(value, warn) {
+      if (typeof value === 'number' && value >= TIMESTAMP_MS_MIN && value < TIMESTAMP_MS_MAX)
+        throw new ValidationFailure(
+          `is ${value}, a point in time; it must be a duration in milliseconds, such as time - Date.now()`,
+        )
+      return inner.check(value, warn)
+    },
+  }
 }
 
 export function integer(min: number, max: number = Number.MAX_SAFE_INTEGER): Rule {
@@ -183,15 +197,18 @@ export function withDefault(usual: unknown, inner: Rule): Rule {
 }
 
 /**
- * Marks an option that must not be ignored, so misspelling its key is an error. Passing its bare value instead of the options object is an
+ * Marks an option that affects the result, so misspelling its key is an error. Passing its bare value instead of the options object is an
  * error too; `claims` recognizes such values.
  */
 export function neverIgnored(inner: Rule, claims: (value: unknown) => boolean = () => false): Rule {
   return { ...inner, claims }
 }
 
-/** Ignores an invalid value with a warning, as earlier releases ignored it. `name` is for that warning. */
-export function lenient(name: string, inner: Rule): Rule {
+/**
+ * Ignores an invalid value with a warning, for cleanup calls: a refused `close` or `release` would keep locks. `name` is for that
+ * warning.
+ */
+export function lenient(name: string, { claims: _, ...inner }: Rule): Rule {
   return {
     ...inner,
     check(value, warn) {
@@ -300,6 +317,14 @@ export function errorWhenOff(right: string): Adviser {
   }
 }
 
+/** Advice for a key that asks for something that the call cannot do. It is an error unless it is null or off. */
+export function errorWhenSet(right: string): Adviser {
+  return (_, value, key) => {
+    if (value !== null && parseBoolean(value) !== false) throw unknownKeyError(key, right)
+    return null
+  }
+}
+
 /** The rule for an options object. Removes unknown keys, and copies the object only if something changes. */
 export function options<T>(table: OptionRules<T>, advice: OptionAdvice = {}): Rule {
   const known = new Map<string, Rule>(Object.entries(table))
@@ -318,9 +343,9 @@ export function options<T>(table: OptionRules<T>, advice: OptionAdvice = {}): Ru
       if (needed.length === 0 && (value === undefined || value === null || value === false || value === '')) return undefined
       if (!isOptionsObject(value)) {
         if (needed.length > 0 || claims(value)) throw mustBe(form, value)
+        if (typeof value === 'function') throw callbackError()
         // Omit the value from the warning, so that repeated calls give the same warning and it is logged once.
-        if (typeof value === 'function') warn(NEVER_CALLED_HINT)
-        else warn(`a value of type ${typeof value} passed as the options is ignored; they must be ${form}`)
+        warn(`a value of type ${typeof value} passed as the options is ignored; they must be ${form}`)
         return undefined
       }
       const fields = value.constructor === Object ? value : flattened(value, known.keys())
@@ -358,6 +383,11 @@ function flattened(value: Fields, names: Iterable<string>): Record<string, unkno
 }
 
 export const NEVER_CALLED_HINT = 'the function is never called. Calls take no callback: await their result'
+
+/** The error for a callback in the style of other clients. The program would wait for it for ever. */
+export function callbackError(): ValidationFailure {
+  return new ValidationFailure('is a function that would never be called. Calls take no callback: await their result')
+}
 
 /** Whether a value can be an options object. Arrays, promises, signals, maps and bytes cannot: their content would be ignored. */
 export function isOptionsObject(value: unknown): value is Fields {
