@@ -38,14 +38,18 @@ export interface ClientOptions {
   readonly auth?: readonly AuthCredentials[]
   /** The SASL mechanism that authenticates each new connection, such as `digestMd5('bob', 'secret')` or `kerberos()`. */
   readonly sasl?: SaslMechanism
-  /** Retry policy of operations that do not set their own. `retries.none` by default. */
+  /**
+   * Retry policy of operations that do not set their own. `retries.none` by default. No policy repeats a read after a later write
+   * of the session that may change its result.
+   */
   readonly retry?: RetryPolicy
   /** Maximum request size in bytes. Set it to the servers' `jute.maxbuffer`. 1,048,575 by default. */
   readonly maxPacketBytes?: number
   /**
    * Maximum reply size in bytes. Listing very many children needs a large reply. 64 MiB by default.
    *
-   * With `retryWrites` it must be at least 256 KiB.
+   * A longer reply ends the connection, and its read rejects with `CONNECTION_LOSS`. Write results need 256 KiB, so a smaller
+   * limit turns `retryWrites` off, and is refused together with `retryWrites: true`.
    */
   readonly maxReplyBytes?: number
   /** Deadline in milliseconds of operations that do not set their own. None by default. */
@@ -66,13 +70,16 @@ export interface ClientOptions {
    */
   readonly renewSession?: boolean
   /**
-   * Whether calls that are in flight when the connection breaks continue once the session has resumed. A write then settles with
-   * its real result, and is sent again only if it was not applied. A read is sent again. A write whose outcome the server cannot
-   * know still rejects with `CONNECTION_LOSS`, as it always does with Apache's servers. False by default.
+   * Whether calls that are in flight when the connection breaks continue once the session has resumed. True by default. If false,
+   * they reject with `CONNECTION_LOSS` at once.
+   *
+   * A write settles with its real result, and is sent again only if it was not applied. It rejects with `CONNECTION_LOSS` if no
+   * server knows its outcome, as Apache's never do. A read is sent again, unless a later write of the session may have changed its
+   * result or the events of its watch. Then it rejects with `CONNECTION_LOSS`, too.
    *
    * Unanswered requests wait for about one session timeout at most, and the client sends them again in their order, before any
-   * newer request. Newer requests also wait for up to a session timeout, even if `isSuspect` is true. To notice a lost connection
-   * at once, listen for the state `suspended`. A `retry` policy handles the calls that still reject.
+   * newer request. Newer requests also wait for up to a session timeout, even if `isSuspect` is true. `requestTimeoutMs` shortens
+   * both waits. To notice a lost connection at once, listen for the state `suspended`.
    *
    * A request is sent again at most five times while it is the oldest unanswered one, because it may be what ends the
    * connections. From the second time on, the other requests wait for its reply. After the fifth time it rejects with

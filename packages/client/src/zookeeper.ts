@@ -35,6 +35,7 @@ import {
 } from './operations/read-operations.ts'
 import { Requester } from './operations/requester.ts'
 import { EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT, type RetryContext } from './operations/retry-loop.ts'
+import { addWatch } from './operations/watch-operations.ts'
 import { reconfig, setAcl, setData } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
@@ -87,12 +88,12 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
  * ```
  *
  * Requests are sent in the order of the calls, without waiting for each other, and answered in that order. When the connection is
- * lost, the requests already sent reject with `CONNECTION_LOSS`, whose `mayHaveBeenApplied` says whether a write may have taken
- * effect. Requests made without a connection wait for the next one. Every promise rejects with a `ZooKeeperError` and nothing
+ * lost, calls continue on the next one (see `retryWrites`). A call that cannot continue rejects with `CONNECTION_LOSS`, whose
+ * `mayHaveBeenApplied` says whether a write may have taken effect. Every promise rejects with a `ZooKeeperError` and nothing
  * else. Invalid values, and wrong names of options that affect the result, are `BAD_ARGUMENTS`. Other unknown keys cause a warning.
  *
- * Waiting requests reject at their deadline, when they are aborted, or when the session may have expired and another attempt to
- * connect has failed.
+ * Waiting requests reject at their deadline, when they are aborted, or when the client has found no server for a session
+ * timeout.
  *
  * A call gives at most one warning about its arguments, to `logger.warn` or else as a process warning. An option that is
  * `undefined` or `null` has its default. Boolean options also accept strings such as `'yes'` and `'off'`, except `linearizable`.
@@ -260,7 +261,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Creates a node and returns its path, including the sequence number if it has one. Rejects with `NODE_EXISTS`, `NO_NODE` (no
-   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost connection.
+   * parent), `NO_CHILDREN_FOR_EPHEMERALS`, `NO_AUTH`, `INVALID_ACL`. Only a protected create recovers from a lost reply of Apache's servers.
    */
   async create(path: string, data: DataInput = '', options: CreateOptions = {}): Promise<string> {
     const created = await this.#create(path, data, options)
@@ -453,8 +454,9 @@ export class ZooKeeper implements AsyncDisposable {
         path,
         `addWatch ${path}: options has the unknown key "recursive"; use the mode 'persistent-recursive'`,
       )
-    return this.#requester.repeat(true, options, (limits) =>
-      this.#watches.add(path, this.#chroot.toServer(path), mode, listener, limits),
+    const serverPath = this.#chroot.toServer(path)
+    return this.#requester.repeatRead({ operation: addWatch[mode], serverPath }, options, (limits) =>
+      this.#watches.add(path, serverPath, mode, listener, limits),
     )
   }
 
@@ -525,7 +527,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Reads the ensemble's configuration. The chroot does not apply. */
   getConfig(options?: WatchOptions): Promise<ReadableValue> {
-    return this.#requester.repeat(true, options, (limits) =>
+    return this.#requester.repeatRead({ operation: getData, serverPath: ReservedPath.config }, options, (limits) =>
       this.#session.request(getData, ReservedPath.config, ReservedPath.config, undefined, options?.watch ?? null, limits),
     )
   }

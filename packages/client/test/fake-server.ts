@@ -35,7 +35,7 @@ export class FakeServer {
   zxid: bigint | null = null
   /** How far `zxid` moves until the reply to closeSession. Closing a local session takes no transaction. */
   transactionsPerClose = 1n
-  /** Whether connections answer setWatches by themselves. */
+  /** Whether connections answer setWatches by themselves, as Apache's servers do. Queries for write outcomes are then not in `received`. */
   answersSetWatches = true
   /** Answer to a four-letter word. */
   wordAnswer = 'ro'
@@ -207,6 +207,7 @@ export class FakeConnection implements TransportConnection {
       if (this.answersPings) this.send((out) => writeReply(out, Xid.ping, 1n, 0, () => undefined))
       return
     }
+    if (this.#server.answersSetWatches && isOutcomeQuery(request)) return this.reply(request, 0n)
     this.received.push(request)
     if (request.xid === Xid.auth && this.#server.rejectsName) return this.breakOff()
     if (request.xid === Xid.auth) this.reply(request, 0n, undefined, this.#server.authCode)
@@ -244,6 +245,11 @@ export class FakeConnection implements TransportConnection {
     })
     if (isRefused) this.breakOff()
   }
+}
+
+/** The query is a setWatches with three empty lists and one more byte. */
+function isOutcomeQuery({ op, body }: ReceivedRequest): boolean {
+  return op === Op.setWatches && body.remaining() === 8 + 3 * 4 + 1
 }
 
 export function writeReply(out: ByteWriter, xid: number, zxid: bigint, err: number, writeBody: (out: ByteWriter) => void): void {

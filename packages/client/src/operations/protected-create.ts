@@ -93,6 +93,8 @@ export class ProtectedCreate {
         return await sendCreateRequest(this.#session, this.#plan)
       } catch (error) {
         if (!isZooKeeperError(error) || error.category !== 'connection') throw error
+        // The next session must not get an ephemeral node that the program asked for in the expired one.
+        if (isZooKeeperError(error.cause, 'SESSION_EXPIRED') && !this.#outlives(error.cause)) throw endedBy(error.cause, error)
         if (error.mayHaveBeenApplied) {
           const found = await this.#find(error)
           if (found !== null) return found
@@ -139,8 +141,7 @@ export class ProtectedCreate {
       return await this.#untilAnswered(sendRequest)
     } catch (error) {
       if (!isZooKeeperError(error)) throw error
-      const details = { path: cause.path, wireCode: error.wireCode, mayHaveBeenApplied: true, cause: error }
-      throw new ZooKeeperError(error.code, error.message, details)
+      throw endedBy(error, cause)
     }
   }
 
@@ -188,6 +189,11 @@ export class ProtectedCreate {
  */
 function hasLostNoChild(path: string, { cversion, numChildren }: Stat): boolean {
   return path !== '/' && path !== '/zookeeper' && cversion === numChildren
+}
+
+/** The error for a create whose reply was lost, and whose node cannot be found because of `error`. */
+function endedBy(error: ZooKeeperError, { path }: ZooKeeperError): ZooKeeperError {
+  return new ZooKeeperError(error.code, error.message, { path, wireCode: error.wireCode, mayHaveBeenApplied: true, cause: error })
 }
 
 function noneIfMissing(error: unknown): string[] {

@@ -15,6 +15,14 @@ export interface RetryContext {
   readonly requestTimeoutMs: number | null
 }
 
+/** A further condition for retries, besides the policy. */
+export interface RetryCondition {
+  /** Called just before each retry. If it returns false, the call rejects with its last error. */
+  mayRepeat(): boolean
+  /** Called when the call has settled. */
+  stop(): void
+}
+
 /** Appended to the error message of a call that was retried after a lost reply. */
 export const EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT = 'an earlier attempt may have been carried out'
 
@@ -32,6 +40,7 @@ export async function withRetries<T>(
   isIdempotent: boolean,
   options: OperationOptions | undefined,
   attempt: (options: OperationOptions) => Promise<T>,
+  condition?: RetryCondition,
 ): Promise<T> {
   const policy = retryPolicyOf(context, options)
   const { clock, random } = context.runtime
@@ -49,10 +58,13 @@ export async function withRetries<T>(
         if (delayMs === null || delayMs >= limits.remainingMs) throw error
         isInDoubt ||= error.mayHaveBeenApplied
         await abortableSleep(context.runtime, delayMs, options?.signal)
+        if (condition?.mayRepeat() === false) throw error
       }
     }
   } catch (error) {
     throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
+  } finally {
+    condition?.stop()
   }
 }
 

@@ -24,17 +24,6 @@ export const closeSession: Operation<undefined, true> = {
   decode: () => true,
 }
 
-/** A placeholder that keeps an `addAuth` in order among queued requests. Once it is dequeued, `CredentialList` sends the auth packet. */
-export const addAuthQueuePlaceholder: Operation<undefined, undefined> = {
-  op: Op.auth,
-  name: 'addAuth',
-  isWrite: false,
-  watchKind: null,
-  resultIfMissing: undefined,
-  encode: () => undefined,
-  decode: () => undefined,
-}
-
 /** A sync whose result says whether a quorum has confirmed it. */
 export const syncFenceOperation: Operation<undefined, boolean> = {
   op: Op.sync,

@@ -130,6 +130,8 @@ export const reconfig: Operation<ReconfigBody, ReadableValue> = {
   op: Op.reconfig,
   name: 'reconfig',
   isWrite: true,
+  // No server keeps its outcome.
+  endsWithConnection: true,
   watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {

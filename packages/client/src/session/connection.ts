@@ -18,7 +18,7 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { Stat } from '../stat.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
-import { FrameSplitter } from './frame-splitter.ts'
+import { FrameSplitter, FrameTooLongError } from './frame-splitter.ts'
 import { type HandshakeReply, type HandshakeRequest, readHandshakeReply, writeHandshakeRequest } from './handshake.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { OutputBuffer } from './output-buffer.ts'
@@ -181,7 +181,7 @@ export class Connection implements TransportHandler {
   get canMove(): boolean {
     for (let index = 0; index < this.#pending.size; index++) {
       const { operation, isRepeatable, body } = this.#pending.at(index)
-      if (operation.isWrite && !isRepeatable) return false
+      if (operation.isWrite && !isRepeatable && operation.op !== Op.removeWatches) return false
       if (operation.op === Op.multi && Array.isArray(body) && body.length > KEPT_RESULTS_MAX) return false
     }
     return true
@@ -236,6 +236,7 @@ export class Connection implements TransportHandler {
    */
   takeUnanswered(cause: Error): InterruptedRequest[] {
     const taken: InterruptedRequest[] = []
+    this.#keepReadsBeforeReconfig()
     // Repeat nothing after an unsupported operation, because a server that old does not record write outcomes.
     for (let index = 0; this.unknown === null && index < this.#pending.size; index++) {
       const request = this.#pending.at(index)
@@ -246,6 +247,15 @@ export class Connection implements TransportHandler {
     }
     this.abandonPending('CONNECTION_LOSS', cause, taken.length > 0)
     return taken
+  }
+
+  /** A reconfig is not repeatable, so `RequestRecovery` could not keep the reads before it from seeing its effect. */
+  #keepReadsBeforeReconfig(): void {
+    for (let index = this.#pending.size - 1, isBefore = false; index >= 0; index--) {
+      const request = this.#pending.at(index)
+      isBefore ||= request.operation.op === Op.reconfig
+      if (isBefore && !request.operation.isWrite) request.isRepeatable = false
+    }
   }
 
   /** Fails the requests that await a reply. Each error says whether a server may have received the request. */
@@ -380,7 +390,12 @@ export class Connection implements TransportHandler {
 
   #refuseInput(error: unknown): void {
     if (!(error instanceof RangeError) && !(error instanceof DecodeError)) throw error
-    this.close(this.#lossError(`the server sent invalid data: ${error.message}`, error))
+    if (!(error instanceof FrameTooLongError) || this.#phase !== 'ready')
+      return this.fail(`the server sent invalid data: ${error.message}`, error)
+    // The frame answers the oldest request. A read would only fetch it again, whereas a write may still learn its outcome.
+    const oldest = this.#pending.size > 0 ? this.#pending.at(0) : null
+    if (oldest?.operation.isWrite === false) oldest.isRepeatable = false
+    this.fail(`${error.message} (maxReplyBytes)`, error)
   }
 
   #receive(bytes: Uint8Array, view: DataView, start: number, end: number): boolean {

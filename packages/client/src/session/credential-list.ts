@@ -12,8 +12,8 @@ interface Entry {
 }
 
 /**
- * A client's credentials. Servers forget them when a connection closes, so each new connection sends them all again, in order and
- * before any request.
+ * A client's credentials. Servers forget them when a connection closes, so each new connection sends them all again, in order. A
+ * credential follows the unanswered calls that were made before its `addAuth`, so that it cannot change their permissions or ACLs.
  */
 export class CredentialList {
   readonly #entries: Entry[] = []
@@ -23,6 +23,8 @@ export class CredentialList {
   #presentedCount = 0
   /** The entries that `presentNames` has sent on the current connection. */
   #sentNames: readonly Entry[] = []
+  /** How many of the entries the current connection has sent, from the first on. */
+  #sentCount = 0
   #accepted: (() => void) | null = null
 
   constructor(credentials: readonly AuthCredentials[]) {
@@ -31,6 +33,14 @@ export class CredentialList {
 
   get credentials(): readonly AuthCredentials[] {
     return this.#entries
+  }
+
+  get count(): number {
+    return this.#entries.length
+  }
+
+  get sentCount(): number {
+    return this.#sentCount
   }
 
   /** The credentials that name the ensemble which the client expects. */
@@ -44,10 +54,21 @@ export class CredentialList {
     this.#present(connection, this.#sentNames, accepted)
   }
 
-  /** Sends the other credentials, after the names were accepted. Calls `accepted` once the server has accepted all of them. */
-  present(connection: Connection, accepted: () => void): void {
-    const others = this.#entries.filter((entry) => !this.#sentNames.includes(entry))
-    this.#present(connection, others, accepted)
+  /** Sends the first `count` credentials, after the names were accepted. Calls `accepted` once the server has accepted all of them. */
+  present(connection: Connection, count: number, accepted: () => void): void {
+    this.#sentCount = 0
+    this.#present(connection, this.#takeUpTo(count), accepted)
+  }
+
+  /** Sends those of the first `count` credentials that `present` has left out, or that were added since. */
+  sendUpTo(connection: Connection, count: number): void {
+    for (const entry of this.#takeUpTo(count)) this.#send(connection, entry)
+  }
+
+  #takeUpTo(count: number): Entry[] {
+    const entries = this.#entries.slice(this.#sentCount, count)
+    this.#sentCount += entries.length
+    return entries.filter((entry) => !this.#sentNames.includes(entry))
   }
 
   #present(connection: Connection, entries: readonly Entry[], accepted: () => void): void {
@@ -58,13 +79,12 @@ export class CredentialList {
     this.#notifyIfAccepted()
   }
 
-  /** Adds a credential and settles with the server's reply. It is sent when `inTurn` calls `send`, or on the next connection. */
-  add(credentials: AuthCredentials, inTurn: (send: (connection: Connection) => void) => void): Promise<void> {
+  /** Adds a credential without sending it, and settles with the server's reply. */
+  add(credentials: AuthCredentials): Promise<void> {
     return new Promise((resolve, reject) => {
       const entry = entryOf(credentials)
       entry.waiters.push({ resolve, reject })
       this.#entries.push(entry)
-      inTurn((connection) => this.#send(connection, entry))
     })
   }
 
@@ -79,8 +99,8 @@ export class CredentialList {
   }
 
   /** Rejects all waiting calls because the session has ended. */
-  failAll(error: ZooKeeperError): void {
-    for (const entry of this.#entries) for (const waiter of entry.waiters.splice(0)) waiter.reject(error)
+  failAll(newError: () => ZooKeeperError): void {
+    for (const entry of this.#entries) for (const waiter of entry.waiters.splice(0)) waiter.reject(newError())
   }
 
   #notifyIfAccepted(): void {

@@ -3,6 +3,9 @@ import { FRAME_HEADER_SIZE } from '@tskeeper/protocol'
 /** Receives a frame's payload in `bytes[start, end)`, which is valid only during the call. Returns false to stop splitting. */
 export type FrameCallback = (bytes: Uint8Array, view: DataView, start: number, end: number) => boolean
 
+/** A frame that may be valid, but exceeds the limit. */
+export class FrameTooLongError extends RangeError {}
+
 const CARRY_SIZE_MIN = 4 * 1024
 
 /**
@@ -75,10 +78,9 @@ export class FrameSplitter {
   }
 
   #checked(length: number): number {
-    if (length < 0 || length > this.#lengthMax) {
-      throw new RangeError(`the server sent a frame of ${length} bytes; 0 to ${this.#lengthMax} are accepted`)
-    }
-    return length
+    if (length >= 0 && length <= this.#lengthMax) return length
+    const message = `the server sent a frame of ${length} bytes; 0 to ${this.#lengthMax} are accepted`
+    throw length < 0 ? new RangeError(message) : new FrameTooLongError(message)
   }
 }
 

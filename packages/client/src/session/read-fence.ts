@@ -30,6 +30,10 @@ export class ReadFence {
     this.#onProbed = onProbed
   }
 
+  get isProbing(): boolean {
+    return this.#isProbing
+  }
+
   /**
    * Returns whether the request may be sent now, and first writes a fence if it needs one. While a read waits for the probe, all
    * later requests wait, too, to preserve the order of calls.

@@ -4,21 +4,23 @@
 //   1. The client sends a fence: a write without effect. Once that is answered, each lost write is either applied on this server or can
 //      never be applied, because the leader refuses writes from a session's old connections.
 //   2. It asks for the outcomes of its writes, and settles the calls that have one.
-//   3. It sends the reads again, and the writes after the last outcome if the server's records have no gap there.
+//   3. It sends the writes after the last outcome again, if the server's records have no gap there. It also sends the reads again,
+//      except those whose result a later write may have changed: they would see that write, although the program made it after them.
 //
-// Step 1 does not hold if the old connection was to a follower of Apache's or of an earlier release. A handshake that arrives late
+// Step 1 does not hold if the old connection was to one of Apache's followers. A handshake that arrives late
 // makes such a follower the session's server again, and it then forwards the old connection's writes. Those servers answer the
 // query without a body. So the client asks once on every connection before it sends a call, and sends a lost write again only if
 // the server of the lost connection had answered with a body.
 
-import { ByteReader, ErrorCode } from '@tskeeper/protocol'
+import { ByteReader, ErrorCode, Op } from '@tskeeper/protocol'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
 import { noOpWriteOperation, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
 import { isRefusedByHost } from './connect-errors.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
-import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
+import { dependenciesOf, effectsOf } from './read-dependencies.ts'
+import { type AnyRequest, internalRequest, type Operation, overtakenReadError, RequestStatus } from './request.ts'
 
 /**
  * The maximum number of retries of the oldest unanswered request. The request itself may be causing the disconnects, for example by
@@ -34,6 +36,8 @@ export class RequestRecovery {
   #lost: InterruptedRequest[] = []
   /** The in-doubt writes (sent, but with an unknown outcome), by xid and in call order. */
   readonly #doubts = new Map<number, AnyRequest>()
+  /** The former in-doubt writes that are known to have changed nothing. */
+  readonly #ineffective = new Set<AnyRequest>()
   /** The zxid after which to query outcomes. Any in-doubt write that was applied has a higher zxid. */
   #sinceZxid = 0n
   /** Why the connection was lost. */
@@ -77,6 +81,11 @@ export class RequestRecovery {
     return this.#isQuerying
   }
 
+  /** The oldest call that waits for its recovery. */
+  get oldestLost(): AnyRequest | undefined {
+    return this.#lost.find(({ request }) => request.status !== RequestStatus.settled)?.request
+  }
+
   isSettingWatch(serverPath: string): boolean {
     return this.#lost.some(({ request }) => request.status !== RequestStatus.settled && request.isSettingWatch(serverPath))
   }
@@ -108,7 +117,7 @@ export class RequestRecovery {
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
     this.#sinceZxid = BigInt(Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid))
-    const oldest = lost.find(({ request }) => request.status !== RequestStatus.settled)?.request ?? null
+    const oldest = this.oldestLost ?? null
     this.#oldestLossCount = oldest === this.#oldest ? this.#oldestLossCount + 1 : 1
     this.#oldest = oldest
   }
@@ -133,11 +142,18 @@ export class RequestRecovery {
     if (isStopped && this.#doubts.size > 0) this.#stoppedServers.set(formatHost(server), server)
   }
 
-  /** Rejects all requests as a client without `retryWrites` does. */
-  abandon(): void {
+  /**
+   * Rejects all requests. After `expiry`, they fail with its code, so that no retry carries them into the next session. An in-doubt
+   * write always fails with CONNECTION_LOSS, by which its caller knows to look for its effect.
+   */
+  abandon(expiry: Error | null = null): void {
     this.#isQuerying = false
-    for (const { request, isInDoubt } of this.#lost.splice(0)) this.#reject(request, isInDoubt)
+    for (const { request, isInDoubt } of this.#lost.splice(0)) {
+      if (request.status === RequestStatus.settled) continue
+      request.abandon(expiry === null || isInDoubt ? 'CONNECTION_LOSS' : 'SESSION_EXPIRED', isInDoubt, expiry ?? this.#cause)
+    }
     this.#doubts.clear()
+    this.#ineffective.clear()
   }
 
   /** Queries the write outcomes only to detect support, and ignores them. `first` is the call that waits for the answer. */
@@ -196,10 +212,13 @@ export class RequestRecovery {
       // Reject earlier writes that have no outcome (unrecorded or refused), because resending them would reorder the writes.
       for (let earlier = doubts.next().value; earlier !== undefined && earlier !== request; earlier = doubts.next().value) {
         this.#doubts.delete(earlier.xid)
-        this.#reject(earlier, hasGap || !this.#canFenceLost)
+        const mayHaveBeenApplied = hasGap || !this.#canFenceLost
+        if (!mayHaveBeenApplied) this.#ineffective.add(earlier)
+        this.#reject(earlier, mayHaveBeenApplied)
       }
       this.#doubts.delete(xid)
       hasGap = false
+      if (isRefusal(request, wireCode, body)) this.#ineffective.add(request)
       if (body === null) this.#reject(request, true)
       else connection.deliver(request, wireCode, new ByteReader(body))
     }
@@ -210,17 +229,33 @@ export class RequestRecovery {
   #finish(areUnapplied: boolean): void {
     const repeated: AnyRequest[] = []
     const isGivenUp = this.#oldestLossCount > REPEATS_MAX && this.#oldest?.status !== RequestStatus.settled
+    const overtaken = this.#overtakenReads(areUnapplied)
     for (const { request, isInDoubt } of this.#lost.splice(0)) {
       if (request.status === RequestStatus.settled) continue
-      if (isGivenUp || (request.operation.isWrite && !areUnapplied)) this.#reject(request, isInDoubt && !areUnapplied)
+      if (overtaken.has(request)) request.fail(overtakenReadError(request, this.#cause))
+      else if (isGivenUp || (request.operation.isWrite && !areUnapplied)) this.#reject(request, isInDoubt && !areUnapplied)
       else {
         request.status = RequestStatus.waiting
         repeated.push(request)
       }
     }
     this.#doubts.clear()
+    this.#ineffective.clear()
     this.#isQuerying = false
     this.#onRecovered(repeated)
+  }
+
+  /** The lost reads that could see a later write. The writes that are still in doubt do not count if `areUnapplied`. */
+  #overtakenReads(areUnapplied: boolean): Set<AnyRequest> {
+    const overtaken = new Set<AnyRequest>()
+    const laterEffects = new Set<string>()
+    for (const { request, isInDoubt } of [...this.#lost].reverse()) {
+      if (!request.operation.isWrite) {
+        if (dependenciesOf(request).some((key) => laterEffects.has(key))) overtaken.add(request)
+      } else if (isInDoubt && !this.#ineffective.has(request) && !(areUnapplied && this.#doubts.has(request.xid)))
+        for (const key of effectsOf(request)) laterEffects.add(key)
+    }
+    return overtaken
   }
 
   #send<Body, Result>(
@@ -246,4 +281,10 @@ export class RequestRecovery {
   #reject(request: AnyRequest, mayHaveBeenApplied: boolean): void {
     if (request.status !== RequestStatus.settled) request.abandon('CONNECTION_LOSS', mayHaveBeenApplied, this.#cause)
   }
+}
+
+/** Whether an outcome says that the write failed. A multi that fails has the code OK, and errors as its results. */
+function isRefusal({ operation }: AnyRequest, wireCode: number, body: Uint8Array | null): boolean {
+  if (wireCode !== ErrorCode.OK) return true
+  return operation.op === Op.multi && body !== null && body.length >= 4 && new ByteReader(body).readInt() === Op.error
 }

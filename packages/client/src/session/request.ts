@@ -29,6 +29,8 @@ export interface Operation<Body, Result> {
   readonly name: string
   /** Whether the operation changes data, so that a retry may apply it twice. */
   readonly isWrite: boolean
+  /** Whether a request in flight rejects when its connection is lost, even with `retryWrites`. */
+  readonly endsWithConnection?: boolean
   readonly watchKind: RequestWatchKind | null
   /** The result to return for NO_NODE, or undefined if NO_NODE is an error. */
   readonly resultIfMissing: Result | undefined
@@ -89,6 +91,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   guard: WriteGuardWithServerPath | null = null
   /** The connection's `WriteGuards` that have cleared this write. It needs no further check on that connection. */
   passedGuards: object | null = null
+  /** How many of the client's credentials were added before the call. The server gets the others after this request. */
+  credentialCount = 0
   status: RequestStatus = RequestStatus.waiting
   /** Whether the request continues on the next connection if this one is lost: see `RequestRecovery`. */
   isRepeatable = false
@@ -151,7 +155,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
    */
   abandon(code: NoReplyErrorCode, wasSent: boolean, cause: Error | null, isInCall = false): void {
     const mayHaveBeenApplied = wasSent && this.operation.isWrite
-    const reason = ABANDON_REASONS[code]
+    const reason =
+      ABANDON_REASONS[code] + (code === 'SESSION_EXPIRED' && cause?.message.endsWith(EXPIRY_REMEDY) ? EXPIRY_REMEDY : '')
     const message = `${this.subject}: ${reason}${this.#outcome(mayHaveBeenApplied)} (${code})`
     const details = { path: this.path, wireCode: ABANDON_WIRE_CODES[code], mayHaveBeenApplied, cause: cause ?? undefined }
     this.fail(
@@ -199,6 +204,9 @@ const ABANDON_REASONS = {
   CLOSED: 'the client is closed',
 } as const
 
+/** Ends the message of an expiry that the client does not recover from. */
+export const EXPIRY_REMEDY = '; create a new client, or connect with { renewSession: true }'
+
 const ABANDON_WIRE_CODES = { CONNECTION_LOSS: -4, SESSION_EXPIRED: -112, AUTH_FAILED: -115, CLOSED: null } as const
 
 /** The error for an oversized request. It is not sent, because the server would close the connection. */
@@ -208,6 +216,13 @@ export function requestTooLargeError(request: AnyRequest, length: number, length
     `${request.subject}: the request has ${length} bytes, but servers accept ${lengthMax} (jute.maxbuffer); it was not sent`,
     { path: request.path },
   )
+}
+
+/** The error for a read that is not sent again, because it could see a write that was made after it. */
+export function overtakenReadError({ subject, path }: AnyRequest, cause: Error | null): ZooKeeperError {
+  const message = `${subject}: the connection was lost, and a later write of this client may have changed the result (CONNECTION_LOSS)`
+  const details = { path, wireCode: ABANDON_WIRE_CODES.CONNECTION_LOSS, cause: cause ?? undefined }
+  return withoutFrames(() => new ZooKeeperError('CONNECTION_LOSS', message, details))
 }
 
 /** The error for arguments that cannot be encoded, which callers without TypeScript can pass. */

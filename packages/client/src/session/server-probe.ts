@@ -124,7 +124,7 @@ export class ServerProbe implements ConnectionOwner {
     // Discard the zxids of the SASL replies, because the server may lag until the sync.
     this.#lastZxid.reset()
     this.#stage = 'asking'
-    this.#auth.present(connection, () => {})
+    this.#auth.present(connection, this.#auth.count, () => {})
     const leave = (): void => this.#leave(connection)
     const onReply = (): void => {
       this.#zxid = this.#lastZxid.value > 0n ? this.#lastZxid.value : null

@@ -40,9 +40,10 @@ export interface SessionSettings {
 /** Fills in the defaults. */
 export function resolveSessionSettings(options: ClientOptions, runtime: ClientRuntime): SessionSettings {
   const { session } = options
-  const retryWrites = options.retryWrites ?? false
   const maxReplyBytes = options.maxReplyBytes ?? REPLY_BYTES_MAX
-  if (retryWrites && maxReplyBytes < OUTCOMES_BYTES_MAX) {
+  const canReceiveOutcomes = maxReplyBytes >= OUTCOMES_BYTES_MAX
+  const retryWrites = options.retryWrites ?? canReceiveOutcomes
+  if (retryWrites && !canReceiveOutcomes) {
     throw new ZooKeeperError(
       'BAD_ARGUMENTS',
       `options.maxReplyBytes is ${maxReplyBytes}, but retryWrites needs at least ${OUTCOMES_BYTES_MAX}`,

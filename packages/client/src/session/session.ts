@@ -5,10 +5,10 @@
 //      |                        +-> confirmed loss: expired (final, or a new session) |
 //      +---- pause, next server <------------- connection lost: suspended <-----------+
 //
-// Requests that were sent before a connection was lost fail with CONNECTION_LOSS, because their outcome is unknown, unless
-// `retryWrites` is set: see `request-recovery.ts`. Requests made without a connection wait for the next one. They fail, too, if the session may be gone and another attempt has failed.
+// Requests that were sent before a connection was lost continue on the next one: see `request-recovery.ts`. Without `retryWrites` they
+// fail with CONNECTION_LOSS. Requests made without a connection wait for the next one, for about one session timeout.
 
-import { type ByteReader, Op } from '@tskeeper/protocol'
+import { type ByteReader } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
 import { callAndLogFailure } from '../callback-errors.ts'
@@ -17,11 +17,12 @@ import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import { createsEphemeral } from '../operations/multi-operations.ts'
-import { addAuthQueuePlaceholder, closeSession } from '../operations/session-operations.ts'
+import { closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
+import { warn } from '../warning-logger.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
 import { ConnectErrorReporter, nameNotAcceptedError } from './connect-errors.ts'
@@ -31,10 +32,12 @@ import { DeferredCalls } from './deferred-calls.ts'
 import { DeletionListeners } from './deletion-listeners.ts'
 import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
+import { effectsOf } from './read-dependencies.ts'
 import { ReadFence } from './read-fence.ts'
 import {
   type AnyRequest,
   applySignalAndDeadline,
+  EXPIRY_REMEDY,
   internalRequest,
   type Operation,
   Request,
@@ -52,7 +55,7 @@ import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'
 import { WatchRestorer } from './watch-renewal.ts'
 import { WriteGuards } from './write-guards.ts'
-import { WriteTracker } from './write-tracker.ts'
+import { pathsOf, WriteTracker } from './write-tracker.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
@@ -70,7 +73,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly stateEmitter: StateEmitter
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
-  readonly pathWrites: WriteTracker = new WriteTracker()
+  readonly pathWrites: WriteTracker = new WriteTracker(pathsOf)
+  readonly writeEffects: WriteTracker = new WriteTracker(effectsOf)
   readonly deletions: DeletionListeners = new DeletionListeners()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
@@ -242,9 +246,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       request.recipient = showsCaller ? 'program' : 'library'
-      if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
+      request.credentialCount = this.#auth.count
+      if (operation.isWrite) {
+        this.pathWrites.submitted(request)
+        this.writeEffects.submitted(request)
+      }
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
-      if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
+      if (this.settings.retryWrites) request.isRepeatable = operation.endsWithConnection !== true
       if (operation.isWrite) request.guard = options[WRITE_GUARD_OPTION] ?? null
       if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
@@ -264,17 +272,27 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    * Returns false if the request must wait: for a connection, for the outcomes of unanswered writes, or for `ReadFence` or `WriteGuards`.
    */
   #trySend(request: AnyRequest): boolean {
-    if (this.#ready === null || !this.#requestRecovery.admit(this.#ready, request) || this.#fence?.admit(request) !== true)
-      return false
+    if (this.#ready === null || !this.#trySendCredentials(request.credentialCount)) return false
+    if (!this.#requestRecovery.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
     if (this.#guards?.admit(request) !== true) return false
     if (request.operation.isWrite) this.mayOwnEphemerals ||= createsEphemeral(request.operation.op, request.body)
-    if (request.operation.op === Op.auth) request.succeed(undefined)
-    else this.#ready.send(request)
+    this.#ready.send(request)
+    return true
+  }
+
+  /** Returns whether the first `count` credentials have been sent. They wait while any earlier call may be held back. */
+  #trySendCredentials(count: number): boolean {
+    if (count <= this.#auth.sentCount) return true
+    if (this.#ready === null || this.#requestRecovery.isQuerying || this.#fence?.isProbing || this.#guards?.isChecking)
+      return false
+    this.#auth.sendUpTo(this.#ready, count)
     return true
   }
 
   #sendWaiting(): void {
-    if (!this.#isOver) this.#waiting.send((request) => this.#trySend(request))
+    if (this.#isOver) return
+    this.#waiting.send((request) => this.#trySend(request))
+    this.#trySendCredentials(this.#auth.count)
   }
 
   /**
@@ -285,20 +303,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     return ![this.#ready, this.#requestRecovery, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
   }
 
-  /** Adds an identity. It waits behind requests that `WriteGuards` holds back, so that it cannot change their permissions or ACLs. */
+  /** Adds an identity. It keeps its position among the calls. */
   addAuth(credentials: AuthCredentials): Promise<void> {
+    this.deferred.drain()
     if (this.#isOver || this.#closing !== null) return Promise.reject(this.#terminalError('addAuth'))
     this.start()
-    const connection = this.#ready
-    return this.#auth.add(credentials, (send) => {
-      // Send only on this connection, because every new connection sends all credentials anyway.
-      const proceed = (): void => {
-        if (connection?.isOpen === true) send(connection)
-      }
-      const turn = internalRequest(addAuthQueuePlaceholder, undefined, proceed, () => undefined)
-      if (this.#guards?.admit(turn) === false) this.#waiting.add(turn)
-      else proceed()
-    })
+    const accepted = this.#auth.add(credentials)
+    this.#trySendCredentials(this.#auth.count)
+    return accepted
   }
 
   /** Replaces the server list, and moves to another server if load balancing requires it. */
@@ -318,6 +330,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       if (this.#isOver || this.#ready === null) end()
       else {
         const request = internalRequest(closeSession, undefined, end, end)
+        request.credentialCount = this.#auth.count
         if (!this.#trySend(request)) this.#waiting.add(request)
         // The server may release our locks before the reply to `close` arrives.
         this.#liveness.beginClose()
@@ -470,7 +483,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     const proceed = (): void => {
       if (isQueueSent && isAccepted && this.#ready === connection) this.#becomeConnected(connection, grant)
     }
-    this.#auth.present(connection, () => {
+    const oldest = this.#requestRecovery.oldestLost ?? this.#waiting.oldest
+    this.#auth.present(connection, oldest?.credentialCount ?? this.#auth.count, () => {
       isAccepted = true
       proceed()
     })
@@ -569,13 +583,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #expire(cause: ZooKeeperError): void {
-    if (!this.settings.renewSession || this.#closing !== null) return this.#finish('expired', cause)
+    if (this.#closing !== null) return this.#finish('expired', cause)
+    if (!this.settings.renewSession) return this.#expireForGood(cause)
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
     this.#liveness.end()
     this.#lossDetector.reset()
     this.#selector.startOver()
     this.#setState('expired', cause)
-    this.#requestRecovery.abandon()
+    this.#requestRecovery.abandon(cause)
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
     this.#sessionId = 0n
@@ -587,6 +602,16 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#setState('connecting', null)
   }
 
+  #expireForGood(cause: ZooKeeperError): void {
+    // A program that only watches or holds nodes makes no call that could fail. One that resumes a session learns it from `connect`.
+    if (!this.#isOver && this.#negotiatedTimeoutMs > 0)
+      warn(
+        `the session ${hexText(this.#sessionId)} has expired, and its ephemeral nodes and watches are gone${EXPIRY_REMEDY}`,
+        this.settings,
+      )
+    this.#finish('expired', new ZooKeeperError(cause.code, cause.message + EXPIRY_REMEDY, cause))
+  }
+
   #finish(state: FinalState, cause: Error | null): void {
     const connection = this.#connection
     if (!this.#isOver) {
@@ -596,10 +621,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.#lossDetector.reset()
       this.#liveness.end()
       this.#setState(state, cause)
-      this.#requestRecovery.abandon()
+      this.#requestRecovery.abandon(state === 'expired' ? cause : null)
       connection?.abandonPending(FINAL_CODES[state], cause)
       this.#waiting.abandon(FINAL_CODES[state], cause)
-      this.#auth.failAll(this.#terminalError('addAuth'))
+      this.#auth.failAll(() => this.#terminalError('addAuth'))
       this.watches.endAll()
       connection?.close(cause ?? new Error('the client is closed'))
     }
@@ -626,9 +651,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
 
   #terminalError(subject: string): ZooKeeperError {
     const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
-    return new ZooKeeperError(code, `${subject}: the client is ${this.#isOver ? this.#state : 'being closed'}`, {
-      cause: this.#finalCause ?? undefined,
-    })
+    return new ZooKeeperError(
+      code,
+      `${subject}: the client is ${this.#isOver ? this.#state : 'being closed'}${this.#state === 'expired' ? EXPIRY_REMEDY : ''}`,
+      {
+        cause: this.#finalCause ?? undefined,
+      },
+    )
   }
 
   #trace(request: AnyRequest): void {

@@ -54,5 +54,7 @@ function lateError(session: Session, limitMs: number): ZooKeeperError {
 
 function overError(session: Session): ZooKeeperError {
   const cause = session.finalCause ?? undefined
-  return isZooKeeperError(cause) ? cause : new ZooKeeperError('CLOSED', 'connect: the client is closed (CLOSED)', { cause })
+  if (!isZooKeeperError(cause)) return new ZooKeeperError('CLOSED', 'connect: the client is closed (CLOSED)', { cause })
+  // A shared error would collect the stack frames of all callers.
+  return new ZooKeeperError(cause.code, cause.message, cause)
 }

@@ -16,6 +16,10 @@ export class UnsentRequestQueue {
     this.#lengthMax = lengthMax
   }
 
+  get oldest(): AnyRequest | undefined {
+    return this.#requests.find(({ status }) => status !== RequestStatus.settled)
+  }
+
   isSettingWatch(serverPath: string): boolean {
     return this.#requests.some((request) => request.status !== RequestStatus.settled && request.isSettingWatch(serverPath))
   }

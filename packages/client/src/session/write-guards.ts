@@ -27,6 +27,10 @@ export class WriteGuards {
     this.#onChecked = onChecked
   }
 
+  get isChecking(): boolean {
+    return this.#pendingCount > 0
+  }
+
   /** Marks the write's guard as checked, so that the write may be sent on this connection. */
   pass(request: AnyRequest): void {
     request.passedGuards = this
@@ -42,7 +46,7 @@ export class WriteGuards {
     }
     // Batch guard checks into one round trip, but never send a check ahead of an earlier request that may change its result.
     const { operation } = request
-    if (operation.op === Op.auth || (isDue && this.#mayChange(guard.serverPath))) this.#changing = null
+    if (isDue && this.#mayChange(guard.serverPath)) this.#changing = null
     if (this.#changing === null || !operation.isWrite) return false
     for (const { op, serverPath } of writeOpsOf(operation.op, request.serverPath, request.body))
       if (op !== Op.setData && op !== Op.check) this.#changing.add(serverPath)

@@ -102,7 +102,11 @@ export async function removeAllWatches(
     options.local === true && !isConnectedState(session.state) && !isFinalState(session.state)
   if (isWithoutServer()) return removeHere(session, path, serverPath, kind)
   // Remove the callbacks synchronously while decoding the reply, because the very next reply may register a new watch.
-  const removal: typeof removeWatches = { ...removeWatches, decode: () => void session.watches.removed(kind, serverPath) }
+  const removal: typeof removeWatches = {
+    ...removeWatches,
+    decode: () => void session.watches.removed(kind, serverPath),
+    endsWithConnection: options.local === true,
+  }
   try {
     await requester.repeat(true, options, (limits) => session.request(removal, path, serverPath, kind, null, limits))
   } catch (error) {

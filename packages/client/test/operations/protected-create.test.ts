@@ -14,7 +14,7 @@ const NO_AUTH = -102
 /** Runs a protected create whose reply is lost, up to the point where the client looks for its node. */
 async function lostCreate(options: CreateOptions = {}, isSessionLost = false) {
   const world = new VirtualWorld()
-  const client = world.client('a:2181', { renewSession: isSessionLost })
+  const client = world.client('a:2181', { renewSession: isSessionLost, retryWrites: false })
   const server = world.server('a:2181')
   await Promise.all([client.connect(), world.run(10)])
   const looked = client.exists('/q')
@@ -159,7 +159,7 @@ test('a protected create that is aborted deletes its node once it is found', asy
 
 test('a create that is not protected is not repeated, and says that it may have happened', async () => {
   const world = new VirtualWorld()
-  const client = world.client()
+  const client = world.client('a:2181', { retryWrites: false })
   const server = world.server('a:2181')
   await Promise.all([client.connect(), world.run(10)])
   const created = outcomeOf(client.create('/a'))

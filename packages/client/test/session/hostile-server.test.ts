@@ -347,7 +347,7 @@ async function forEachByte(
 ): Promise<Asked[]> {
   const world = new VirtualWorld()
   const ask = async (number: number): Promise<Asked> => {
-    const client = world.client(`h${number}:2181`, { maxReplyBytes: 1024 * 1024 })
+    const client = world.client(`h${number}:2181`, { maxReplyBytes: 1024 * 1024, retryWrites: false })
     await Promise.all([client.connect(), world.run(10)])
     const outcome = outcomeOf(call(client))
     await world.settle()
@@ -424,7 +424,7 @@ test('a transaction reply with the wrong kinds or number of results breaks the c
   ]
   for (const answer of answers) {
     const world = new VirtualWorld()
-    const client = world.client(HOST)
+    const client = world.client(HOST, { retryWrites: false })
     await Promise.all([client.connect(), world.run(10)])
     const outcome = outcomeOf(client.transaction().check('/a', 1).check('/b', 1).commit())
     const read = outcomeOf(client.multiRead([{ type: 'get', path: '/a' }]))

@@ -59,7 +59,7 @@ async function stage(options: ClientOptions = {}, first: 'with a body' | 'withou
   const world = new VirtualWorld()
   const server = world.server('a:2181')
   server.answersSetWatches = false
-  const zk = world.client('a:2181', { retryWrites: true, ...options })
+  const zk = world.client('a:2181', options)
   await Promise.all([zk.connect(), world.run(10)])
 
   /** The requests that the present connection has received. */
@@ -219,7 +219,7 @@ async function loseReply(members: readonly Member[], seed: number, isFirstApache
   const names = members.map((_, index) => `m${index}:2181`)
   const refusal = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' })
   const servers = names.map((name) => Object.assign(world.server(name), { answersSetWatches: false, refusal }))
-  const zk = world.client(names.join(), { retryWrites: true })
+  const zk = world.client(names.join())
   const call = outcomeOf(zk.set('/a', ''))
   await world.run(10)
   const first = world.server(zk.server as string).last

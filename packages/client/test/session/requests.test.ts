@@ -16,7 +16,7 @@ async function connected(options: Parameters<VirtualWorld['client']>[1] = {}): P
 }
 
 test('requests of one tick are sent in one write and answered in order', async () => {
-  const { world, client, connection } = await connected()
+  const { world, client, connection } = await connected({ retryWrites: false })
   const before = connection.writeCount
   const outcomes = ['/a', '/b', '/c'].map((path) => outcomeOf(client.get(path)))
   await world.settle()
@@ -65,7 +65,7 @@ test('a frame with an invalid length breaks the connection', async () => {
 })
 
 test("after a lost connection, each request's error says whether it may have been applied", async () => {
-  const { world, client, connection } = await connected()
+  const { world, client, connection } = await connected({ retryWrites: false })
   const read = outcomeOf(client.get('/a'))
   const write = outcomeOf(client.set('/a', 'x'))
   await world.settle()
@@ -78,7 +78,7 @@ test("after a lost connection, each request's error says whether it may have bee
 })
 
 test('requests held back by a full socket report that they were not applied when the connection breaks', async () => {
-  const { world, client, connection } = await connected()
+  const { world, client, connection } = await connected({ retryWrites: false })
   connection.isBlocked = true
   const handedOver = outcomeOf(client.set('/a', 'x'))
   await world.settle()
@@ -258,9 +258,9 @@ test('close resolves immediately without a connection, and otherwise at its dead
 })
 
 test('retries repeat reads and unapplied writes, and ambiguous writes only if the policy allows it', async () => {
-  const { world, client, connection } = await connected({ retry: retries.bounded({ attemptsMax: 3 }) })
+  const { world, client, connection } = await connected({ retry: retries.bounded({ attemptsMax: 3 }), retryWrites: false })
   const server = world.server('a:2181')
-  const read = outcomeOf(client.get('/a'))
+  const read = outcomeOf(client.get('/read'))
   const write = outcomeOf(client.set('/a', 'x'))
   const repeated = outcomeOf(client.set('/b', 'x', { retry: retries.bounded({ repeatsAmbiguousWrites: true }) }))
   await world.settle()

@@ -20,13 +20,13 @@ interface Stage {
 async function stage(options: ClientOptions = {}): Promise<Stage> {
   const world = new VirtualWorld()
   const server = world.server('a:2181')
-  server.answersSetWatches = false
-  const client = world.client('a:2181', options)
+  const client = world.client('a:2181', { retryWrites: false, ...options })
   await Promise.all([client.connect(), world.run(10)])
   for (let index = 0; index < WATCH_COUNT; index++)
     outcomeOf(client.get(`/${'n'.repeat(500)}${index}`, { watch: () => undefined }))
   await world.settle()
   for (const request of server.last.received) server.last.reply(request, READ_ZXID, nodeBody(''))
+  server.answersSetWatches = false
   const reconnect = async (): Promise<bigint[]> => {
     server.last.breakOff()
     while (server.last.isClosed || client.state !== 'connected') await world.run(10)

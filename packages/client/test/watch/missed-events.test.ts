@@ -11,11 +11,11 @@ async function stage() {
   const client = world.client('a:2181')
   await Promise.all([client.connect(), world.run(10)])
   const server = world.server('a:2181')
-  server.answersSetWatches = false
   const events: string[] = []
   void outcomeOf(client.addWatch('/', 'persistent-recursive', ({ type, path }) => events.push(type === 'gap' ? type : path)))
   await world.settle()
   server.last.reply(server.last.request(Op.addWatch), 5n, (out) => out.writeInt(0))
+  server.answersSetWatches = false
   /** Returns the zxid after which the client asks for events. */
   const reconnect = async () => {
     await world.settle()

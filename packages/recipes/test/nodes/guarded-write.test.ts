@@ -4,7 +4,7 @@ import { AtomicCounter, Barrier, Configuration, FifoQueue, NameRegistry, textCod
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const CLIENTS: [string, ClientOptions][] = [
-  ['the defaults', {}],
+  ['no retries', {}],
   ['retryWrites', { retryWrites: true }],
   ['a policy that repeats writes', { retry: retries.bounded({ repeatsAmbiguousWrites: true }) }],
 ]

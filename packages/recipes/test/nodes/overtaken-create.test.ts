@@ -17,7 +17,7 @@ test('a lock creates only one node and is granted, even if reads overtake its cr
       leader.serve()
     }
   }
-  const zk = new ZooKeeper('a:2181', { runtime: world.runtime, sessionTimeoutMs: 9_000 })
+  const zk = new ZooKeeper('a:2181', { runtime: world.runtime, sessionTimeoutMs: 9_000, retryWrites: false })
   await Promise.all([zk.connect(), pass(10)])
   const acquired = outcomeOf(new Lock(zk, '/lock').acquire())
   await pass(10)

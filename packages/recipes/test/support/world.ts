@@ -41,9 +41,14 @@ export class World implements AsyncDisposable {
     return this.#keep(await connect(this.#direct + root, { deadlineMs: CONNECT_MS, ...options }))
   }
 
-  /** A client that is connected through the proxy. */
+  /**
+   * A client that is connected through the proxy. Recipes must recover lost replies themselves where servers report no outcomes, so
+   * `retryWrites` is off unless the options set it.
+   */
   async proxied(options: ClientOptions = {}): Promise<ZooKeeper> {
-    return this.#keep(await connect(this.proxy.address + this.#server.chroot, { deadlineMs: CONNECT_MS, ...options }))
+    return this.#keep(
+      await connect(this.proxy.address + this.#server.chroot, { deadlineMs: CONNECT_MS, retryWrites: false, ...options }),
+    )
   }
 
   /** Cuts all connections through the proxy, and waits until these clients have noticed and are back. */

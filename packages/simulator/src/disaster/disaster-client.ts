@@ -54,7 +54,7 @@ export class DisasterClient {
   private begin(): ExpectedSessionState {
     const { machine, network, connectString } = this.deps
     const runtime = machineClientRuntime(machine, network)
-    const zk = new ZooKeeper(connectString, { runtime, sessionTimeoutMs: SESSION_TIMEOUT_MS })
+    const zk = new ZooKeeper(connectString, { runtime, retryWrites: false, sessionTimeoutMs: SESSION_TIMEOUT_MS })
     const beliefs: ExpectedSessionState = { zk, claims: new Map(), shown: new Map() }
     zk.on('state', ({ state }) => {
       if (state !== 'expired') return

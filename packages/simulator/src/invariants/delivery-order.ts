@@ -13,11 +13,6 @@ export interface OrderedClientCall {
   readonly isChecked: boolean
   /** The number of connection state changes before the call; -1 without a connection. */
   readonly period: number
-  /**
-   * Whether a later `addAuth` may overtake this call. `addAuth` waits for write guards, but not for a reconnect, the query for the outcomes
-   * of lost writes, or the probe before a connection's first read fence.
-   */
-  readonly mayGetLaterUsers: boolean
 }
 
 interface Result {
@@ -43,8 +38,6 @@ export class DeliveryOrderChecker {
   private lastRemoval = 0
   private state = 'connecting'
   private period = 0
-  /** The state of the connection's read fence: `probing` from its first linearizable read until such a read first returns a result. */
-  private fence: 'unused' | 'probing' | 'known' = 'unused'
   /** The mzxid of the last result, and the zxid of the last event on this connection. */
   private resultZxid = 0n
   private eventZxid = 0n
@@ -57,10 +50,8 @@ export class DeliveryOrderChecker {
 
   begin(kind: OrderedClientCall['kind'], isChecked: boolean): OrderedClientCall {
     const period = this.state === 'connected' ? this.period : -1
-    const mayGetLaterUsers = this.areWritesRetried || this.fence === 'probing'
-    const call = { number: ++this.callCount, kind, isChecked, period, mayGetLaterUsers }
+    const call = { number: ++this.callCount, kind, isChecked, period }
     this.unsettled.add(call)
-    if (isLinearizable(call) && this.fence === 'unused') this.fence = 'probing'
     return call
   }
 
@@ -92,8 +83,6 @@ export class DeliveryOrderChecker {
     if (previous !== this.state) this.fail(`learns that ${state} follows ${previous}, but its last state was ${this.state}`)
     this.state = state
     this.period++
-    // A linearizable read queued before the connection opened starts the read fence probe, even if the read is cancelled later.
-    if (state === 'connected') this.fence = [...this.unsettled].some(isLinearizable) ? 'probing' : 'unused'
     // Forget the last event's zxid, because the next server may not have applied that change yet.
     this.eventZxid = 0n
   }
@@ -104,8 +93,7 @@ export class DeliveryOrderChecker {
     if (this.state !== 'connected') this.fail(`gets the result of ${name} while it is ${this.state}`)
     if (mzxid < this.resultZxid) this.fail(`gets ${hexText(mzxid)} from ${name} after a result with ${hexText(this.resultZxid)}`)
     this.resultZxid = mzxid
-    if (isLinearizable(call)) this.fence = 'known'
-    if (writer > call.number && !this.mayBeRepeated(call)) this.fail(`reads the data of the later set ${writer} with ${name}`)
+    if (writer > call.number) this.fail(`reads the data of the later set ${writer} with ${name}`)
     if (this.unapplied.has(writer)) this.fail(`reads the data of set ${writer}, whose error said that it was not applied`)
     for (const [read, seen] of this.watches)
       if (seen !== null && mzxid > seen) this.fail(`gets ${hexText(mzxid)} from ${name} before the event for ${nameOf(read)}`)
@@ -141,11 +129,11 @@ export class DeliveryOrderChecker {
     }
   }
 
-  /** Checks that a write ran with the identities of all earlier `addAuth` calls. After a reconnect it may also have later ones. */
+  /** Checks that a write ran with the identities of all earlier `addAuth` calls, and of no later one. */
   private checkUsers(call: OrderedClientCall, acl: string): void {
     for (const [user, number] of this.users) {
       const isIncluded = acl.includes(`digest:${user}:`)
-      if (number < call.number ? !isIncluded : isIncluded && call.period === this.period && !call.mayGetLaterUsers)
+      if (isIncluded !== number < call.number)
         this.fail(`has made ${nameOf(call)} ${isIncluded ? 'with' : 'without'} the user of addAuth ${number}`)
     }
   }
@@ -157,10 +145,6 @@ export class DeliveryOrderChecker {
   private fail(what: string): void {
     this.onViolation(new Violation('clients keep the order', `${this.who} ${what}`))
   }
-}
-
-function isLinearizable({ kind, isChecked }: OrderedClientCall): boolean {
-  return kind === 'get' && isChecked
 }
 
 function nameOf({ kind, number }: OrderedClientCall): string {

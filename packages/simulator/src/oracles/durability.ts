@@ -105,7 +105,7 @@ async function readBack(network: VirtualNetwork, servers: string, writes: readon
   const machine = new Machine(world, 'reader', '10.0.2.3')
   network.addMachine(machine)
   machine.boot()
-  const zk = new ZooKeeper(servers, { runtime: machineClientRuntime(machine, network), renewSession: true })
+  const zk = new ZooKeeper(servers, { runtime: machineClientRuntime(machine, network), retryWrites: false, renewSession: true })
   const problems: (string | null)[] = []
   const read = (): void => {
     zk.sync()

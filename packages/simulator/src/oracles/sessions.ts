@@ -74,7 +74,7 @@ export class SessionOracle {
     this.witness.boot()
     for (const holder of holders) holder.machine.after(0, () => holder.start())
     const runtime = machineClientRuntime(this.witness, network)
-    const zk = new ZooKeeper(connectString, { runtime, sessionTimeoutMs: 6000, renewSession: true })
+    const zk = new ZooKeeper(connectString, { runtime, retryWrites: false, sessionTimeoutMs: 6000, renewSession: true })
     zk.connect().catch(() => {})
     this.list(zk)
     this.poll()

@@ -166,6 +166,7 @@ class Writer {
     this.machine.boot()
     this.zk = new ZooKeeper(`${serverAddress(server)}:${CLIENT_PORT}`, {
       runtime: machineClientRuntime(this.machine, network),
+      retryWrites: false,
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: true,
     })

@@ -51,6 +51,7 @@ class Installation {
     machine.boot()
     this.zk = new ZooKeeper(this.ensemble.connectString, {
       runtime: machineClientRuntime(machine, network),
+      retryWrites: false,
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: true,
     })

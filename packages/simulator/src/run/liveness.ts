@@ -64,6 +64,7 @@ class Writer {
     machine.boot()
     const zk = new ZooKeeper(nodes.map((node) => `${node.machine.address}:${CLIENT_PORT}`).join(), {
       runtime: machineClientRuntime(machine, network),
+      retryWrites: false,
       sessionTimeoutMs: CLIENT_TIMEOUT_MS,
       renewSession: true,
     })

@@ -57,7 +57,11 @@ export class Neighbour {
     this.operator = new Machine(world, "neighbour's admin", '10.0.2.1')
     network.addMachine(this.operator)
     this.operator.boot()
-    this.zk = new ZooKeeper(ensemble.connectString, { runtime: machineClientRuntime(this.operator, network), renewSession: true })
+    this.zk = new ZooKeeper(ensemble.connectString, {
+      runtime: machineClientRuntime(this.operator, network),
+      retryWrites: false,
+      renewSession: true,
+    })
   }
 
   start(): void {

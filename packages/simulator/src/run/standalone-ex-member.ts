@@ -36,6 +36,7 @@ export class StandaloneExMember {
     this.machine.boot()
     this.zk = new ZooKeeper(`${this.node.machine.address}:${CLIENT_PORT}`, {
       runtime: machineClientRuntime(this.machine, network),
+      retryWrites: false,
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: true,
     })

@@ -207,7 +207,7 @@ export class MixedWorkload {
   private async readOnlyGet(path: string): Promise<string> {
     const { machine, network, connectString, sessionTimeoutMs, history } = this.deps
     const runtime = machineClientRuntime(machine, network)
-    const reader = new ZooKeeper(connectString, { runtime, sessionTimeoutMs, readOnly: true })
+    const reader = new ZooKeeper(connectString, { runtime, retryWrites: false, sessionTimeoutMs, readOnly: true })
     try {
       await reader.connect({ deadlineMs: READER_DEADLINE_MS })
       const { data, stat } = await reader.get(path, { deadlineMs: READER_DEADLINE_MS })

@@ -42,6 +42,7 @@ export class NamedClients {
     const { ensemble } = this
     const zk = new ZooKeeper(ensemble.nodes.map(({ id }) => `${ensemble.hostOf(id)}:${CLIENT_PORT}`).join(), {
       runtime: machineClientRuntime(this.machine, this.network),
+      retryWrites: false,
       auth: [{ scheme: 'ensemble', auth: ensemble.name }],
     })
     try {

@@ -46,6 +46,7 @@ export class ReconfigClient {
     machine.boot()
     this.zk = new ZooKeeper(connectString, {
       runtime: machineClientRuntime(machine, network),
+      retryWrites: false,
       sessionTimeoutMs: deps.scenario.judgedMs === undefined ? SESSION_TIMEOUT_MS : deps.scenario.traits.sessionTimeoutMs,
       renewSession: true,
     })
