@@ -1,4 +1,4 @@
-// Uses the servers, recipes and shell of a release (0.7.0 or later) to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of the previous release to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
@@ -134,6 +134,10 @@ async function useRecipes(zk: ZooKeeper): Promise<void> {
   await alarms.put('plain', { priority: 9 })
   await alarms.put('due', { priority: 5, delayMs: 1000 })
 
+  const invoices = new FifoQueue(zk, '/invoices')
+  await invoices.put('held')
+  await invoices.pause()
+
   const shutdown = new AbortController()
   await new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' }).run(() => shutdown.abort(), {
     signal: shutdown.signal,
@@ -227,6 +231,9 @@ async function stopAmidWork(): Promise<void> {
   const zk = await connect(`127.0.0.1:${server.port}`, { ...LASTING, name: 'billing-7f9c' })
   await new Lock(zk, '/named/lock').acquire()
   await new LeaderLatch(zk, '/named/leader').whenLeading()
+  const renders = new FifoQueue(zk, '/renders')
+  for (const text of ['claimed', 'free']) await renders.put(text)
+  await renders.take()
   new Partitioner(zk, '/inboxes', ['a', 'b'], { id: 'old' }).run(() => undefined).catch(() => undefined)
   await until(async () => (await zk.children('/inboxes/shards').catch(() => [])).length === 2)
   await lineUpProducer(zk, server.port)

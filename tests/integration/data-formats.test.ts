@@ -41,8 +41,10 @@ import { HOST, ServerFixture } from './server-fixture.ts'
 import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
+/** These add a queue's pause, and the worker's name in a claim. */
+const WITH_PAUSE = ['0.9.0']
 /** These add delayed jobs, an ensemble that awaits its restore, and the folders `saved` and `swapped`. */
-const WITH_DELAYS = ['0.7.0', '0.8.0']
+const WITH_DELAYS = ['0.7.0', '0.8.0', ...WITH_PAUSE]
 /** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
 const WITH_RECORD = ['0.6.0', ...WITH_DELAYS]
 /** These add what failures leave behind, and the records of `lock --once-per`. */
@@ -55,6 +57,12 @@ const WITH_RECIPES = ['0.3.0', ...WITH_SCHEDULES]
 const WITH_JOURNAL = ['0.2.0', ...WITH_RECIPES]
 const FORMATS = ['0.1.0', 'format-1', ...WITH_JOURNAL]
 const PROPERTIES = { extendedTypesEnabled: true }
+
+test('each release before this one has a directory', () => {
+  const changelog = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8')
+  const [, ...released] = [...changelog.matchAll(/^## (\S+)/gm)].map(([, version]) => version)
+  expect(FORMATS.filter((format) => format !== 'format-1')).toEqual(released.reverse())
+})
 
 async function expectWhole(client: RawClient): Promise<void> {
   const text = async (path: string): Promise<string> => Buffer.from((await client.getData(path)).data ?? []).toString()
@@ -540,4 +548,23 @@ test.each(WITH_DELAYS)('both trees can be read after the files were replaced und
   }
   expect(await currentAndAside('saved')).toEqual(['four\n', 'own\n'])
   expect(await currentAndAside('swapped')).toEqual(['own\n', 'four\n'])
+})
+
+test.each(WITH_PAUSE)('a queue that %s has paused gives out no job until it is resumed', async (format) => {
+  await using server = await startOn(format)
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const queue = new FifoQueue(zk, '/invoices')
+  expect([await queue.isPaused(), await queue.poll()]).toEqual([true, null])
+  await queue.resume()
+  expect(decodeText((await queue.take()).data)).toBe('held')
+})
+
+test.each(WITH_PAUSE)('a claim of %s holds its job, and names its worker', async (format) => {
+  await using server = await startOn(format, {}, 'busy')
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const queue = new FifoQueue(zk, '/renders')
+  const running: unknown[] = []
+  for await (const { data, worker } of queue.jobs('running')) running.push([data && decodeText(data), worker?.name])
+  expect(running).toEqual([['claimed', 'billing-7f9c']])
+  expect(decodeText((await queue.take()).data)).toBe('free')
 })
