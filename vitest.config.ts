@@ -128,7 +128,11 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   ...GROUPS,
   // The applications have timeouts, so they must not compete for processors.
   applications: { fileParallelism: false, ...timeouts(20) },
-  'bad-day': { include: ['tests/drill/bad-day.test.ts'], globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], ...timeouts(60) },
+  'bad-day': {
+    include: ['tests/drill/bad-day.test.ts'],
+    globalSetup: [COMPILE, 'tests/upgrade/previous-release.ts'],
+    ...timeouts(60),
+  },
   client: { fileParallelism: false, ...timeouts(60) },
   'client-apache': {
     ...WITH_SERVERS,
@@ -152,7 +156,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   release: { globalSetup: [COMPILE, PACK], ...timeouts(1) },
   runtimes: timeouts(1, 10),
   site: timeouts(10),
-  upgrade: { globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], fileParallelism: false, ...timeouts(30) },
+  upgrade: { globalSetup: [COMPILE, 'tests/upgrade/previous-release.ts'], fileParallelism: false, ...timeouts(30) },
 }
 
 const test: TestUserConfig = {

@@ -45,7 +45,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The earlier releases come from the history.
+          # The previous release comes from the history.
           fetch-depth: 0
       - id: seed
         run: echo "seed=$((GITHUB_RUN_NUMBER * 1000000))" >> "$GITHUB_OUTPUT"

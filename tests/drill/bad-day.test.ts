@@ -13,7 +13,7 @@ import { shuffled } from '../../packages/client/src/session/shuffled.ts'
 import { Programs } from '../applications/programs.ts'
 import { PROGRAM } from '../integration/installation.ts'
 import { TEST_THREADS } from '../support/io-threads.ts'
-import { checkoutOf, RELEASES } from '../upgrade/releases.ts'
+import { previousCheckout } from '../upgrade/previous-release.ts'
 import { type Day, type Event, MISHAPS, rollBack, SHORT_JOB_MS, setSyncTime, upgrade } from './events.ts'
 import { Mailers } from './mailers.ts'
 import { expectOnlyRetainedFiles, measure, type Usage } from './resources.ts'
@@ -157,7 +157,7 @@ async function churn(day: Day): Promise<void> {
 }
 
 test(`a site survives a bad day, with the seed ${SEED}`, async () => {
-  const previous = join(checkoutOf(RELEASES[0].version), 'packages/cli/dist/bundle/main.js')
+  const previous = join(previousCheckout(), 'packages/cli/dist/bundle/main.js')
   await using programs = new Programs('SIGKILL')
   const day = await openSite(programs, previous)
   await allWork(day)

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { REPOSITORY } from '../release/released.ts'
-import { checkoutOf, RELEASES_WITH_CHART } from '../upgrade/releases.ts'
+import { PREVIOUS, previousCheckout } from '../upgrade/previous-release.ts'
 import { Cluster, SET } from './cluster.ts'
 import { DOMAIN } from './name-server.ts'
 
@@ -250,9 +250,9 @@ test('a set grows and shrinks after the password has changed', async () => {
   expectWritesWentOn()
 })
 
-test.each(RELEASES_WITH_CHART)('an installation of $version is upgraded, and keeps its data and passwords', async (release) => {
-  const previous = checkoutOf(release.version)
-  cluster.kubelet.images.set(`${IMAGE}:${release.reports}`, previous)
+test('an installation of the previous release is upgraded, and keeps its data and passwords', async () => {
+  const previous = previousCheckout()
+  cluster.kubelet.images.set(`${IMAGE}:${PREVIOUS.version}`, previous)
   await cluster.start(3)
   const settings = 'settings=tickTime=2000\ninitLimit=30\nsyncLimit=5\nconsole.password=opensesame'
   await cluster.helm(

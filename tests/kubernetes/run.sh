@@ -13,8 +13,8 @@ tests/operations/install.sh "$work" helm kubernetes
 # The releases from which installations are upgraded. They are built here, because the namespace has no network.
 export TSKEEPER_RELEASES="${TSKEEPER_RELEASES:-$work}"
 npx tsx --input-type=module --eval "
-  import { checkoutOf, RELEASES_WITH_CHART } from './tests/upgrade/releases.ts'
-  for (const { version } of RELEASES_WITH_CHART) checkoutOf(version)"
+  import { previousCheckout } from './tests/upgrade/previous-release.ts'
+  previousCheckout()"
 
 TMPDIR=$work unshare --net --pid --mount-proc --kill-child sh -ec '
   ip link set lo up

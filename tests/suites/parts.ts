@@ -15,8 +15,3 @@ export function bySeed(count: number, total: number, commandOf: (seed: string, s
     commandOf(`$((TSKEEPER_SEED + ${startOf(index)}))`, startOf(index + 1) - startOf(index)),
   )
 }
-
-/** One part for Vitest's tests with each pattern in their name, and a last one for all others. */
-export function byTestName(patterns: readonly string[], command: string): string[] {
-  return [...patterns, `^(?!.*(${patterns.join('|')}))`].map((pattern) => `${command} -t '${pattern}'`)
-}

@@ -1,7 +1,6 @@
 // The suites that follow `npm run test:all`. `.ci/run` and the GitHub workflows read this table through `run.ts`.
 
-import { RELEASES } from '../upgrade/releases.ts'
-import { bySeed, byShard, byTestName, SEEDS_PER_NIGHT } from './parts.ts'
+import { bySeed, byShard, SEEDS_PER_NIGHT } from './parts.ts'
 
 export interface Suite {
   readonly name: string
@@ -90,7 +89,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 2,
     name: 'previous release',
-    command: `TSKEEPER_SHORT=1 npm run --silent test:upgrade -- -t ${RELEASES[0].version}`,
+    command: "npm run --silent test:upgrade -- -t '^(?!.*the leader first)'",
   },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
   { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },
@@ -313,15 +312,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     name: 'many names',
     command: byShard(6, (shard) => `TSKEEPER_NAMES=100000 TSKEEPER_SHARD=${shard} npx vitest run many-names`),
   },
-  // A new release adds a part, and lengthens none. The last part has the first release.
-  {
-    name: 'earlier releases',
-    packages: NIGHTLY_PACKAGES,
-    command: byTestName(
-      RELEASES.slice(0, -1).map(({ version }) => version),
-      'npm run test:upgrade --',
-    ),
-  },
+  { name: 'whole upgrade', command: 'npm run test:upgrade' },
   { name: 'performance regressions', command: [COMPARE_SPEED, `${COMPARE_SPEED} --ensemble 3`] },
   {
     name: 'applications',
@@ -332,7 +323,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     name: 'Kubernetes',
     packages: 'iproute2',
     setUp: 'tests/operations/install.sh /usr/local/bin helm kubernetes',
-    command: byTestName(['an installation of'], 'npm run test:kubernetes --'),
+    command: 'npm run test:kubernetes',
   },
 ]
 

@@ -10,7 +10,6 @@ import { PAUSES } from '../faults/ensemble-pauses.ts'
 import { ROUNDS } from '../faults/ensemble-storm.ts'
 import { bySeed, byShard, SEEDS_PER_NIGHT } from '../suites/parts.ts'
 import { NIGHTLY_JOBS, NIGHTLY_SUITES } from '../suites/table.ts'
-import { RELEASES } from '../upgrade/releases.ts'
 
 const cwd = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string) => readFileSync(`${cwd}${path}`, 'utf8')
@@ -50,13 +49,6 @@ test.each([
   ['operators', SEQUENCES.full],
 ])("the parts of '%s' have the rounds of its full size", (name, rounds) => {
   expect(commandsOf(name).reduce((sum, command) => sum + numberAfter('--rounds ', command), 0)).toBe(rounds)
-})
-
-test('each release has a part, and a test without a release has one too', () => {
-  const patterns = commandsOf('earlier releases').map((command) => new RegExp(/-t '(.*)'/.exec(command)?.[1] ?? ''))
-  const partsWith = (title: string) => patterns.flatMap((pattern, index) => (pattern.test(title) ? index : []))
-  expect(RELEASES.map(({ version }) => partsWith(`from '${version}' and back`))).toEqual(RELEASES.map((_, index) => [index]))
-  expect(partsWith('any other test')).toHaveLength(1)
 })
 
 test('a shard that does not exist is refused', () => {

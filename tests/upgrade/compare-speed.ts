@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { TYPICAL_SCENARIO_PATTERN } from '../../packages/bench/src/compare/load-scenarios.ts'
 import { compile } from '../support/compile.ts'
-import { checkoutOf, RELEASES, REPOSITORY, setup } from './releases.ts'
+import { previousCheckout, REPOSITORY, setup } from './previous-release.ts'
 
 const COMPARE = join(REPOSITORY, 'packages/bench/dist/compare.js')
 /**
@@ -16,6 +16,6 @@ const PLAN = '--max-loss 10 --starts 5 --repeat 6 --duration 2 --warmup 1'.split
 
 process.once('exit', setup())
 compile()
-const words = [COMPARE, '--a', `ours:${checkoutOf(RELEASES[0].version)}`, '--only', TYPICAL_SCENARIO_PATTERN.source, ...PLAN]
+const words = [COMPARE, '--a', `ours:${previousCheckout()}`, '--only', TYPICAL_SCENARIO_PATTERN.source, ...PLAN]
 const { status } = spawnSync(process.execPath, [...words, ...process.argv.slice(2)], { stdio: 'inherit' })
 if (status !== 0) process.exitCode = 1

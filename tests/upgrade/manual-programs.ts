@@ -1,13 +1,13 @@
 // Runs the code blocks of a release's manual with the libraries of any release. The functions that the manual leaves to its
 // reader, such as `sendMail`, work until their signal is aborted or the test finishes them.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { compileFunction } from 'node:vm'
 import type { ZooKeeper } from '@tskeeper/client'
 import { transformSync } from 'esbuild'
-import type { Libraries } from './releases.ts'
+import type { Libraries } from './previous-release.ts'
 
 export interface Program {
   /** The page, and a text that identifies the block on it. */
@@ -56,10 +56,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
 
 /** The block as the body of an async function. */
 export function compile(checkout: string, { block: [page, text] }: Program): string {
-  // Earlier releases have one page in the place of a folder of the API reference.
-  const path = join(checkout, page)
-  const blocks =
-    readFileSync(existsSync(path) ? path : `${dirname(path)}.md`, 'utf8').match(/(?<=^```ts\n)[\s\S]*?(?=^```)/gm) ?? []
+  const blocks = readFileSync(join(checkout, page), 'utf8').match(/(?<=^```ts\n)[\s\S]*?(?=^```)/gm) ?? []
   const block = blocks.find((each) => each.includes(text))
   if (block === undefined) throw new Error(`${page} in ${checkout} has no block with ${text}`)
   const body = block.replace(/^import (.*) from (.*)$/gm, 'const $1 = require($2)')

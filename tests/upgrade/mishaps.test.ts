@@ -1,5 +1,5 @@
-// Runs the programs of a release's manual through failures, on that release and on the next, and compares the outcomes. A release's own
-// tests miss changes that show only then.
+// Runs the programs of the previous release's manual through failures, on that release and on today's, and compares the outcomes.
+// Its own tests miss changes that show only then.
 //
 // Both releases take each step together, each with its own server and libraries. A difference counts only if it lasts, because one release
 // may just be slower. All trials run at once, each in its own chroot.
@@ -11,34 +11,9 @@ import { SUPER_DIGEST, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import { removeServerDirectory, startServer } from '../support/server-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { until } from '../support/waiting.ts'
+import { expectOnlyListed, listedFor } from './breaks.ts'
 import { compile, Instance, PROGRAMS, type Program } from './manual-programs.ts'
-import { checkoutOf, type Libraries, librariesOf, RELEASES, REPOSITORY } from './releases.ts'
-
-/** The allowed differences between the previous release and today's, as the test prints them. */
-const IMPROVEMENTS: readonly string[] = []
-
-const AFTER_0_4_0: readonly string[] = [
-  // A break: each interrupted job ran alone.
-  "queue, a lost worker, the survivor's tasks: 4, now 1",
-  // A break: views throw where they waited.
-  'configuration, no permission to read, the instances after their tasks: running and NO_AUTH, now NO_AUTH and NO_AUTH',
-  'configuration, no permission to read, the instances: running and NO_AUTH, now NO_AUTH and NO_AUTH',
-  'configuration, no permission to read, work goes on afterwards: true, now false',
-  'group, no permission to read, the instances after their tasks: running and NO_AUTH, now NO_AUTH and NO_AUTH',
-  'group, no permission to read, the instances: running and NO_AUTH, now NO_AUTH and NO_AUTH',
-  'group, no permission to read, work goes on afterwards: true, now false',
-  'services, no permission to read, the instances after their tasks: returned and running, now returned and NO_AUTH',
-  'services, no permission to read, the instances: running and running, now running and NO_AUTH',
-  'shards, no permission to read, the instances after their tasks: running and running, now NO_AUTH and NO_AUTH',
-  'shards, no permission to read, the instances: running and running, now NO_AUTH and NO_AUTH',
-  'shards, no permission to read, work goes on afterwards: true, now false',
-  // An improvement: consumers go on at a quota.
-  'queue, a backlog that fills a quota, the instances after their tasks: running and QUOTA_EXCEEDED, now running and running',
-  'queue, a backlog that fills a quota, the instances: running and QUOTA_EXCEEDED, now running and running',
-  'queue, a full quota, the instances after their tasks: QUOTA_EXCEEDED and QUOTA_EXCEEDED, now running and running',
-  'queue, a full quota, the instances: running and QUOTA_EXCEEDED, now running and running',
-  'queue, a full quota, work goes on afterwards: false, now true',
-]
+import { type Libraries, librariesOf, previousCheckout, REPOSITORY } from './previous-release.ts'
 
 const SESSION_MS = 6_000
 /** Recipes notice a changed ACL within a third of the session timeout. */
@@ -267,14 +242,6 @@ async function differences(older: string, newer: string, known: readonly string[
   return found.sort()
 }
 
-test(`the programs in the manual of ${RELEASES[0].version} fare as they did under failures, or better`, async () => {
-  const found = await differences(checkoutOf(RELEASES[0].version), REPOSITORY, IMPROVEMENTS)
-  expect(
-    found.filter((line) => !IMPROVEMENTS.includes(line)),
-    'fix the regression, or add it to IMPROVEMENTS with a reason',
-  ).toEqual([])
-})
-
-test('the comparison finds the changes that broke programs of 0.4.0 in the next release', async () => {
-  expect(await differences(checkoutOf('0.4.0'), checkoutOf('0.5.0'), AFTER_0_4_0)).toEqual(AFTER_0_4_0.toSorted())
+test('the programs in the previous manual fare as they did under failures', async () => {
+  expectOnlyListed('mishaps', await differences(previousCheckout(), REPOSITORY, listedFor('mishaps')))
 })

@@ -1,5 +1,6 @@
-// Replaces the members of an ensemble one by one while clients write: from each release to today's, and back.
+// Replaces the members of an ensemble one by one while clients write: from the previous release to today's, and back.
 
+import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
@@ -7,9 +8,9 @@ import { expect, test } from 'vitest'
 import { judgeHistory } from '../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../support/ensemble-load.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
-import { fourLetterWord } from '../support/server-process.ts'
+import { fourLetterWord, freePort } from '../support/server-process.ts'
 import { seededDraws } from '../support/test-seed.ts'
-import { checkoutOf, IS_SHORT, RELEASES, REPOSITORY } from './releases.ts'
+import { PREVIOUS, previousCheckout, REPOSITORY } from './previous-release.ts'
 
 const MAX_BUFFER = 4 * 1024 * 1024
 /** Larger than the default limit of `jute.maxbuffer`. */
@@ -25,59 +26,53 @@ async function write(ensemble: ProcessEnsemble, id: number, data: Uint8Array): P
   )
 }
 
-/** A new leader refuses large writes until its old followers have answered its probe. */
+/** A member refuses large writes until the others have announced their limits. */
 const patiently = { timeout: 30_000, interval: 200 }
 
-/** With the leader last, each release leads followers of the other one. */
-const ORDERS = IS_SHORT ? ['last'] : ['last', 'first']
-const WAYS = RELEASES.flatMap((release) => ORDERS.map((leader) => ({ ...release, leader })))
-
-test.each(WAYS)(
-  'from $version and back, the leader $leader: no write is lost, and large writes keep working',
-  async ({ version, reports, leader }) => {
-    const checkouts = new Map([1, 2, 3].map((id) => [id, checkoutOf(version)]))
-    const options = { config: { 'jute.maxbuffer': MAX_BUFFER }, checkout: (id: number) => checkouts.get(id) }
-    await using ensemble = await ProcessEnsemble.start(MEMBERS, options)
-    const load = await EnsembleLoad.start({
-      ports: ensemble.clientPorts,
-      writers: 4,
-      sessionTimeoutMs: 10_000,
-      pauseMs: 20,
-      random: seededDraws(),
-    })
-    try {
-      for (const checkout of [REPOSITORY, checkoutOf(version)]) {
-        const leaderId = await ensemble.whenServing()
-        const followers = ensemble.ids.filter((id) => id !== leaderId)
-        for (const id of leader === 'last' ? [...followers, leaderId] : [leaderId, ...followers]) {
-          await ensemble.stop(id)
-          await ensemble.whenServing()
-          await load.untilMore(20)
-          checkouts.set(id, checkout)
-          await ensemble.launch(id)
-          await ensemble.whenServing()
-          const status = await fourLetterWord(ensemble.portsOf(id).client, 'srvr')
-          expect(status).toContain(`tskeeper.${checkout === REPOSITORY ? SERVER_VERSION : reports},`)
-          await load.untilMore(20)
-          for (const each of ensemble.ids) await expect.poll(() => write(ensemble, each, LARGE), patiently).toBe('written')
-        }
+// With the leader last, each release leads followers of the other one.
+test.each(['last', 'first'])('up and back, the leader %s: no write is lost, and large writes keep working', async (leader) => {
+  const checkouts = new Map([1, 2, 3].map((id) => [id, previousCheckout()]))
+  const options = { config: { 'jute.maxbuffer': MAX_BUFFER }, checkout: (id: number) => checkouts.get(id) }
+  await using ensemble = await ProcessEnsemble.start(MEMBERS, options)
+  const load = await EnsembleLoad.start({
+    ports: ensemble.clientPorts,
+    writers: 4,
+    sessionTimeoutMs: 10_000,
+    pauseMs: 20,
+    random: seededDraws(),
+  })
+  try {
+    for (const checkout of [REPOSITORY, previousCheckout()]) {
+      const leaderId = await ensemble.whenServing()
+      const followers = ensemble.ids.filter((id) => id !== leaderId)
+      for (const id of leader === 'last' ? [...followers, leaderId] : [leaderId, ...followers]) {
+        await ensemble.stop(id)
+        await ensemble.whenServing()
+        await load.untilMore(20)
+        checkouts.set(id, checkout)
+        await ensemble.launch(id)
+        await ensemble.whenServing()
+        const status = await fourLetterWord(ensemble.portsOf(id).client, 'srvr')
+        expect(status).toContain(`tskeeper.${checkout === REPOSITORY ? SERVER_VERSION : PREVIOUS.version},`)
+        await load.untilMore(20)
+        for (const each of ensemble.ids) await expect.poll(() => write(ensemble, each, LARGE), patiently).toBe('written')
       }
-    } finally {
-      await load.stop()
     }
-    // Shrink the node, because the client that compares the trees cannot read large data.
-    expect(await write(ensemble, 1, new Uint8Array(1))).toBe('written')
-    // On an overloaded machine, an election can close the connections that read the trees.
-    const tree = await ensemble.readWhenServing('the trees are read', () => ensemble.checkTrees().then(() => ensemble.tree(1)))
-    const { violations, lost, acknowledged } = judgeHistory(load.history, LOAD_ROOT, tree)
-    console.log(`${version}, the leader ${leader}: ${acknowledged} writes acknowledged, ${lost} lost`)
-    expect({ violations, lost }).toEqual({ violations: [], lost: 0 })
-  },
-)
+  } finally {
+    await load.stop()
+  }
+  // Shrink the node, because the client that compares the trees cannot read large data.
+  expect(await write(ensemble, 1, new Uint8Array(1))).toBe('written')
+  // On an overloaded machine, an election can close the connections that read the trees.
+  const tree = await ensemble.readWhenServing('the trees are read', () => ensemble.checkTrees().then(() => ensemble.tree(1)))
+  const { violations, lost, acknowledged } = judgeHistory(load.history, LOAD_ROOT, tree)
+  console.log(`the leader ${leader}: ${acknowledged} writes acknowledged, ${lost} lost`)
+  expect({ violations, lost }).toEqual({ violations: [], lost: 0 })
+})
 
-test.each(RELEASES)('a follower of $version joins a winner whose disk is slow at its first attempt', async ({ version }) => {
+test('a follower of the previous release joins a winner whose disk is slow at its first attempt', async () => {
   const preload = `--require ${JSON.stringify(join(import.meta.dirname, 'slow-syncs.cjs'))}`
-  const checkout = checkoutOf(version)
+  const checkout = previousCheckout()
   await using ensemble = await ProcessEnsemble.plan(MEMBERS, {
     config: { tickTime: 2000 },
     environment: (id) => (id === 3 ? { NODE_OPTIONS: preload } : {}),
@@ -90,19 +85,27 @@ test.each(RELEASES)('a follower of $version joins a winner whose disk is slow at
   await expect.poll(() => write(ensemble, 2, new Uint8Array(1)), patiently).toBe('written')
 })
 
-test.each([
-  ['follower', 1],
-  ['leader', 3],
-])('a new %s refuses writes that are too long for members of 0.1.0 with a lower limit', async (role, newId) => {
-  await using ensemble = await ProcessEnsemble.plan(MEMBERS, {
-    memberConfig: (id) => (id === newId ? { 'jute.maxbuffer': MAX_BUFFER } : {}),
-    checkout: (id) => (id === newId ? REPOSITORY : checkoutOf('0.1.0')),
+test("each release's status and doctor find the admin ports of a mixed ensemble, and name its releases", async () => {
+  const adminPorts = await Promise.all(MEMBERS.map(() => freePort()))
+  await using ensemble = await ProcessEnsemble.start(MEMBERS, {
+    config: { 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1' },
+    memberConfig: (id) => ({ 'admin.serverPort': adminPorts[id - 1] ?? 0 }),
+    checkout: (id) => (id === 1 ? previousCheckout() : REPOSITORY),
   })
-  // Between two empty members, the one with the higher id becomes the leader.
-  await Promise.all([ensemble.launch(newId), ensemble.launch(2)])
-  await expect.poll(() => ensemble.process(newId).log(), patiently).toMatch(/The link to .* is gone/)
-  await ensemble.whenServing()
-  expect(await ensemble.mode(newId)).toBe(role)
-  expect(await write(ensemble, newId, LARGE)).toBe('MARSHALLING_ERROR')
-  expect(await write(ensemble, newId, new Uint8Array(500_000))).toBe('written')
+  const servers = ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join()
+  for (const checkout of [previousCheckout(), REPOSITORY]) {
+    const program = join(checkout, 'packages/cli/dist/bundle/main.js')
+    const ask = (...words: string[]): unknown =>
+      JSON.parse(spawnSync(process.execPath, [program, ...words, '--json', '--server', servers], { encoding: 'utf8' }).stdout)
+    expect(ask('status', '--wait')).toMatchObject({
+      hasQuorum: true,
+      members: [PREVIOUS.version, SERVER_VERSION, SERVER_VERSION].map((version) => ({ release: `tskeeper ${version}` })),
+    })
+    const problem = expect.stringContaining(`${PREVIOUS.version} (server 1); tskeeper ${SERVER_VERSION} (server 2, server 3)`)
+    expect(ask('doctor')).toMatchObject({
+      members: MEMBERS.map(() => ({ isExamined: true })),
+      findings: expect.arrayContaining([expect.objectContaining({ severity: 'note', problem })]),
+      unchecked: [],
+    })
+  }
 })
