@@ -11,6 +11,8 @@ export type ClientErrorCode =
   | 'CLOSED'
   /** The request is longer than servers accept. */
   | 'REQUEST_TOO_LARGE'
+  /** A task under a lock finished, but the lock was lost meanwhile. The error has the task's `result`. */
+  | 'LEASE_LOST'
   /** A server sent a code that this client does not know; `wireCode` has it. */
   | 'UNKNOWN_ERROR'
 
@@ -28,8 +30,9 @@ export type ErrorCode = WireErrorCode | ClientErrorCode
  * - `session`: the session is over (expired, closed, refused): a new client is needed.
  * - `server`: a server refused the operation.
  * - `usage`: the call itself is wrong, so the client sent nothing, or the caller cancelled it.
+ * - `lease`: a task ran to its end, but perhaps not exclusively. Repeating it would repeat its work.
  */
-export type ErrorCategory = 'connection' | 'session' | 'server' | 'usage'
+export type ErrorCategory = 'connection' | 'session' | 'server' | 'usage' | 'lease'
 
 /** The properties of an error other than its code and message. */
 export interface ErrorDetails {
@@ -102,7 +105,7 @@ mark(TransactionError, transactionBrand)
 export function isZooKeeperError<Code extends ErrorCode = ErrorCode>(
   error: unknown,
   code?: Code,
-): error is ZooKeeperError & { readonly code: Code } {
+): error is ZooKeeperError & { readonly code: Code } & (Code extends 'LEASE_LOST' ? { readonly result: unknown } : unknown) {
   if (!hasBrand(error, brand)) return false
   const { code: own, wireCode, mayHaveBeenApplied } = error as ZooKeeperError
   if (code === undefined || code === own) return true
@@ -230,6 +233,8 @@ function categoryOf(code: ErrorCode): ErrorCategory {
     case 'ABORTED':
     case 'REQUEST_TOO_LARGE':
       return 'usage'
+    case 'LEASE_LOST':
+      return 'lease'
     default:
       return 'server'
   }

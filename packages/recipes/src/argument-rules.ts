@@ -120,7 +120,7 @@ export const ACL_OPTION_RULES: OptionRuleTable<AccessOptions> = { acl: checks.ac
 export const ACL_OPTIONS_RULE: Rule = rules.options<AccessOptions>(ACL_OPTION_RULES)
 export const WAIT_QUEUE_OPTION_RULES: OptionRuleTable<AccessOptions & LayoutOptions> = {
   ...ACL_OPTION_RULES,
-  layout: rules.withDefault('curator', rules.text),
+  layout: rules.neverIgnored(rules.withDefault('curator', rules.text), (value) => value === 'kazoo'),
 }
 
 export type UnknownOptionHints = NonNullable<checks.rules.OptionAdvice['instead']>
@@ -137,21 +137,32 @@ export function waitOptionsRule<T>(
 
 const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
 
-/** Hints for other libraries' options that turn blocking on or off. */
+/** Refuses other libraries' options that turn blocking off or limit it, because the call would wait for ever. */
 export const BLOCKING_OPTION_HINTS: UnknownOptionHints = {
-  ...rules.sameAdviceFor<UnknownOptionHints[string]>('blocking block', (_, value) =>
-    rules.isOff(value) ? WITHOUT_WAITING : null,
-  ),
-  wait: (_, value) => (value === true ? null : WITHOUT_WAITING),
-  ...rules.sameAdviceFor('nonBlocking noWait', WITHOUT_WAITING),
+  ...rules.sameAdviceFor('blocking block', rules.errorWhenOff(WITHOUT_WAITING)),
+  wait: (given, value, key) => {
+    const isLimited = given['deadlineMs'] !== undefined || given['signal'] !== undefined
+    if (rules.isOff(value) || (isTimeLimit(value) && !isLimited)) throw rules.unknownKeyError(key, WITHOUT_WAITING)
+    return value === true ? null : WITHOUT_WAITING
+  },
+  ...rules.sameAdviceFor('nonBlocking noWait', rules.errorWhenSet(WITHOUT_WAITING)),
+}
+
+/** Whether a value in place of the options is meant as a time limit. Other libraries write "no limit" as -1 or Infinity. */
+function isTimeLimit(value: unknown): boolean {
+  return typeof value === 'number' && value >= 0 && Number.isFinite(value)
 }
 
 /**
  * Like `waitOptionsRule`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
- * counts as `deadlineMs`. Keys without a unit, such as `timeout`, are refused.
+ * counts as `deadlineMs`. Keys without a unit, such as `timeout`, are refused, and so are the bare values that `claims` recognizes.
  */
-export function acquireOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints = {}): Rule {
-  const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead })
+export function acquireOptionsRule<T>(
+  table: OptionRuleTable<T>,
+  instead: UnknownOptionHints = {},
+  claims: (value: unknown) => boolean = isTimeLimit,
+): Rule {
+  const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead }, claims)
   return {
     ...inner,
     check(value, warn) {
@@ -164,6 +175,8 @@ export function acquireOptionsRule<T>(table: OptionRuleTable<T>, instead: Unknow
 }
 
 export const ACQUIRE_OPTIONS_RULE: Rule = acquireOptionsRule({})
+/** `tryAcquire(100)` is meant to wait for the lock, and would not. */
+export const TRY_ACQUIRE_OPTIONS_RULE: Rule = waitOptionsRule({}, {}, (value) => typeof value === 'number' && value > 0)
 export const WAIT_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
 export const NON_BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({})
 
@@ -207,7 +220,7 @@ export const LEASE_METHOD_SIGNATURES: { readonly release: Rejecting; readonly to
 
 export const LOCK_METHOD_SIGNATURES: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
   acquire: { rejects: { options: ACQUIRE_OPTIONS_RULE } },
-  tryAcquire: { rejects: { options: NON_BLOCKING_OPTIONS_RULE } },
+  tryAcquire: { rejects: { options: TRY_ACQUIRE_OPTIONS_RULE } },
   withLock: { rejects: { task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
 }
 

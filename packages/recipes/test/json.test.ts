@@ -19,7 +19,7 @@ test('leases, leaders and entries go through JSON.stringify with their tokens', 
   const holders = [
     await lock.acquire(),
     await new recipes.ReentrantLock(zk, '/reentrant').acquire('me'),
-    await recipes.MultiLock.of(zk, ['/a', '/b']).acquire(),
+    await recipes.MultiLock.of(zk, ['/a']).acquire(),
     await latch.whenLeading(),
     await new recipes.LeaderObserver(zk, '/election').leader(),
     entry,

@@ -32,7 +32,8 @@ export interface LeaderSelectorOptions extends AccessOptions, LayoutOptions {
   readonly id?: string
 }
 
-const RUN = waitOptionsRule({ termsMax: rules.numeric(rules.number('a number of terms')) }, { maxTerms: 'termsMax' })
+const TERMS_MAX = rules.neverIgnored(rules.number('a number of terms', 0), (value) => Number.isFinite(value))
+const RUN = waitOptionsRule({ termsMax: TERMS_MAX }, { maxTerms: 'termsMax' })
 const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, NO_DEADLINE_OPTION_HINTS)
 
 /**

@@ -1,7 +1,8 @@
-import type { ZooKeeper } from '@tskeeper/client'
+import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, LEASE_METHOD_SIGNATURES } from '../argument-rules.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson } from './lease.ts'
+import { auditLease, type Loss } from './lease-audit.ts'
 import { LeaseLossSignal } from './lease-loss-signal.ts'
 
 /** Combines several leases. It is lost when any of them is lost, and releases them in reverse order. */
@@ -9,16 +10,20 @@ export class JointLease implements Lease {
   readonly path: string
   readonly leases: readonly Lease[]
   readonly #zk: ZooKeeper
+  /** False for several locks, whose tokens are unrelated: the next holder of one lock can have a smaller token than another's. */
+  readonly #hasToken: boolean
   /** Reading a lease's `aborted` checks its session. If the lease is lost, its abort listener aborts this signal, too. */
   readonly #loss = new LeaseLossSignal(() => void this.leases.some((lease) => lease.signal.aborted))
   readonly #stops: (() => void)[] = []
   #released: Promise<void> | null = null
 
   static {
-    checks.checkMethods(JointLease.prototype, 'Lease.', LEASE_METHOD_SIGNATURES, (self) => self.#zk)
+    checks.checkMethods(JointLease.prototype, 'Lease.', { ...LEASE_METHOD_SIGNATURES, startAudit: null }, (self) => self.#zk)
   }
 
-  constructor(path: string, leases: readonly Lease[], zk: ZooKeeper) {
+  constructor(path: string, leases: readonly Lease[], zk: ZooKeeper, parts: 'permits' | 'locks') {
+    const [first] = leases
+    this.#hasToken = parts === 'permits' || (leases.length === 1 && (!(first instanceof JointLease) || first.#hasToken))
     this.#zk = zk
     this.path = path
     this.leases = leases
@@ -27,6 +32,10 @@ export class JointLease implements Lease {
 
   /** The largest of the leases' tokens. */
   get fencingToken(): bigint {
+    if (!this.#hasToken) {
+      const message = `the lease of ${this.path} has no single fencingToken: give each resource the token of its own lock, from lease.leases`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message)
+    }
     return this.leases.reduce((largest, lease) => (lease.fencingToken > largest ? lease.fencingToken : largest), 0n)
   }
 
@@ -39,7 +48,13 @@ export class JointLease implements Lease {
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#released)
   }
 
+  startAudit(): () => Promise<Loss> {
+    const verdicts = this.leases.map(auditLease)
+    return async () => (await Promise.all(verdicts.map((verdict) => verdict()))).find((loss) => loss !== null) ?? null
+  }
+
   toJSON(key?: string): object {
+    if (!this.#hasToken && key !== undefined) return { path: this.path, leases: this.leases }
     return leaseAsJson(this, key, { leases: this.leases })
   }
 

@@ -50,8 +50,8 @@ export const LOCK_OPTIONS_RULE: Rule = rules.options<LockOptions>({
  * requests. A release, or the death of the holder, wakes one waiter. Each lease has a fencing token that is larger than those of
  * all leases before it. Nodes are ephemeral: none outlives its session, and a cancelled or failed acquisition (signal, deadline,
  * error) deletes its node, also when the answer to its creation was lost. All locks and elections on one path wait in the same
- * wait queue. A `Semaphore` on the same path does not exclude the lock; `acquire` logs a warning if it finds one with a
- * single permit.
+ * wait queue. A `Semaphore` on the same path does not exclude the lock, so `acquire` rejects with `BAD_ARGUMENTS` while one with a
+ * single permit is held there.
  *
  * **Failure modes.** A lost connection changes nothing while the session lives: waiters keep waiting, and a lease stays valid
  * until the client's clock says that the session may be gone; then `lease.signal` is aborted. When the session expires, the lease
@@ -106,7 +106,16 @@ export class Lock implements Acquirable {
     return tryAcquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)
   }
 
-  /** Runs `task` with the lock, and releases the lock afterwards, even if `task` throws. */
+  /**
+   * Runs `task` with the lock, and releases the lock afterwards, even if `task` throws.
+   *
+   * If the lock was lost while `task` ran, rejects after it with `LEASE_LOST`. The error has `mayHaveBeenApplied`, the task's
+   * `result`, and the reason as `cause`. A task keeps its own outcome if it throws, or if it ends a lease that it still holds: by
+   * `release`, `downgrade`, closing the client, or deleting the node through this client.
+   *
+   * An aborted `lease.signal` is no loss if the release shows that the node survived. If the session may have expired when `task`
+   * ends, the call waits up to one session timeout for that answer, and rejects without it.
+   */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(options), task)
   }

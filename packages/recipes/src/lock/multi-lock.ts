@@ -4,6 +4,7 @@ import { Cancellation, type WaitOptions, withDefaultDeadline } from '../session/
 import { JointLease, releaseAllLeases } from './joint-lease.ts'
 import { type Acquirable, type Lease, untilDoneOrAborted, withLease } from './lease.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
+import { ReentrantLock } from './reentrant-lock.ts'
 
 const LOCKS = rules.list('an array of locks', rules.implementing('a lock; MultiLock.of(zk, paths) takes paths', 'acquire'))
 const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.path), options: LOCK_OPTIONS_RULE }
@@ -11,11 +12,11 @@ const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.pa
 /** The lease of a `MultiLock`. */
 export interface MultiLease extends Lease {
   /**
-   * The lease of each lock, sorted by the locks' paths. Fence each resource with the token of its own lock. `MultiLock` always
-   * sets it. It is optional because a subclass may return a plain `Lease`.
+   * The lease of each lock, sorted by the locks' paths. Fence each resource with the token of its own lock, and a transaction
+   * with a check of each lease's `path`.
    */
-  readonly leases?: readonly Lease[]
-  /** The largest token of `leases`. Do not fence with it: the next holder of one of the locks can have a smaller one. */
+  readonly leases: readonly Lease[]
+  /** The token of the only lock. With several locks, reading it throws `BAD_ARGUMENTS`: use the tokens of `leases`. */
   readonly fencingToken: bigint
 }
 
@@ -35,7 +36,7 @@ export interface MultiLease extends Lease {
  * ```ts
  * const lock = MultiLock.of(zk, ['/accounts/7', '/accounts/9'])
  * await using lease = await lock.acquire()
- * const [tokenOf7, tokenOf9] = lease.leases?.map(({ fencingToken }) => fencingToken) ?? []
+ * const [tokenOf7, tokenOf9] = lease.leases.map(({ fencingToken }) => fencingToken)
  * ```
  */
 export class MultiLock implements Acquirable {
@@ -47,11 +48,11 @@ export class MultiLock implements Acquirable {
     checks.checkMethods(MultiLock.prototype, 'MultiLock.', { ...LOCK_METHOD_SIGNATURES }, (self) => self.#zk)
   }
 
-  /** Combines locks of any kind. Their paths must differ. */
-  constructor(zk: ZooKeeper, locks: readonly Acquirable[]) {
+  /** Combines locks of any kind. Their paths must differ. A `ReentrantLock` gets a new owner for each acquisition. */
+  constructor(zk: ZooKeeper, locks: readonly (Acquirable | ReentrantLock)[]) {
     ;[, locks] = checks.checkArguments('new MultiLock', { zk: checks.client, locks: LOCKS }, [zk, locks], zk)
     this.#zk = zk
-    this.#locks = locks.toSorted((left, right) => (left.path < right.path ? -1 : 1))
+    this.#locks = locks.map(withoutOwner).sort((left, right) => (left.path < right.path ? -1 : 1))
     const twice = this.#locks.find((lock, index) => index > 0 && lock.path === this.#locks[index - 1]?.path)
     if (twice !== undefined)
       throw new ZooKeeperError('BAD_ARGUMENTS', `${twice.path} is listed twice, so the multi-lock would wait for itself`)
@@ -76,7 +77,7 @@ export class MultiLock implements Acquirable {
     try {
       for (const lock of this.#locks) leases.push(await lock.acquire({ signal }))
       for (const lease of leases) lease.signal.throwIfAborted()
-      return new JointLease(this.path, leases, this.#zk)
+      return new JointLease(this.path, leases, this.#zk, 'locks')
     } catch (error) {
       await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
@@ -95,7 +96,7 @@ export class MultiLock implements Acquirable {
         if (lease === null) break
         leases.push(lease)
       }
-      if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk)
+      if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk, 'locks')
     } catch (error) {
       await untilDoneOrAborted(signal, releaseAllLeases(leases))
       signal.throwIfAborted()
@@ -105,9 +106,18 @@ export class MultiLock implements Acquirable {
     return null
   }
 
-  /** Runs `task` with all of the locks, and releases them afterwards, even if `task` throws. */
+  /** Runs `task` with all of the locks, as `Lock.withLock` does. Rejects with `LEASE_LOST` if any of them was lost. */
   withLock<T>(task: (lease: MultiLease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(options), task)
+  }
+}
+
+function withoutOwner(lock: Acquirable | ReentrantLock): Acquirable {
+  if (!(lock instanceof ReentrantLock)) return lock
+  return {
+    path: lock.path,
+    acquire: (options) => lock.acquire({}, options),
+    tryAcquire: (options) => lock.tryAcquire({}, options),
   }
 }
 

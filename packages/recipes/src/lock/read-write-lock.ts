@@ -23,7 +23,7 @@ export interface LockSide extends Acquirable {
   acquire(options?: WaitOptions): Promise<Lease>
   /** Returns a lease if one is available now, and null otherwise. */
   tryAcquire(options?: WaitOptions): Promise<Lease | null>
-  /** Runs `task` with the lease, and releases it afterwards, even if `task` throws. */
+  /** Runs `task` with the lease, as `Lock.withLock` does. Rejects with `LEASE_LOST` if the lease was lost. */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T>
 }
 

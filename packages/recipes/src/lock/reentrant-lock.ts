@@ -4,12 +4,13 @@ import {
   checkRecipeArguments,
   checks,
   LEASE_METHOD_SIGNATURES,
-  NON_BLOCKING_OPTIONS_RULE,
   type Rule,
   rules,
+  TRY_ACQUIRE_OPTIONS_RULE,
 } from '../argument-rules.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { type Lease, leaseAsJson, untilDoneOrAborted, withLease } from './lease.ts'
+import { type Lease, leaseAsJson, NodeLease, untilDoneOrAborted, withLease } from './lease.ts'
+import { type LeaseAudit, type Loss, lossShownBy } from './lease-audit.ts'
 import { LOCK_OPTIONS_RULE, Lock, type LockOptions } from './lock.ts'
 
 interface Hold {
@@ -23,15 +24,33 @@ interface Hold {
   readonly waiting?: Cancellation
 }
 
-/** Accepts any value as the owner, but warns of `{ deadlineMs }`, which is almost certainly options passed in the wrong position. */
+/** The owner of a `ReentrantLock`: any value except null, undefined and an object that has only the keys of `WaitOptions`. */
+export type LockOwner<T> = T extends null | undefined
+  ? never
+  : [keyof T] extends [never]
+    ? T
+    : keyof T extends keyof WaitOptions
+      ? never
+      : T
+
+const OWNER_FORM = 'a value that identifies the caller, such as an object for the request'
+const OPTION_KEYS: readonly string[] = ['deadlineMs', 'signal', ...Object.keys(checks.waitAdvice)]
+
+/** Refuses values that unrelated callers would share by accident, because all of them would hold the lock at once. */
 const OWNER: Rule = {
-  check(value, warn) {
-    const keys = typeof value === 'object' && value !== null && value.constructor === Object ? Object.keys(value) : []
-    if (keys.includes('deadlineMs') && keys.every((key) => key === 'deadlineMs' || key === 'signal'))
-      warn('the first argument is the owner, for example an object for the request; the options come last')
-    if (value === undefined) warn('the owner is missing; all callers without one share the lock')
+  takesNull: true,
+  check(value) {
+    if (value === undefined || value === null) throw rules.mustBe(OWNER_FORM, value)
+    if (isWaitOptions(value)) throw rules.mustBe(`${OWNER_FORM}; the options come last`, value)
     return value
   },
+}
+
+function isWaitOptions(value: unknown): boolean {
+  // Compare no constructors, because a plain object may come from another realm, as in Jest.
+  if (typeof value !== 'object' || Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) !== null) return false
+  const keys = Object.keys(Object(value))
+  return keys.length > 0 && keys.every((key) => OPTION_KEYS.includes(key))
 }
 
 /**
@@ -39,7 +58,7 @@ const OWNER: Rule = {
  *
  * JavaScript has no threads to tell owners apart by, so the caller names the owner: any value, compared by identity (an object
  * made for a request or a job, for example). Nested acquisitions by one owner share one lease, which is released with the last of
- * them.
+ * them. A call without an owner, or with options in its place, rejects with `BAD_ARGUMENTS`.
  *
  * **Guarantees and failure modes** are those of `Lock`. All nested acquisitions have the same `signal` and `fencingToken`, and
  * are lost together. The owner can get a new lease only after releasing all of them.
@@ -64,7 +83,7 @@ export class ReentrantLock {
       'ReentrantLock.',
       {
         acquire: { rejects: { owner: OWNER, options: ACQUIRE_OPTIONS_RULE } },
-        tryAcquire: { rejects: { owner: OWNER, options: NON_BLOCKING_OPTIONS_RULE } },
+        tryAcquire: { rejects: { owner: OWNER, options: TRY_ACQUIRE_OPTIONS_RULE } },
         withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
         entriesOf: null,
       },
@@ -80,7 +99,7 @@ export class ReentrantLock {
   }
 
   /** Acquires the lock for `owner`. Resolves immediately if the owner already holds it. */
-  async acquire(owner: unknown, options?: WaitOptions): Promise<Lease> {
+  async acquire<Owner>(owner: LockOwner<Owner>, options?: WaitOptions): Promise<Lease> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.path}`, options)
     const hold = this.#holds.get(owner) ?? this.#begin(owner)
     hold.entries += 1
@@ -88,7 +107,7 @@ export class ReentrantLock {
     try {
       const lease = await unlessAborted(cancellation.signal, hold.lease)
       if (lease.signal.aborted) throw lost(this.path, lease)
-      return new Entry(this.#zk, lease, () => this.#leave(owner, hold))
+      return new Entry(this.#zk, lease, hold, () => this.#leave(owner, hold))
     } catch (error) {
       await untilDoneOrAborted(cancellation.signal, this.#leave(owner, hold))
       throw error
@@ -96,7 +115,7 @@ export class ReentrantLock {
   }
 
   /** Acquires the lock if `owner` already holds it or it is free now. Returns null otherwise. */
-  async tryAcquire(owner: unknown, options?: WaitOptions): Promise<Lease | null> {
+  async tryAcquire<Owner>(owner: LockOwner<Owner>, options?: WaitOptions): Promise<Lease | null> {
     const hold = this.#holds.get(owner)
     if (hold !== undefined) return hold.isGranted ? this.acquire(owner, options) : null
     const lease = await this.#lock.tryAcquire(options)
@@ -111,8 +130,12 @@ export class ReentrantLock {
     return null
   }
 
-  /** Runs `task` with the lock held for `owner`, and releases it afterwards, even if `task` throws. */
-  withLock<T>(owner: unknown, task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
+  /** Runs `task` with the lock held for `owner`, as `Lock.withLock` does. Rejects with `LEASE_LOST` if the lock was lost. */
+  withLock<T, Owner = unknown>(
+    owner: LockOwner<Owner>,
+    task: (lease: Lease) => Promise<T> | T,
+    options?: WaitOptions,
+  ): Promise<T> {
     return withLease(this.acquire(owner, options), task)
   }
 
@@ -152,14 +175,19 @@ export class ReentrantLock {
 class Entry implements Lease {
   readonly #zk: ZooKeeper
   readonly #lease: Lease
+  readonly #hold: Hold
   readonly #leave: () => Promise<void>
   #left: Promise<void> | null = null
+  #audit: LeaseAudit | null = null
+  /** The verdict at the release, if other acquisitions kept the node. Later losses do not concern this one. */
+  #earlyVerdict: Promise<Loss> | Loss | undefined
 
   static {
-    checks.checkMethods(Entry.prototype, 'Lease.', LEASE_METHOD_SIGNATURES, (self) => self.#zk)
+    checks.checkMethods(Entry.prototype, 'Lease.', { ...LEASE_METHOD_SIGNATURES, startAudit: null }, (self) => self.#zk)
   }
 
-  constructor(zk: ZooKeeper, lease: Lease, leave: () => Promise<void>) {
+  constructor(zk: ZooKeeper, lease: Lease, hold: Hold, leave: () => Promise<void>) {
+    this.#hold = hold
     this.#zk = zk
     this.#lease = lease
     this.#leave = leave
@@ -178,8 +206,17 @@ class Entry implements Lease {
   }
 
   release(options?: CleanupOptions): Promise<void> {
+    if (this.#left === null && this.#audit !== null && this.#hold.entries > 1)
+      this.#earlyVerdict = this.signal.aborted ? this.#audit.confirm() : null
     this.#left ??= checks.withCallerFrames(this.#leave())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
+  }
+
+  startAudit(): () => Promise<Loss> | Loss {
+    const audit = this.#lease instanceof NodeLease ? this.#lease.sharedAudit() : null
+    this.#audit = audit
+    if (audit === null) return () => lossShownBy(this.signal)
+    return () => (this.#earlyVerdict === undefined ? audit.afterRelease() : this.#earlyVerdict)
   }
 
   toJSON(key?: string): object {

@@ -25,15 +25,14 @@ import { untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
   type ContenderNode,
-  childrenIfReadable,
   contenderData,
   createContender,
   isContenderLost,
   PlaceLostError,
   type WaitQueueOptions,
-  warnOfMixedRecipes,
 } from '../wait-queue/contender-node.ts'
-import { isKazooLayout, type LayoutOptions, WAIT_QUEUE_MARKERS } from '../wait-queue/node-name-layout.ts'
+import { semaphoreRefusal } from '../wait-queue/mixed-recipes.ts'
+import { isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { parseSequence } from '../wait-queue/sequence.ts'
 import { JointLease, releaseAllLeases } from './joint-lease.ts'
 import { type Lease, NodeLease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
@@ -51,9 +50,11 @@ const OPTIONS = rules.options<SemaphoreOptions>(
   { permitsMax: rules.required(countRule), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
   { example: '{ permitsMax: 3 }' },
 )
-const PERMITS = { permits: rules.withDefault(1, countRule) }
+const PERMITS = { permits: rules.neverIgnored(rules.withDefault(1, countRule)) }
 const PERMITS_ADVICE = rules.sameAdviceFor('count leases qty', 'permits')
-const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE)
+/** A bare number is meant as permits or as a time limit. Only 1 does what it says. */
+const isPermitsOrLimit = (value: unknown): boolean => typeof value === 'number' && value > 1 && Number.isFinite(value)
+const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value === 0 || isPermitsOrLimit(value))
 
 /**
  * A fixed number of leases that clients share, granted in the order of the requests.
@@ -63,8 +64,8 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE)
  * waiter. A lease dies with its session, and a cancelled request leaves no node.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
- * client that uses another `permitsMax` for the same path applies its own number. A request logs a warning while the
- * path has permits of the other layout, or if `permitsMax` is 1 and a lock or an election uses the path.
+ * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS`
+ * while the path has permits of the other layout, or if `permitsMax` is 1 and a lock or an election uses the path.
  *
  * **Layout**, that of Curator's InterProcessSemaphoreV2: a lock at `<path>/locks` and one node per permit,
  * `<path>/leases/_c_<uuid>-lease-<number>` (`sole-lease-` if `permitsMax` is 1). With `{ layout: 'kazoo' }` that of kazoo's
@@ -89,7 +90,7 @@ export class Semaphore {
       'Semaphore.',
       {
         acquire: { rejects: { options: ACQUIRE } },
-        tryAcquire: { rejects: { options: waitOptionsRule(PERMITS, PERMITS_ADVICE) } },
+        tryAcquire: { rejects: { options: waitOptionsRule(PERMITS, PERMITS_ADVICE, isPermitsOrLimit) } },
         withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
         permitsTaken: NON_BLOCKING_METHOD_SIGNATURE,
       },
@@ -147,7 +148,7 @@ export class Semaphore {
     })
   }
 
-  /** Runs `task` with a lease, and releases it afterwards, even if `task` throws. */
+  /** Runs `task` with a lease, as `Lock.withLock` does. Rejects with `LEASE_LOST` if any of its permits was lost. */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions & { readonly permits?: number }): Promise<T> {
     return withLease(this.acquire(options), task)
   }
@@ -185,32 +186,21 @@ export class Semaphore {
     const leases: Lease[] = []
     try {
       while (leases.length < permits) leases.push(await this.#takeOne(signal))
-      await this.#warnOfMixedRecipes(signal)
+      const refusal = await semaphoreRefusal(
+        this.#zk,
+        this.path,
+        { isKazoo: this.#isKazoo, isSingle: this.permitsMax === 1 },
+        signal,
+      )
+      if (refusal !== null) throw refusal
       turnSignal.throwIfAborted()
-      return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk)
+      return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk, 'permits')
     } catch (error) {
       await untilDoneOrAborted(signal, releaseAllLeases(leases))
       if (turnSignal.aborted && !signal.aborted)
         throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: error })
       throw error
     }
-  }
-
-  /**
-   * Warns if another recipe on this path would break the limit. That is a semaphore with the other layout, whose permits are not
-   * counted here, or a lock or election if this semaphore has a single permit.
-   */
-  async #warnOfMixedRecipes(signal: AbortSignal): Promise<void> {
-    const kinds = [...(this.permitsMax === 1 ? WAIT_QUEUE_MARKERS : []), ...(this.#isKazoo ? [] : [layouts.LEASE_MARKER])]
-    const names = await childrenIfReadable(this.#zk, this.path, signal)
-    warnOfMixedRecipes(this.#zk, this.path, names, kinds)
-    if (this.#isKazoo && names.includes(layouts.LEASES_DIRECTORY))
-      warnOfMixedRecipes(
-        this.#zk,
-        this.path,
-        await childrenIfReadable(this.#zk, childPath(this.path, layouts.LEASES_DIRECTORY), signal),
-        [layouts.LEASE_MARKER],
-      )
   }
 
   async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<void> {

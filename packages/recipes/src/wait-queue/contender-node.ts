@@ -3,13 +3,14 @@
 // Locks, elections and semaphores are built on such wait queues. Each client watches only the nearest node that blocks it, so that a
 // release wakes one client and not all.
 
-import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, retries, ZooKeeper } from '@tskeeper/client'
 import { checks, expectingErrors, layouts } from '../argument-rules.ts'
-import { childPath, listDirectory, nodeNameOf } from '../nodes/directory.ts'
+import { childPath, nodeNameOf } from '../nodes/directory.ts'
 import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
 import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
 import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
+import { lockRefusal } from './mixed-recipes.ts'
 import { WAIT_QUEUE_MARKERS } from './node-name-layout.ts'
 import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
@@ -170,10 +171,11 @@ export async function findBlockingNode(
   const obstacle = isDecided ? nearest : await sortedObstacle(contender, blocker, names, signal)
   if (obstacle !== null) warnOfOwnNode(contender, names, obstacle)
   else if (options.kinds === WAIT_QUEUE_MARKERS && foreignNames.length > 0) {
-    const permits = foreignNames.includes(layouts.LEASES_DIRECTORY)
-      ? await childrenIfReadable(zk, childPath(options.directory, layouts.LEASES_DIRECTORY), signal)
-      : []
-    warnOfMixedRecipes(zk, options.directory, [...foreignNames, ...permits], [layouts.SINGLE_LEASE_MARKER])
+    const refusal = await lockRefusal(zk, options.directory, foreignNames, signal)
+    if (refusal !== null) {
+      await unlessAborted(signal, deleteContender(contender))
+      throw refusal
+    }
   }
   return obstacle
 }
@@ -250,7 +252,7 @@ function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
   return names
 }
 
-/** Warns if the client is blocked by its own node from another recipe. Before 0.3.0 most such recipes did not exclude each other. */
+/** Warns if the client is blocked by its own node from another recipe. A leader that locks its election's path waits forever. */
 function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
   const isAhead = (name: string): boolean => {
@@ -263,26 +265,6 @@ function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[],
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
   checks.warn(message, zk)
-}
-
-/**
- * Warns if one of `names` belongs to a recipe that does not exclude the caller's. Both recipes call this after creating their own
- * nodes, so at least one of them sees the other.
- */
-export function warnOfMixedRecipes(zk: ZooKeeper, path: string, names: readonly string[], rivalKinds: readonly string[]): void {
-  if (!names.some((name) => parseSequentialName(name, rivalKinds) !== null)) return
-  const message = `${path} is in use by another kind of recipe, and the two do not exclude each other: give a semaphore a path of its own, with the same layout in all clients`
-  checks.warn(message, zk)
-}
-
-/** Lists a directory, or returns no names on `NO_AUTH`, so that a check that only warns needs no read permission. */
-export async function childrenIfReadable(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
-  try {
-    return await listDirectory(zk, path, signal)
-  } catch (error) {
-    if (isZooKeeperError(error, 'NO_AUTH')) return []
-    throw error
-  }
 }
 
 /** Returns the names that belong to the wait queue, oldest first. */

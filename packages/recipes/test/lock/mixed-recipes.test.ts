@@ -52,29 +52,52 @@ async function warned(world: World): Promise<[ZooKeeper, string[]]> {
   return [await world.client({ logger: { ...silentLogger, warn: (message) => warnings.push(message) } }), warnings]
 }
 
-const RIVAL = expect.stringContaining('/path is in use by another kind of recipe')
+const RIVAL = { code: 'BAD_ARGUMENTS', mayHaveBeenApplied: false, message: expect.stringContaining('/path is in use by a') }
 
-test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s" warn of each other', async (_, holder) => {
+async function expectRefusal(zk: ZooKeeper, call: Promise<unknown>): Promise<void> {
+  await expect(call).rejects.toMatchObject(RIVAL)
+  expect(await zk.getEphemerals()).toEqual([])
+}
+
+test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s" refuse each other', async (_, holder) => {
   await using world = await World.start()
-  const [[one, ofHolder], [two, ofSemaphore]] = [await warned(world), await warned(world)]
-  const semaphore = new Semaphore(two, '/path', { permitsMax: 1 })
-  await holder(one, '/path', () => semaphore.withLock(() => undefined))
-  expect([ofHolder, ofSemaphore]).toEqual([[], [RIVAL]])
-  await semaphore.withLock(() => holder(one, '/path', async () => undefined))
-  expect(ofHolder).toEqual([RIVAL])
+  const [one, two] = [await world.client({ logger: silentLogger }), await world.client()]
+  for (const layout of ['kazoo', 'curator'] as const) {
+    const semaphore = new Semaphore(two, '/path', { permitsMax: 1, layout })
+    await semaphore.withLock(() =>
+      expectRefusal(
+        one,
+        holder(one, '/path', async () => undefined),
+      ),
+    )
+  }
+  await holder(one, '/path', async () => {
+    const semaphore = new Semaphore(two, '/path', { permitsMax: 1 })
+    await expectRefusal(two, semaphore.acquire())
+    await expectRefusal(two, semaphore.tryAcquire())
+  })
 })
 
-test('a semaphore of several permits warns of permits of the other layout, but not of a lock', async () => {
+test('a semaphore of several permits refuses permits of the other layout, but not a lock', async () => {
   await using world = await World.start()
-  const [[one, ofCurator], [two, ofKazoo]] = [await warned(world), await warned(world)]
+  const [one, two] = [await world.client(), await world.client()]
   const curator = new Semaphore(one, '/path', { permitsMax: 5 })
   const kazoo = new Semaphore(two, '/path', { permitsMax: 5, layout: 'kazoo' })
   await curator.withLock(() => new Lock(one, '/path').withLock(() => curator.withLock(() => undefined)))
-  await curator.withLock(() => kazoo.withLock(() => undefined))
-  expect([ofCurator, ofKazoo]).toEqual([[], [RIVAL]])
-  await kazoo.withLock(() => curator.withLock(() => undefined))
-  expect(ofCurator).toEqual([RIVAL])
+  await curator.withLock(() => expectRefusal(two, kazoo.acquire({ permits: 2 })))
+  await kazoo.withLock(() => expectRefusal(one, curator.acquire()))
 })
+
+test.each(['release-2024010112', 'console-sole-lease-0000000001', 'block-0000000007', 'leases', 'locks/a', 'leases/a'])(
+  'a nested lock at %s does not count as another recipe',
+  async (name) => {
+    await using world = await World.start()
+    const zk = await world.client()
+    for (const parent of ['/semaphore', '/lock']) await new Lock(zk, `${parent}/${name}`).acquire()
+    expect(await new Semaphore(zk, '/semaphore', { permitsMax: 1 }).tryAcquire()).not.toBe(null)
+    expect(await new Lock(zk, '/lock').tryAcquire()).not.toBe(null)
+  },
+)
 
 test('a leader that locks the path of its election is warned, also behind another candidate', async () => {
   await using world = await World.start()

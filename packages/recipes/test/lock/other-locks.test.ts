@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import type { ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { type Lease, Lock, MultiLock, ReadWriteLock, ReentrantLock, Semaphore } from '../../src/index.ts'
@@ -276,22 +277,56 @@ test('tryAcquire succeeds for the owner of a re-entrant lock, and for as many pe
   expect([one?.signal.aborted, await semaphores[0].permitsTaken()]).toEqual([false, 3])
 })
 
-test("a multi-lock's type has each lock's lease, and a subclass may still declare plain leases", async () => {
-  class Plain extends MultiLock {
-    override acquire(): Promise<Lease> {
-      return super.acquire()
-    }
-    override tryAcquire(): Promise<Lease | null> {
-      return super.tryAcquire()
-    }
-    override withLock<T>(task: (lease: Lease) => Promise<T> | T): Promise<T> {
-      return super.withLock<T>(task)
-    }
-  }
+test('the lease of several locks has no token of its own, but can be printed and nested', async () => {
   await using world = await World.start()
   const zk = await world.client()
-  const lock: MultiLock = new Plain(zk, [new Lock(zk, '/a'), new Lock(zk, '/b')])
-  expect(await lock.withLock(({ leases }) => leases?.length)).toBe(2)
-  await using lease = await lock.acquire()
-  expect([lease.leases?.length, (await lock.tryAcquire())?.leases]).toEqual([2, undefined])
+  const [several, single] = [await MultiLock.of(zk, ['/a', '/b']).acquire(), await MultiLock.of(zk, ['/c']).acquire()]
+  const nested = await new MultiLock(zk, [MultiLock.of(zk, ['/d', '/e'])]).acquire()
+  for (const lease of [several, nested]) {
+    expect(() => lease.fencingToken).toThrow(/has no single fencingToken.*lease\.leases/)
+    expect(inspect({ ...lease }) + inspect(lease, { showHidden: true, getters: true })).toContain(lease.path)
+    expect(Object.keys(JSON.parse(JSON.stringify(lease)))).toEqual(['path', 'leases'])
+  }
+  expect(single.fencingToken).toBe(single.leases[0]?.fencingToken)
+  const permits = await new Semaphore(zk, '/semaphore', { permitsMax: 2 }).acquire({ permits: 2 })
+  expect(permits.fencingToken).toBeGreaterThan(single.fencingToken)
+})
+
+test('each acquisition of a multi-lock is another owner of its re-entrant lock', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const lock = new MultiLock(zk, [new ReentrantLock(zk, PATH)])
+  await using _ = await lock.acquire()
+  expect(await lock.tryAcquire()).toBe(null)
+  await expect(lock.acquire({ deadlineMs: 1 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+})
+
+test('a re-entrant lock refuses a missing owner and options in its place, also in its types', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const lock = new ReentrantLock(zk, PATH)
+  const { signal } = new AbortController()
+  const calls = [
+    // @ts-expect-error
+    () => lock.acquire(),
+    // @ts-expect-error
+    () => lock.acquire(undefined, { signal }),
+    // @ts-expect-error
+    () => lock.tryAcquire(null),
+    // @ts-expect-error
+    () => lock.acquire({ signal }),
+    // @ts-expect-error
+    () => lock.tryAcquire({ deadlineMs: 100, signal }),
+    // @ts-expect-error
+    () => lock.withLock({ deadlineMs: 100 }, () => undefined),
+    () => lock.acquire({ timeoutMs: 100 }),
+  ]
+  for (const call of calls)
+    await expect(call()).rejects.toMatchObject({
+      code: 'BAD_ARGUMENTS',
+      message: expect.stringContaining('identifies the caller'),
+    })
+  expect(await zk.exists(PATH)).toBe(null)
+  for (const owner of [{}, { id: 7, signal }, 0, '', Symbol('job'), new Request('http://localhost/')])
+    expect(await lock.withLock(owner, () => lock.entriesOf(owner))).toBe(1)
 })

@@ -250,11 +250,18 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
     roles: { owner: maintainer(({ zk }) => ({ node: new recipes.MaintainedNode(zk, PATH) })) },
   },
   MultiLock: {
-    use: (zk) => expectMutualExclusion(recipes.MultiLock.of(zk, ['/a', '/b']), recipes.MultiLock.of(zk, ['/b', '/c'])),
+    use: async (zk) => {
+      const [first, second] = [recipes.MultiLock.of(zk, ['/a', '/b']), recipes.MultiLock.of(zk, ['/b', '/c'])]
+      const lease = await first.acquire()
+      expect(await second.tryAcquire()).toBe(null)
+      const waiting = second.acquire()
+      await lease.release()
+      expect((await waiting).leases[0]?.fencingToken).toBeGreaterThan(lease.leases[1]?.fencingToken ?? Number.NaN)
+    },
     roles: {
       holder: holder(
         ({ zk, wait }) => recipes.MultiLock.of(zk, [CHILD, `${PATH}/b`]).acquire(wait),
-        ({ leases = [] }) => leases.map(({ path }) => path),
+        ({ leases }) => leases,
       ),
     },
   },

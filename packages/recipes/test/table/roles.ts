@@ -91,16 +91,16 @@ function running(run: (signal: AbortSignal) => Promise<unknown>): Required<Pick<
 /** Holds a lease. */
 export function holder<L extends recipes.Lease>(
   acquire: (stage: RoleContext) => Promise<L>,
-  nodesOf = (lease: L): string[] => [lease.path],
+  partsOf = (lease: L): readonly recipes.Lease[] => [lease],
 ): Role {
   return {
     isExclusive: true,
     async open(stage) {
       const lease = await acquire(stage)
       return {
-        isRight: async () => (await Promise.all(nodesOf(lease).map((path) => owns(stage, path)))).every(Boolean),
+        isRight: async () => (await Promise.all(partsOf(lease).map(({ path }) => owns(stage, path)))).every(Boolean),
         hasEnded: () => lease.signal.aborted,
-        lease: () => lease,
+        lease: () => ({ signal: lease.signal, fencingToken: partsOf(lease)[0]?.fencingToken ?? 0n }),
         close: () => lease.release(),
       }
     },

@@ -66,7 +66,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     (original) =>
       async function (this: object, ...call: Parameters<MultiLock['acquire']>): Promise<MultiLease> {
         const joint = (await original.apply(this, call)) as MultiLease
-        for (const lease of joint.leases ?? []) Object.defineProperty(lease, 'fencingToken', { value: joint.fencingToken })
+        const value = joint.leases.reduce((largest, { fencingToken }) => (fencingToken > largest ? fencingToken : largest), 0n)
+        for (const lease of joint.leases) Object.defineProperty(lease, 'fencingToken', { value })
         return joint
       },
   ),

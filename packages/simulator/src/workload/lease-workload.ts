@@ -21,7 +21,7 @@ export async function holdLease(
     })
   if (way === 'multi') {
     await using joint = await MultiLock.of(zk, paths).acquire(WAIT)
-    for (const [index, lease] of (joint.leases as readonly Lease[]).entries())
+    for (const [index, lease] of joint.leases.entries())
       locks.granted(who, paths[index] as string, { signal: joint.signal, fencingToken: lease.fencingToken })
     return await hold(joint)
   }

@@ -81,7 +81,8 @@ class Fleet {
         await this.routine.run(context)
       } catch (error) {
         // The victim's own call may fail with its session, as when a `MultiLock` loses one lock while it waits for the next.
-        const isLoss = isZooKeeperError(error, 'SESSION_EXPIRED') || isZooKeeperError(error, 'CONNECTION_LOSS')
+        const reason = isZooKeeperError(error, 'LEASE_LOST') ? error.cause : error
+        const isLoss = isZooKeeperError(reason, 'SESSION_EXPIRED') || isZooKeeperError(reason, 'CONNECTION_LOSS')
         const isExpiry = isLoss && (zk.isSuspect || zk.sessionId !== sessionId)
         const isShutdown = signal.aborted && isZooKeeperError(error, 'ABORTED')
         if (error !== HANDLER_ERROR && !isExpiry && !isShutdown) return this.lab.world.fail(error)

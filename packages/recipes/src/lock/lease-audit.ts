@@ -1,0 +1,140 @@
+// Decides whether a lease lasted until its holder ended it, so that `withLock` can report a loss.
+//
+// The lease's signal cannot tell. It aborts on a mere suspicion, and misses a deletion whose event has not arrived. But a node's
+// name is never reused, so the outcome of the holder's own delete is evidence, and costs no further request:
+//
+//   the delete succeeds                                       kept
+//   the node is missing                                       lost, unless an unanswered delete of this client explains it
+//   the session has expired                                   lost
+//   no reply, but the session was certainly alive at the end  kept
+//   no reply, and the session was suspect at the end          lost, unless a reply comes within another session timeout
+
+import { isZooKeeperError, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks } from '../argument-rules.ts'
+import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
+import { monitorSession } from '../session/session-monitor.ts'
+import type { ContenderNode } from '../wait-queue/contender-node.ts'
+
+/** Why a lease was lost, or null if it was kept. */
+export type Loss = ZooKeeperError | null
+
+interface Auditable {
+  readonly signal: AbortSignal
+  /** Call the function that it returns after the release. */
+  startAudit?(): () => Promise<Loss> | Loss
+}
+
+/** Starts the audit of any lease. A program's own kind of lease is judged by its signal. */
+export function auditLease(lease: Auditable): () => Promise<Loss> | Loss {
+  return lease.startAudit?.() ?? (() => lossShownBy(lease.signal))
+}
+
+export function lossShownBy({ reason }: AbortSignal): Loss {
+  return isZooKeeperError(reason) && reason.code !== 'ABORTED' && reason.code !== 'CLOSED' ? reason : null
+}
+
+/** The audit of one node. It stops listening once it has its verdict, at the latest when the session ends. */
+export class LeaseAudit {
+  readonly #zk: ZooKeeper
+  readonly #path: string
+  readonly #stops: (() => void)[] = []
+  readonly #waiters: ((loss: Loss) => void)[] = []
+  /** Undefined until there is evidence. */
+  #verdict: Loss | undefined
+  #wasAliveAtRelease = false
+  #mayHaveDeleted = false
+
+  /** Returns null for a stand-in client, which does not report its deletes. */
+  static start(contender: ContenderNode): LeaseAudit | null {
+    const { zk, path, sessionId } = contender
+    const hooks = checks.hooksOf(zk)
+    if (hooks === undefined) return null
+    const audit = new LeaseAudit(zk, path)
+    const stopListening = hooks.onDeletion(path, {
+      onDelete: () => (error) => audit.#noteDeleteOutcome(error),
+      onClose: () => audit.#decide(audit.#wasAliveAtRelease || !zk.isSuspect ? null : unconfirmed(path)),
+    })
+    audit.#stops.push(stopListening)
+    const session = monitorSession(zk, sessionId, {
+      onDoubt: () => {
+        if (audit.#wasAliveAtRelease) audit.#decide(null)
+      },
+      // An expiry that precedes any doubt was forced, for example by an operator, and may have happened while the task ran.
+      onEnd: (reason) => audit.#decide(audit.#wasAliveAtRelease && !isSessionExpiredError(reason) ? null : reason),
+    })
+    audit.#stops.push(session.stop)
+    return audit
+  }
+
+  private constructor(zk: ZooKeeper, path: string) {
+    this.#zk = zk
+    this.#path = path
+  }
+
+  /** The holder ends the lease, and is about to delete the node. */
+  noteRelease(): void {
+    if (this.#verdict === undefined) this.#wasAliveAtRelease ||= !this.#zk.isSuspect
+  }
+
+  /** A server has reported that the node is missing. */
+  noteMissing(): void {
+    if (this.#verdict !== undefined) return
+    const path = this.#path
+    this.#decide(this.#mayHaveDeleted ? null : new ZooKeeperError('NO_NODE', `another client deleted ${path}`, { path }))
+  }
+
+  /** The verdict, once the release has resolved. */
+  afterRelease(): Promise<Loss> | Loss {
+    if (this.#wasAliveAtRelease) this.#decide(null)
+    return this.#verdict === undefined ? this.#awaitEvidence(null) : this.#verdict
+  }
+
+  /** The verdict so far, for a lease in doubt whose node other acquisitions still need. Only the leader knows if it exists. */
+  confirm(): Promise<Loss> | Loss {
+    if (this.#verdict !== undefined) return this.#verdict
+    const zk = this.#zk
+    return this.#awaitEvidence(retryInSession(zk, null, () => zk.transaction().check(this.#path, -1).commit()))
+  }
+
+  #awaitEvidence(check: Promise<unknown> | null): Promise<Loss> {
+    return new Promise((resolve) => {
+      const timer = this.#zk.runtime.timers.after(this.#zk.negotiatedTimeoutMs, () => resolve(unconfirmed(this.#path)))
+      const finish = (loss: Loss): void => {
+        timer.cancel()
+        resolve(loss)
+      }
+      this.#waiters.push(finish)
+      check?.then(
+        () => finish(null),
+        (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.noteMissing() : finish(unconfirmed(this.#path, error))),
+      )
+    })
+  }
+
+  #noteDeleteOutcome(error: ZooKeeperError | null): void {
+    if (error === null || isSessionExpiredError(error)) this.#decide(error)
+    else if (error.mayHaveBeenApplied) this.#mayHaveDeleted = true
+    // A transaction may have missed another node. If it missed this one, the release will, too.
+    else if (error.code === 'NO_NODE' && !(error instanceof TransactionError)) this.noteMissing()
+  }
+
+  #decide(verdict: Loss): void {
+    if (this.#verdict !== undefined) return
+    this.#verdict = verdict
+    for (const stop of this.#stops) stop()
+    for (const waiter of this.#waiters) waiter(verdict)
+  }
+}
+
+function unconfirmed(path: string, cause?: unknown): ZooKeeperError {
+  const message = `the session may have expired, and no server has confirmed that ${path} still existed`
+  return new ZooKeeperError('CONNECTION_LOSS', message, { path, cause })
+}
+
+/** The error of a task that returned `result` although its lease was lost. */
+export function leaseLostError(path: string, loss: ZooKeeperError, result: unknown): ZooKeeperError {
+  const message = `the task under ${path} finished, but another client may have held the lock meanwhile: ${loss.message}; error.result has the task's result (LEASE_LOST)`
+  const error = new ZooKeeperError('LEASE_LOST', message, { path, mayHaveBeenApplied: true, cause: loss })
+  // Not enumerable, so that logging the error does not print the program's data.
+  return Object.defineProperty(error, 'result', { value: result, writable: true, configurable: true })
+}

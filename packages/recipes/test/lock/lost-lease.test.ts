@@ -1,0 +1,237 @@
+// Runs a task under every kind of lease, and ends the lease in every way while the task runs.
+
+import { inspect } from 'node:util'
+import { type ClientOptions, isZooKeeperError, nodeRuntime, type ZooKeeper } from '@tskeeper/client'
+import { describe, expect, test } from 'vitest'
+import { type Lease, Lock, MultiLock, ReadWriteLock, ReentrantLock, Semaphore } from '../../src/index.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
+
+type Task = (lease: Lease) => Promise<string>
+
+const KINDS: Readonly<Record<string, (zk: ZooKeeper, task: Task) => Promise<string>>> = {
+  lock: (zk, task) => new Lock(zk, '/app/a').withLock(task),
+  'lock of a view': (zk, task) => new Lock(zk.at('/app'), '/a').withLock(task),
+  reader: (zk, task) => new ReadWriteLock(zk, '/app/a').read.withLock(task),
+  writer: (zk, task) => new ReadWriteLock(zk, '/app/a').write.withLock(task),
+  'reentrant lock': (zk, task) => new ReentrantLock(zk, '/app/a').withLock('me', task),
+  'reentrant lock, twice': (zk, task) => {
+    const lock = new ReentrantLock(zk, '/app/a')
+    return lock.withLock('me', () => lock.withLock('me', task))
+  },
+  permit: (zk, task) => new Semaphore(zk, '/app/a', { permitsMax: 1 }).withLock(task),
+  'two permits': (zk, task) => new Semaphore(zk, '/app/a', { permitsMax: 3 }).withLock(task, { permits: 2 }),
+  'multi-lock': (zk, task) => MultiLock.of(zk, ['/app/a', '/app/b']).withLock(task),
+  'nested multi-lock': (zk, task) =>
+    new MultiLock(zk, [MultiLock.of(zk, ['/app/a', '/app/b']), new ReentrantLock(zk, '/app/c')]).withLock(task),
+}
+
+interface Scene {
+  readonly world: World
+  readonly zk: ZooKeeper
+  readonly operator: ZooKeeper
+  readonly lease: Lease
+  /** One of the lease's nodes. */
+  readonly node: string
+  /** Advances only the holder's clock past its session timeout, so the session is suspect but alive. */
+  suspect(): void
+}
+
+const SESSION_TIMEOUT_MS = 60_000
+const aborted = ({ lease }: Scene) => until(() => lease.signal.aborted)
+
+async function takeAway(scene: Scene): Promise<void> {
+  await scene.operator.delete(scene.node)
+  await aborted(scene)
+}
+
+async function surviveSuspicion(scene: Scene): Promise<void> {
+  scene.suspect()
+  expect(scene.lease.signal.reason).toMatchObject({ code: 'CONNECTION_LOSS' })
+  await until(async () => {
+    await scene.zk.sync().catch(() => undefined)
+    return !scene.zk.isSuspect
+  })
+}
+
+const LOSSES: Readonly<Record<string, (scene: Scene) => unknown>> = {
+  'an operator deletes the node': takeAway,
+  'only the release finds the node missing': async ({ world, operator, node }) => {
+    world.proxy.block()
+    await operator.delete(node)
+    world.proxy.unblock()
+  },
+  'the node is deleted just before the task ends': ({ operator, node }) => operator.delete(node),
+  'the session expires': ({ world, zk }) => world.expire(zk),
+  'only the release finds the session expired': async ({ world, zk }) => {
+    world.proxy.block()
+    await world.expireUnreachable(zk)
+    world.proxy.unblock()
+  },
+  'the task releases a lost lease': (scene) => takeAway(scene).then(() => scene.lease.release()),
+  'the task closes the client of a lost lease': (scene) => takeAway(scene).then(() => scene.zk.close()),
+  'the task closes a client whose session is suspect': (scene) => {
+    scene.suspect()
+    return scene.zk.close()
+  },
+  'the task deletes a node that is gone': async ({ zk, operator, node }) => {
+    await operator.delete(node)
+    await zk.delete(node, { missingOk: true })
+  },
+  'the node is deleted after a refused delete of the task': async (scene) => {
+    await expect(scene.zk.delete(scene.node, { version: 7 })).rejects.toMatchObject({ code: 'BAD_VERSION' })
+    await takeAway(scene)
+  },
+  'the node is deleted after a suspicion': (scene) => surviveSuspicion(scene).then(() => scene.operator.delete(scene.node)),
+}
+
+const NO_LOSSES: Readonly<Record<string, (scene: Scene) => unknown>> = {
+  'nothing happens': () => undefined,
+  'the connection breaks': ({ world, zk }) => world.cutAndReconnect(zk),
+  'the reply to the release is lost': ({ world }) => void world.proxy.loseReplyTo(Opcode.delete),
+  'the release is lost': ({ world }) => void world.proxy.loseRequest(Opcode.delete),
+  'the session survives a suspicion': surviveSuspicion,
+  'the session is suspect when the task ends': ({ suspect }) => suspect(),
+  'the task releases the lease': ({ lease }) => lease.release(),
+  'the task closes the client': ({ zk }) => zk.close(),
+  'the task closes the client without waiting': ({ zk }) => void zk.close(),
+  'the task deletes the node': (scene) => scene.zk.delete(scene.node).then(() => aborted(scene)),
+  'the task deletes the node without waiting': ({ zk, node }) => void zk.delete(node),
+  'the task deletes the node through a view': ({ zk, node }) => zk.at('/app').delete(node.slice('/app'.length)),
+  'the task deletes the node in a transaction': ({ zk, node }) => zk.transaction().set('/app', 'done').delete(node).commit(),
+  'the task deletes the directory': (scene) => scene.zk.delete('/app', { recursive: true }).then(() => aborted(scene)),
+  "the reply to the task's delete is lost": async (scene) => {
+    await Promise.allSettled([scene.world.proxy.loseReplyTo(Opcode.delete), scene.zk.delete(scene.node)])
+    await aborted(scene)
+  },
+  "the task's transaction misses another node": ({ zk, node }) =>
+    expect(zk.transaction().delete(node).delete('/missing').commit()).rejects.toMatchObject({ code: 'NO_NODE' }),
+}
+
+/** Returns the result or the error of a task that calls `act`. */
+async function outcomeOf(
+  world: World,
+  run: (zk: ZooKeeper, task: Task) => Promise<string>,
+  act: (scene: Scene) => unknown,
+  options: ClientOptions = {},
+): Promise<unknown> {
+  const runtime = nodeRuntime()
+  let skewMs = 0
+  const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + skewMs }
+  const zk = await world.proxied({ sessionTimeoutMs: SESSION_TIMEOUT_MS, runtime: { ...runtime, clock }, ...options })
+  const operator = await world.client()
+  await zk.put('/app', '')
+  const outcome = await run(zk, async (lease) => {
+    const [node = ''] = (await zk.getEphemerals('/app')).sort()
+    await act({ world, zk, operator, lease, node, suspect: () => void (skewMs += zk.negotiatedTimeoutMs) })
+    return 'done'
+  }).catch((error: unknown) => error)
+  await Promise.all([zk.close({ deadlineMs: 1_000 }), operator.close()])
+  return outcome
+}
+
+const start = () => World.start({ maxSessionTimeout: SESSION_TIMEOUT_MS })
+const LOST = { code: 'LEASE_LOST', mayHaveBeenApplied: true, isRetryable: false, category: 'lease', result: 'done' }
+
+describe.each<ClientOptions>([{ retryWrites: true }, { retryWrites: false, renewSession: true }])('with %o', (options) => {
+  async function expectForEachKind(act: (scene: Scene) => unknown, check: (outcome: unknown, kind: string) => void) {
+    await using world = await start()
+    for (const [kind, run] of Object.entries(KINDS)) check(await outcomeOf(world, run, act, options), kind)
+  }
+
+  test.each(Object.entries(LOSSES))('withLock rejects if %s', (_, act) =>
+    expectForEachKind(act, (outcome, kind) => expect(outcome, kind).toMatchObject(LOST)),
+  )
+
+  test.each(Object.entries(NO_LOSSES))('withLock resolves if %s', (_, act) =>
+    expectForEachKind(act, (outcome, kind) => expect(outcome, kind).toBe('done')),
+  )
+})
+
+test('a task that fails under a lost lease keeps its error', async () => {
+  await using world = await start()
+  const own = new Error('failed')
+  for (const run of Object.values(KINDS))
+    expect(await outcomeOf(world, run, (scene) => takeAway(scene).then(() => Promise.reject(own)))).toBe(own)
+})
+
+test('a task that has released its lease is not blamed for a later expiry', async () => {
+  await using world = await start()
+  const act = ({ lease, zk }: Scene) => lease.release().then(() => world.expire(zk))
+  // The outer acquisition has not been released.
+  for (const [kind, run] of Object.entries(KINDS))
+    expect(await outcomeOf(world, run, act), kind).toEqual(kind.endsWith('twice') ? expect.objectContaining(LOST) : 'done')
+})
+
+test('a nested acquisition is judged by the time until its own release', async () => {
+  await using world = await start()
+  const inner = async (zk: ZooKeeper, task: Task): Promise<string> => {
+    const lock = new ReentrantLock(zk, '/app/a')
+    await using _ = await lock.acquire('me')
+    return await lock.withLock('me', task)
+  }
+  expect(await outcomeOf(world, inner, takeAway)).toMatchObject(LOST)
+  expect(await outcomeOf(world, inner, (scene) => scene.lease.release().then(() => takeAway(scene)))).toBe('done')
+  expect(await outcomeOf(world, inner, surviveSuspicion)).toBe('done')
+})
+
+test('a writer that downgrades keeps its result', async () => {
+  await using world = await start()
+  const lock = new ReadWriteLock(await world.client(), '/lock')
+  const reading = await lock.write.withLock((writing) => lock.downgrade(writing))
+  expect(reading.signal.aborted).toBe(false)
+})
+
+test('releasing one lock of a multi-lock does not excuse the loss of another', async () => {
+  await using world = await start()
+  const [zk, operator] = [await world.client(), await world.client()]
+  const running = MultiLock.of(zk, ['/a', '/b']).withLock(async ({ leases: [first, second] }) => {
+    await first?.release()
+    await operator.delete(second?.path ?? '')
+    return 'done'
+  })
+  await expect(running).rejects.toMatchObject(LOST)
+})
+
+test('withLock rejects if no server ever confirms a suspect session', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied({ sessionTimeoutMs: 800 })
+  const running = new Lock(zk, '/lock').withLock(async ({ signal }) => {
+    world.proxy.block()
+    await until(() => signal.aborted)
+    return 'done'
+  })
+  await expect(running).rejects.toMatchObject(LOST)
+})
+
+test("the error gives the reason and the task's result, but does not print the result", async () => {
+  await using world = await start()
+  const [zk, operator] = [await world.client(), await world.client()]
+  const task = (lease: Lease) => operator.delete(lease.path).then(() => ({ password: 'stripes', id: 1n }))
+  const error = await new Lock(zk, '/lock').withLock(task).catch((thrown: unknown) => thrown)
+  expect(isZooKeeperError(error, 'LEASE_LOST') && error.result).toEqual({ password: 'stripes', id: 1n })
+  expect(error).toMatchObject({ cause: { code: 'NO_NODE' }, message: expect.stringContaining('another client deleted /lock/') })
+  expect(inspect(error) + JSON.stringify(error)).not.toContain('stripes')
+})
+
+test.each(['lock', 'multi-lock'])("a check of the %s's nodes fences a former holder that has a new session", async (kind) => {
+  await using world = await start()
+  const [former, next] = [await world.proxied({ renewSession: true }), await world.client()]
+  await next.create('/sum', '0')
+  const write = (zk: ZooKeeper, leases: readonly Lease[], value: string) => {
+    const transaction = zk.transaction()
+    for (const { path } of leases) transaction.check(path, -1)
+    return transaction.set('/sum', value).commit()
+  }
+  const locked = (zk: ZooKeeper, task: (leases: readonly Lease[]) => Promise<unknown>) =>
+    kind === 'lock'
+      ? new Lock(zk, '/a').withLock((lease) => task([lease]))
+      : MultiLock.of(zk, ['/a', '/b']).withLock(({ leases }) => task(leases))
+  const late = locked(former, async (leases) => {
+    await world.expire(former)
+    await locked(next, (own) => write(next, own, '10'))
+    // The former holder's new session even holds the same lock again.
+    await locked(former, () => write(former, leases, '1'))
+  })
+  await expect(late).rejects.toMatchObject({ code: 'NO_NODE', failedIndex: 0 })
+  expect((await next.get('/sum')).text()).toBe('10')
+})
