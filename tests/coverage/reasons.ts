@@ -86,7 +86,6 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'election/election-service': [SETTINGS, INPUT, 'a member that changes its address'],
     'election/oracle': [VIEWS, 'the read with a timeout of real disks'],
     'sync/catch-up-stream': [IO, LATE, safety('a gap in the log; the schedules reach the decision in the core')],
-    'sync/packet-limit-probe': [PEERS],
     'sync/member-packet-limits': [PEERS],
     'sync/observer-link': [VIEWS],
     'sync/observer-master-service': [SETTINGS, PEERS, IO, VIEWS],

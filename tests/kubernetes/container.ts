@@ -52,7 +52,6 @@ export interface ContainerSpec {
   }[]
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[]
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[]
-  readonly lifecycle?: { readonly preStop?: { readonly exec: { readonly command: readonly string[] } } }
   readonly startupProbe?: Probe
   readonly livenessProbe?: Probe
   readonly readinessProbe?: Probe

@@ -162,15 +162,13 @@ export class PodWorker {
     })
   }
 
-  /** Runs the preStop hook, then sends SIGTERM even if the hook fails. A second call can only shorten the grace period. */
+  /** Sends SIGTERM. A second call can only shorten the grace period. */
   #stop(sandbox: Sandbox, graceSeconds: number, reason: string): void {
     const isFirst = this.#killAtMs === null
     this.#killAtMs = Math.min(this.#killAtMs ?? Number.POSITIVE_INFINITY, Date.now() + graceSeconds * 1000)
     if (!isFirst) return
     this.#kubelet.note('kubelet', `${this.pod.metadata.name} has ${graceSeconds} s to stop: ${reason}`)
-    const hook = this.#container.lifecycle?.preStop?.exec.command
-    const hookEnded = hook === undefined ? Promise.resolve() : sandbox.exec(hook).then((output) => this.#note(output))
-    void hookEnded.then(() => sandbox.signal('SIGTERM'))
+    sandbox.signal('SIGTERM')
   }
 
   async #probe(sandbox: Sandbox, life: AbortSignal): Promise<void> {

@@ -93,11 +93,8 @@ test.each(['console.password=opensesame', 'SASLAuthenticationProvider.superPassw
   },
 )
 
-test("only images before 0.3 get a preStop hook, and a failed probe does not wait for the pod's grace period", () => {
-  const text = (...words: string[]) => renderChart(...words).manifests
-  expect(text()).not.toContain('preStop')
-  for (const tag of ['0.1.0', '0.2.0']) expect(text('--set', `image.tag=${tag}`)).toContain('command: [tskeeper, pod, leave]')
-  expect(text().match(/(?<=terminationGracePeriodSeconds: )\d+/g)).toEqual(['3600', '30', '30'])
+test("a failed probe does not wait for the pod's grace period", () => {
+  expect(renderChart().manifests.match(/(?<=terminationGracePeriodSeconds: )\d+/g)).toEqual(['3600', '30', '30'])
 })
 
 test('the default image is never pulled, and an image from a registry is pulled if it is missing', () => {
@@ -276,6 +273,7 @@ test('a server starts with the settings of the chart, without a warning', () => 
       POD_NAME: 'zk-0',
       POD_NAMESPACE: 'default',
       TSKEEPER_POD_DOMAIN: 'pods',
+      TSKEEPER_POD_CLAIM: 'data',
       KUBERNETES_SERVICE_HOST: '127.0.0.1',
       ZOO_DATA_DIR: folder,
       TSKEEPER_SETTINGS: join(folder, 'settings'),

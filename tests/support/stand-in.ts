@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createServer as createHttpServer, type ServerResponse } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
+import { exampleDiagnosis } from '../../packages/cli/test/doctor/example-info.ts'
 
 export interface StandIn extends AsyncDisposable {
   readonly clientPort: number
@@ -23,8 +24,10 @@ export async function standIn(
   const admin = createHttpServer(({ method, url, headers }, response) => {
     requests.push(`${method} ${url} ${headers.authorization}`)
     if (url !== '/commands/diagnosis') return answer(response)
-    const state = { serving_state: 'serving', server_state: 'standalone', server_id: null, membership: null, version: '3.9.5' }
-    response.end(JSON.stringify({ ...state, instance, limits: {}, ...diagnosis(clientPort) }))
+    const alone = { server_state: 'standalone', server_id: null, leader_id: null, phase: null, membership: null }
+    response.end(
+      JSON.stringify({ ...exampleDiagnosis(1), ...alone, instance, client_port: clientPort, ...diagnosis(clientPort) }),
+    )
   }).listen(0, '127.0.0.1')
   const client = createServer((socket) => {
     const announcement = { instance, admin: { port: adminPort, schemes: ['http'], path: '/commands' } }

@@ -58,7 +58,13 @@ const WRITERS: Readonly<Record<string, Writer>> = {
   },
   'a pod': {
     write() {
-      const names = { POD_NAME: 'zk-0', POD_NAMESPACE: 'n', TSKEEPER_POD_DOMAIN: 'd', KUBERNETES_SERVICE_HOST: '127.0.0.1' }
+      const names = {
+        POD_NAME: 'zk-0',
+        POD_NAMESPACE: 'n',
+        TSKEEPER_POD_CLAIM: 'data',
+        TSKEEPER_POD_DOMAIN: 'd',
+        KUBERNETES_SERVICE_HOST: '127.0.0.1',
+      }
       const paths = { ZOO_DATA_DIR: directory, TSKEEPER_SETTINGS: at('zoo.cfg'), TSKEEPER_PASSWORD_FILE: at('none') }
       const pod = readPodSettings({ variables: { ...names, ...paths } })
       writePodConfig(pod, 'members', readOrCreatePassword(pod))
@@ -139,13 +145,13 @@ test.runIf(process.platform !== 'win32')('only the owner can enter the directory
   expect(statSync(work.path).mode & 0o777).toBe(0o700)
 })
 
-test("a new member's folder that lacks a flag is kept, unless the flag protects the ensemble", () => {
+test("a new member's folder is reused only if its settings are the same", () => {
   const wish = { id: 2, address: 'zk2', role: 'participant', folder: at('member'), dataDir: undefined } as const
   const membership = parseMembershipText('server.1=zk1:2888:3888;2181', true)
   const plan = (flags: object) => planNewMember(wish, membership, new Map(Object.entries({ dataDir: '/nowhere', ...flags })))
   writeMemberFolder(plan({}))
 
-  expect(writeMemberFolder(plan({ snapCount: '5' }), ['snapCount'])).toEqual(['snapCount'])
+  expect(() => writeMemberFolder(plan({}))).not.toThrow()
   expect(() => writeMemberFolder(plan({ snapCount: '5' }))).toThrow('differs in snapCount')
-  expect(() => writeMemberFolder(plan({ sslQuorum: 'true' }), ['sslQuorum'])).toThrow('differs in sslQuorum')
+  expect(() => writeMemberFolder(plan({ sslQuorum: 'true' }))).toThrow('differs in sslQuorum')
 })

@@ -32,7 +32,7 @@ const CONFIG_PATH = '/zookeeper/config'
 const FIRST_ZXIDS: readonly number[] = [1, epochStart(1) + 1]
 const NOTHING_RECORDED = { clients: [], troubles: [], isEndedByOperator: false, overQuota: null } as const
 
-/** The explanation of a node's state, for `tskeeper why`. Servers of earlier releases omit the optional fields. */
+/** The explanation of a node's state, for `tskeeper why`. */
 export interface NodeExplanation {
   readonly path: string
   /** The last change; null if the logs have none. */
@@ -49,7 +49,7 @@ export interface NodeExplanation {
   readonly gaps?: readonly Gap[]
   /** True if a later snapshot disagrees with the logs. `origin` then has the node's state in that snapshot. */
   readonly isContradicted?: boolean
-  /** Set instead of `last` if `isContradicted`, because the CLI of earlier releases would present `last` as a fact. */
+  /** Set instead of `last` if `isContradicted`, so that no reader presents it as a fact. The CLI of 0.9.0 reads it, too. */
   readonly lastLogged?: HistoryPoint
   /**
    * True if a later gap makes the ACLs unknown. A restricted reader then gets an empty explanation, whether or not the node existed.

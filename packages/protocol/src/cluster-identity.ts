@@ -1,5 +1,5 @@
 // A tskeeper extension of votes, FOLLOWERINFO, OBSERVERINFO and LEADERINFO, which names the sender's cluster. It comes last in each of
-// them, so Apache's servers and releases before 0.9.0 ignore it.
+// them, so Apache's servers ignore it.
 //
 //     int "tsid"  long clusterId  long serverId  long recipientId  int servingEpoch  long joinedId  bool isEmpty
 //     int count, long relatedId ...  int count, (long zxid, int fingerprint) ...

@@ -18,7 +18,7 @@ export const PeerState = {
 /** A valid peer state. */
 export type PeerState = (typeof PeerState)[keyof typeof PeerState]
 
-/** The state in a notification that only introduces its sender. Servers of every release count no vote with an unknown state. */
+/** The state in a notification that only introduces its sender. Neither we nor Apache's servers count a vote with an unknown state. */
 export const INTRODUCTION_STATE = -1
 
 /** The first field of a handshake that announces one address. Every server understands this form. */
@@ -105,9 +105,9 @@ export interface ElectionNotification {
   readonly config: string | null
   /** Whether the sender has lost contact with its leader. A tskeeper extension that Apache's servers ignore. */
   readonly isLeaderMissed: boolean
-  /** Set with `isLeaderMissed` if that leader allows early failover. Releases without leases never set it. */
+  /** Set with `isLeaderMissed` if that leader allows early failover. */
   readonly isFailoverAllowed?: true
-  /** Sent since 0.9.0: see `withClusterIdentity`. */
+  /** Apache's servers send none: see `withClusterIdentity`. */
   readonly identity?: ClusterIdentity
 }
 

@@ -25,9 +25,9 @@ export interface DiskClaim {
 }
 
 export interface HistoryFacts {
-  /** The disk's last position, if it lost transactions but kept its accepted epoch. Releases before 0.6.0 see only `isFromElsewhere`. */
+  /** The disk's last position, if it lost transactions but kept its accepted epoch. */
   readonly claim?: DiskClaim | undefined
-  /** The cluster's initial root ACL. Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
+  /** The cluster's initial root ACL. Undefined if a transaction has set the root's ACL. */
   readonly firstRoot?: FirstRoot | undefined
   readonly agreement: Agreement
   /** The cluster ID; 0 if there is none, as with Apache's leaders. */

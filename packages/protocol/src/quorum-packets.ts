@@ -195,7 +195,7 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 //     | with the flag SENDS_HISTORY: historyId, long |
 //
 // Apache's servers ignore the extension. The length covers only the fields up to `unloggedEpoch`, and shows which of them are present.
-// `aclInherit` and `historyId` are present only if their flags are set; older servers do not read these two fields.
+// `aclInherit` and `historyId` are present only if their flags are set.
 // A `ClusterIdentity` may follow.
 
 /** The marker that begins the extension: "tskp" in ASCII. */
@@ -221,7 +221,7 @@ export interface Extension {
   readonly lastTransaction: TransactionMark | null
   /**
    * The sender uses session leases: it answers its clients only while their sessions cannot have expired elsewhere. A leader with this flag
-   * also confirms syncs and leases with a quorum; an observer master passes on its leader's flag. False for releases that send no flags.
+   * also confirms syncs and leases with a quorum; an observer master passes on its leader's flag. Apache's servers have no leases.
    */
   readonly hasLeases: boolean
   /** The server understands the packets with which a leader hands over to a successor. */
@@ -243,9 +243,8 @@ export interface Extension {
   readonly unloggedEpoch?: number | undefined
   /** The leader's `acl.inherit`; absent or empty if it has none. An observer master passes on its leader's. */
   readonly aclInherit?: string
-  /** The leader's cluster ID, or 0 if it has none. Observers get 0 until the leader serves. Sent only by leaders, since 0.6.0. */
+  /** The leader's cluster ID, or 0 if it has none. Observers get 0 until the leader serves. Sent only by leaders. */
   readonly historyId?: number
-  /** Sent since 0.9.0. */
   readonly identity?: ClusterIdentity
 }
 
@@ -314,7 +313,7 @@ export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'>, Exte
 type ExtensionFlags = Omit<Extension, 'readableBytes' | 'lastTransaction' | 'unloggedEpoch'>
 
 /**
- * Reads the data of FOLLOWERINFO or OBSERVERINFO. Older servers send fewer fields: a missing `serverId` is null, and the others
+ * Reads the data of FOLLOWERINFO or OBSERVERINFO. Apache's servers send fewer fields: a missing `serverId` is null, and the others
  * get defaults. Throws a `DecodeError` if the id is truncated.
  */
 export function readLearnerInfoData(input: ByteReader): LearnerIntroduction {

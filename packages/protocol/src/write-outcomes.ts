@@ -12,8 +12,7 @@
 //
 // `isComplete` is false if the server no longer has some results from before the first outcome.
 //
-// Since 0.9.0 a byte follows the query, which other servers ignore: the client accepts that a partitioned member releases it. Earlier
-// clients fail a write if their next server reports no outcomes, so they are better off waiting.
+// A byte follows the query: the client accepts that a partitioned member releases it. Servers of 0.9.0 keep a client that omits it.
 
 /** The reserved xids. Other clients count up from 1, or from the Unix time in seconds, which is above this range. */
 export const KEPT_XID_MIN = 0x20000000
@@ -24,7 +23,7 @@ export const OUTCOMES_BYTES_MAX: number = 256 * 1024
 
 /**
  * Replaces the zxid for the rest in the last reply. It announces that the client may probe this server with connections that send nothing.
- * Releases before 0.9.0 send -1, and their clients accept any negative number.
+ * Clients of 0.9.0 probe only after this value.
  */
 export const OUTCOMES_END_ALLOWING_PROBES: number = -2
 

@@ -33,7 +33,7 @@ export { beginAwaitingLeader } from '@tskeeper/storage/directory/quarantine/hist
 export { runningHolder } from '@tskeeper/storage/disk/lock-holder'
 export { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 export { quorumStatus } from './admin/console/ensemble-status.ts'
-export { parseSrvrAnswer, type SrvrAnswer, softwareName } from './admin/console/srvr-parser.ts'
+export { isSupportedRelease, parseSrvrAnswer, type SrvrAnswer, softwareName } from './admin/console/srvr-parser.ts'
 export type { SecurityChecklist, SecurityItem } from './admin/http/commands/security-checklist.ts'
 export { fingerprintOf, SyncJudge, type SyncReport } from './admin/member-sync-status.ts'
 export { AWAITS_RESTORE_TEXT } from './admin/why-not-serving.ts'

@@ -60,16 +60,9 @@ preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "po
 {{- if regexMatch `(?i)password\b|superDigest|secret|tracing\.endpoint` .Values.settings }}true{{ end -}}
 {{- end -}}
 
-{{- /*
-The result of `kubectl scale` is kept until the value `replicas` changes. The chart of 0.2.0 did not record that value, so for its
-StatefulSets the managed fields show whether they were scaled.
-*/ -}}
+{{- /* The result of `kubectl scale` is kept until the value `replicas` changes. */ -}}
 {{- define "tskeeper.replicas" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tskeeper.name" .) -}}
 {{- $recorded := dig "metadata" "annotations" "tskeeper/replicas-value" "" $set -}}
-{{- $isKept := eq $recorded (toString .Values.replicas) -}}
-{{- range dig "metadata" "managedFields" list $set -}}
-{{- if and (not $recorded) (eq (get . "subresource") "scale") }}{{ $isKept = true }}{{ end -}}
-{{- end -}}
-{{ if $isKept }}{{ $set.spec.replicas }}{{ else }}{{ .Values.replicas }}{{ end }}
+{{ if eq $recorded (toString .Values.replicas) }}{{ $set.spec.replicas }}{{ else }}{{ .Values.replicas }}{{ end }}
 {{- end -}}

@@ -52,13 +52,6 @@ spec:
         - name: server
           {{- include "tskeeper.image" . | nindent 10 }}
           command: [tskeeper, pod, start]
-          {{- if regexMatch `^0\.[12]\.` (.Values.image.tag | default "") }}
-          # Images before 0.3.0 need this hook to leave the ensemble. The chart of 0.2.0 tagged its image 0.1.0.
-          lifecycle:
-            preStop:
-              exec:
-                command: [tskeeper, pod, leave]
-          {{- end }}
           env:
             - name: POD_NAME
               valueFrom:

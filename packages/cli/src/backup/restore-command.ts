@@ -12,6 +12,7 @@ import {
   StartupError,
   UnusableSnapshotError,
 } from '@tskeeper/server/internal/offline/backup-reader'
+import { isSupportedRelease } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
@@ -23,13 +24,7 @@ import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, tru
 import { pollMemberComparison } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
-import {
-  fillUnknownMemberStatuses,
-  queryRestoreStatus,
-  type RestoreStatus,
-  skipsEpochsOnRestore,
-  withoutStrangers,
-} from './restore-status.ts'
+import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, withoutStrangers } from './restore-status.ts'
 import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
 import { predictRestoreSessionImpact } from './session-impact.ts'
 import { uploadBackup } from './upload.ts'
@@ -45,8 +40,6 @@ const NO_LOGS =
   'has no transaction logs, so the backup lacks all writes after its snapshot. If its server had a dataLogDir, name that with --logs\n'
 const OPENS_ROOT =
   'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
-const NO_SKIP =
-  'Warning: this server or its leader runs a release before 0.6.0, which skips no epochs. Restart the programs that have seen later zxids than the backup has\n'
 /** Uploads above this size are announced with a message, because they take a while. */
 const LARGE_BYTES = 16 * MIB
 
@@ -107,11 +100,9 @@ async function restore(
   environment.out(restoreImpactText(forecast, sessions))
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
-  if (!skipsEpochsOnRestore(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid))
-    environment.error(NO_SKIP)
   for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
     environment.error(warning)
-  if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
+  if (backup.isRootOpen && !forecast.is_root_open) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await askConfirmation(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
     return 'declined'
@@ -158,8 +149,7 @@ async function chooseServer(
     if (stranger !== undefined) failures.push(`${server.host} is left out: ${stranger.adminProblem}`)
     return stranger === undefined
   })
-  const waitOf = ({ is_enabled, wait_time = 0 }: RestoreStatus): number =>
-    is_enabled === false ? Number.POSITIVE_INFINITY : wait_time
+  const waitOf = ({ is_enabled, wait_time }: RestoreStatus): number => (is_enabled ? wait_time : Number.POSITIVE_INFINITY)
   const waitMs = Math.min(...found.map(({ forecast }) => waitOf(forecast)))
   const soonest = found.filter(({ forecast }) => waitOf(forecast) === waitMs)
   const chosen = soonest.find(({ forecast }) => forecast.server_id === forecast.leader_id) ?? soonest[0]
@@ -175,8 +165,8 @@ function checkRestorable({ has_quorum, members }: RestoreStatus): void {
     throw new CommandError('The ensemble has no quorum. Start more members: a restore needs an ensemble that is serving')
   }
   const leader = members.find(({ mode }) => mode === 'leader')
-  if (leader?.software?.startsWith('ZooKeeper ') !== true) return
+  if (leader?.software == null || isSupportedRelease(leader.software)) return
   throw new CommandError(
-    `The leader, server ${leader.id}, runs ${leader.software} and can restore only itself. Stop it until a server of this release is the leader, then try again`,
+    `The leader, server ${leader.id}, runs ${leader.software} and cannot restore this ensemble. Stop it until a server of this release is the leader, then try again`,
   )
 }

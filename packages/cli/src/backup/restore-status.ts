@@ -24,17 +24,15 @@ export interface RestoreStatus {
   readonly last_zxid: number
   /** The zxid of the last restore, or 0 if there was none. */
   readonly restored_at: number
-  /** Set if the server can skip epochs during a restore. Earlier releases omit this field. */
-  readonly skips_epochs?: true
-  /** False if `admin.restore.enabled` forbids the restore. Missing in earlier releases. */
-  readonly is_enabled?: boolean
-  /** The milliseconds until this member's rate limit allows a restore. Missing in earlier releases. */
-  readonly wait_time?: number
+  /** False if `admin.restore.enabled` forbids the restore. */
+  readonly is_enabled: boolean
+  /** The milliseconds until this member's rate limit allows a restore. */
+  readonly wait_time: number
   readonly node_count: number
-  /** Everybody has all permissions on `/`. Missing in earlier releases. */
-  readonly is_root_open?: boolean
+  /** Everybody has all permissions on `/`. */
+  readonly is_root_open: boolean
   readonly session_ids: readonly string[]
-  /** For each of `session_ids`, the checksum of its ephemeral nodes. Sent only on request, and never by earlier releases. */
+  /** For each of `session_ids`, the checksum of its ephemeral nodes. Sent only on request. */
   readonly session_marks?: readonly string[]
   readonly members: readonly MemberRestoreStatus[]
 }
@@ -46,13 +44,13 @@ export async function queryRestoreStatus(server: URL, caller: AdminConnector, ha
     `restore?forecast=true${hasMarks ? '&marks=true' : ''}`,
     caller,
   )
-  if (error === null && Array.isArray(fields['members'])) return fields as unknown as RestoreStatus
+  if (error === null && typeof fields['wait_time'] === 'number') return fields as unknown as RestoreStatus
   if (status === 401 || status === 403) {
     throw new CommandError(`${server.host} refuses: ${error}. A restore ${PERMISSION_ADVICE}`)
   }
   if (status === 503) throw new CommandError(`${server.host} cannot restore anything: ${error}`)
   throw new CommandError(
-    `${server.host} cannot restore an ensemble (${error ?? 'the command is not supported'}). Check that this is the admin port (8080 by default). Apache's servers and older releases restore only themselves`,
+    `${server.host} cannot restore an ensemble (${error ?? 'the command is not supported'}). Check that this is the admin port (8080 by default). Apache's servers restore only themselves, and an older release needs its own tskeeper command`,
   )
 }
 
@@ -76,11 +74,6 @@ export function withoutStrangers(forecast: RestoreStatus, surveyed: readonly Mem
     return stranger === undefined ? member : { ...member, ...absent, problem: stranger.adminProblem }
   })
   return { ...forecast, members }
-}
-
-/** Whether the queried server and its leader treat a backup from another cluster as `restore-epoch-rules.ts` describes. */
-export function skipsEpochsOnRestore({ skips_epochs, members, leader_id }: RestoreStatus): boolean {
-  return skips_epochs === true && !/^tskeeper 0\.[0-5]\./.test(members.find(({ id }) => id === leader_id)?.software ?? '')
 }
 
 /** The digest of the tree that was restored at `zxid`; null if the server does not report it. */

@@ -23,7 +23,7 @@ export async function uploadBackup(
   environment: Environment,
 ): Promise<void> {
   // Fail early if restores are disabled. The server would drop a large upload before its error response could be read.
-  if (before.is_enabled === false) throw new CommandError('The backup was not restored: admin.restore.enabled=false')
+  if (!before.is_enabled) throw new CommandError('The backup was not restored: admin.restore.enabled=false')
   let sentBytes = 0
   async function* chunks(): AsyncGenerator<Uint8Array> {
     const transfer = { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }

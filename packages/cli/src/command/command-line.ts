@@ -14,8 +14,8 @@ export interface CommandOptionSpec {
   /** The option may be repeated. Otherwise its last value wins. */
   readonly multiple?: true
   readonly isRequired?: true
-  /** The option's description in the help. Null hides the option, for options that exist only for compatibility. */
-  readonly help: string | null
+  /** The option's description in the help. */
+  readonly help: string
 }
 
 export interface CommandSyntax {
@@ -109,10 +109,10 @@ function longOptionsFirst({ options }: CommandSyntax, args: readonly string[]): 
 }
 
 export function helpText({ command, operands, description, options }: CommandSyntax): string {
-  const rows = Object.entries(options).flatMap(([name, option]) => {
+  const rows = Object.entries(options).map(([name, option]) => {
     const { isRequired, help } = option
     const form = longForm(name, option)
-    return help === null ? [] : [{ usage: isRequired ? form : `[${form}]`, label: optionLabel(name, option), help }]
+    return { usage: isRequired ? form : `[${form}]`, label: optionLabel(name, option), help }
   })
   const usage = [...(operands === undefined ? [] : [operands]), ...rows.map((row) => row.usage)]
   const labelWidth = Math.max(...rows.map(({ label }) => label.length))

@@ -99,7 +99,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
       this.warn(
         `your login goes to ${host} in plain text. For HTTPS, add --require-tls, and set admin.portUnification on the servers`,
       )
-    // Send Latin-1, which earlier releases need, unless the text does not fit or the server would misread it as UTF-8. Then send UTF-8.
+    // Send Latin-1, which Apache's admin server reads, unless the text does not fit or the server would misread it as UTF-8. Then send UTF-8.
     return isBeyondLatin1(login) || isUtf8(Buffer.from(login, 'latin1')) ? Buffer.from(login).toString('latin1') : login
   }
 
@@ -109,7 +109,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
     if (!/^[^ ]+( [^ ]+( (digest|sasl|ip) [^ ]+)?)?$/.test(login.trim()))
       this.warn(`${loginSource} has a space in a name or password, which the admin port does not accept`)
     else if (isBeyondLatin1(login))
-      this.warn(`${loginSource} has characters beyond Latin-1, which the admin port accepts only from tskeeper 0.5.0 on`)
+      this.warn(`${loginSource} has characters beyond Latin-1, which Apache's admin port does not accept`)
   }
 
   /** Sends a four-letter word. It holds no secret, so a port of unknown kind is tried with and without TLS. */

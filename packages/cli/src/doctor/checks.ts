@@ -1,11 +1,5 @@
 import { areDigestsComparable } from '../survey/digest-comparison.ts'
-import {
-  type EnsembleInfo,
-  isServing,
-  type MemberInfo,
-  type ServerDiagnosis,
-  softwareVersionOf,
-} from '../survey/ensemble-info.ts'
+import { type EnsembleInfo, isServing, type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkArchives, extendCheckToArchives, hasArchive, isArchiveFollowing } from './checks/archives.ts'
 import { checkBackgroundTasks } from './checks/background-tasks.ts'
@@ -23,12 +17,7 @@ import { checkPurging } from './checks/purging.ts'
 import { checkCorruptionRepairs, checkQuarantine } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
 import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from './checks/replication.ts'
-import {
-  checkConnections,
-  checkContainerNodeBacklog,
-  checkMemoryAndOpenFiles,
-  isContainerNodeBacklogKnown,
-} from './checks/resources.ts'
+import { checkConnections, checkContainerNodeBacklog, checkMemoryAndOpenFiles } from './checks/resources.ts'
 import { checkSequenceCounters } from './checks/sequence-counters.ts'
 import { checkSettingMismatches } from './checks/setting-mismatches.ts'
 import { checkVersions } from './checks/versions.ts'
@@ -73,21 +62,19 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     name: 'side jobs',
     title: 'background tasks',
     needsDiagnosis: true,
-    covers: reports('failed_side_jobs'),
     run: extendCheckToArchives(checkBackgroundTasks),
   },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },
-  { name: 'purging', needsDiagnosis: true, covers: reports('purge_interval_hours'), run: checkPurging },
+  { name: 'purging', needsDiagnosis: true, run: checkPurging },
   { name: 'speed of disks', needsDiagnosis: true, run: extendCheckToArchives(checkDiskSpeed) },
   { name: 'certificates', needsDiagnosis: true, run: extendCheckToArchives(checkCertificates) },
   { name: 'memory and open files', needsDiagnosis: true, run: extendCheckToArchives(checkMemoryAndOpenFiles) },
-  { name: 'connections', needsDiagnosis: true, covers: reports('connections_max'), run: checkConnections },
-  { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequenceCounters },
-  { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLargeChildLists },
+  { name: 'connections', needsDiagnosis: true, run: checkConnections },
+  { name: 'sequence counters', needsDiagnosis: true, run: checkSequenceCounters },
+  { name: 'long lists', needsDiagnosis: true, run: checkLargeChildLists },
   {
     name: 'containers and TTL nodes',
     needsDiagnosis: true,
-    isConclusive: isContainerNodeBacklogKnown,
     run: checkContainerNodeBacklog,
   },
   { name: 'limits', needsDiagnosis: true, run: extendCheckToArchives(checkSettingMismatches) },
@@ -104,12 +91,16 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     name: 'damaged files',
     title: 'corrupt files',
     needsDiagnosis: true,
-    covers: reports('disk_repairs'),
     run: extendCheckToArchives(checkCorruptionRepairs),
   },
   // Skip archive members: they need their quarantined folders for restores, so the check must not advise removing the folders.
   { name: 'history set aside', needsDiagnosis: true, covers: isQuarantineRead, run: checkQuarantine },
-  { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: extendCheckToArchives(checkAdminPorts) },
+  {
+    name: 'admin ports',
+    needsDiagnosis: false,
+    covers: ({ diagnosis }) => diagnosis !== null,
+    run: extendCheckToArchives(checkAdminPorts),
+  },
 ]
 
 /** The names of the members that did not report the data that the check needs. */
@@ -119,12 +110,8 @@ export function uncheckedMembers({ needsDiagnosis, covers }: DoctorCheck, info: 
     .map(({ name }) => name)
 }
 
-function reports(field: keyof ServerDiagnosis): (member: MemberInfo) => boolean {
-  return ({ diagnosis }) => diagnosis?.[field] !== undefined
-}
-
 function isQuarantineRead({ diagnosis }: MemberInfo): boolean {
-  return diagnosis?.is_set_aside_read ?? diagnosis?.security !== undefined
+  return diagnosis?.is_set_aside_read === true
 }
 
 /** Whether the member list is known. If it is not, the server may have peers that were not queried. */

@@ -10,7 +10,6 @@ import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
 import { AUTH_AND_TLS_OPTIONS, connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
 import { restorableSinceText } from '../survey/archive-status.ts'
-import { fetchMissingDigests } from '../survey/digest-comparison.ts'
 import { type EnsembleInfo, membersWithDiagnosis } from '../survey/ensemble-info.ts'
 import { ensembleStatusOf, queryLeaderFollowerCount } from '../survey/ensemble-status.ts'
 import {
@@ -149,14 +148,14 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     )
   const keytabs = localConfig?.config ? await examineKeytabs(localConfig.config, environment) : null
   const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
-  const members = await Promise.all(asked.members.map((member) => fetchMissingDigests(member, connector)))
-  // Downgrade warnings to notes if only flags from the env scripts cause them, so that `doctor` still exits as in earlier releases for a
-  // healthy server.
+  // Downgrade warnings to notes if only flags from the env scripts cause them, because a service may start the running server without
+  // those scripts.
   const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.info.path, environment) : localConfig
   const added = localConfig?.info.warnings.filter((text) => plain?.config && !plain.info.warnings.includes(text)) ?? []
   sources.push(...added.map(findingFactory('note', 'The server logs this at its next start.', 'Check the flags.')))
   const file = localConfig && { ...localConfig.info, warnings: localConfig.info.warnings.filter((text) => !added.includes(text)) }
-  const info = { ...asked, members, followerCount: await queryLeaderFollowerCount(members, connector), file }
+  const { members } = asked
+  const info = { ...asked, followerCount: await queryLeaderFollowerCount(members, connector), file }
   if (flags && localConfig?.config) {
     const settings = readServerSettings(localConfig.info.path, flags.properties)
     const passed = await passedStartupChecks(members, localConfig.config, settings, connector)

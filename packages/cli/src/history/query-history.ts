@@ -74,7 +74,7 @@ export function revealsLogGap(item: AnswerItem): boolean {
 export interface PastTreeView {
   readonly zxid: number
   readonly isExact: boolean
-  /** The transaction that the requested moment resolved to. Null for the present, and for a server of an earlier release. */
+  /** The transaction that the requested moment resolved to. Null for the present. */
   readonly moment: ResolvedMoment | null
   /** Returns null if the node did not exist. */
   node(path: string): PastNode | 'denied' | null

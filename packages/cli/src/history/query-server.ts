@@ -46,7 +46,7 @@ export async function* queryServerHistory(
       request.on('error', (error) => reject(noResponseError(url, error)))
     })
     if (response.statusCode !== 200) {
-      // Apache's servers and older releases answer this route with an error page instead of JSON.
+      // Apache's servers answer this route with an error page instead of JSON.
       const { status, fields } = await readAdminResponse(url, response)
       const guess = `status ${status}. Is it the admin port of a tskeeper server that supports history queries?`
       throw new CommandError(`${url.host} does not answer: ${typeof fields['error'] === 'string' ? fields['error'] : guess}`)
@@ -77,7 +77,7 @@ async function probe(url: URL, caller: AdminConnector, signal: AbortSignal): Pro
 }
 
 /**
- * Detects a server that has stopped responding. A server that is searching its logs is also silent, but every release rejects an
+ * Detects a server that has stopped responding. A server that is searching its logs is also silent, but it rejects an
  * empty query immediately. So while `request` receives no bytes, empty queries serve as liveness probes. Returns a function that
  * stops the monitoring.
  */

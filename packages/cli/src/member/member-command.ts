@@ -22,7 +22,6 @@ import { ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import {
   differingAccessControlKeys,
   queryRunningSettings,
-  readInheritableSettings,
   readVerifiedSettings,
   referencedCredentialFiles,
 } from '../init/inherited-settings.ts'
@@ -333,11 +332,7 @@ class Job {
     if (!this.isRepeated) {
       if (!existsSync(folder) && options.archive && (await pollNewMember(newcomer, view, connector))?.info.diagnosis != null)
         connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
-      const inFile = readInheritableSettings(path)
-      const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
-      const lacking = writeMemberFolder(newcomer, flagKeys)
-      if (lacking.length > 0)
-        connector.warn(`${newcomer.config} lacks ${lacking.join(', ')}. Set the same -D flags on the new member`)
+      writeMemberFolder(newcomer)
       writeFileSync(marker, '')
     } else if (!idsCountingTowardQuorum(view).includes(id) && !options.archive)
       throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)

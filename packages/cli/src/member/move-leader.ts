@@ -53,7 +53,7 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
 
 /**
  * Finds a responsive member first, because `move_leader` must not be retried: without a target id it would transfer leadership twice.
- * Prefers the leader, since an observer or a member of another release may be unable to forward the request.
+ * Prefers the leader, since an observer or an Apache member may be unable to forward the request.
  */
 async function chooseServer({ servers, connector }: AdminTarget, environment: Environment): Promise<URL> {
   const failures: string[] = []
@@ -80,7 +80,7 @@ function failureText({ host }: URL, { status, error }: AdminResponse): string {
   if (status === 401 || status === 403) return `${host} refuses: ${error}. Moving the leader ${PERMISSION_ADVICE}`
   // Servers without the command either reject the method, or report the unknown name with the status 200 or 404.
   if (status === 200 || status === 404 || status === 405)
-    return `${host} has no command move_leader (${error ?? 'its answer names no leader'}). Check that this is the admin port (8080 by default). Apache's servers and tskeeper before 0.4.0 cannot move the leader: restart the leader instead`
+    return `${host} has no command move_leader (${error ?? 'its answer names no leader'}). Check that this is the admin port (8080 by default). Apache's servers cannot move the leader: restart the leader instead`
   if (status === 503)
     return `${host} could not move the leader: ${error}. The leader may have moved all the same: check it with tskeeper status`
   return status === 409 ? `The leader was not moved: ${error}` : `${host} could not move the leader: ${error}`

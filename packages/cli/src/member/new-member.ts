@@ -16,7 +16,6 @@ import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import {
-  ACCESS_CONTROL_KEY_PATTERN,
   BIND_ADDRESS_KEYS,
   PORT_KEYS,
   readInheritableSettings,
@@ -141,14 +140,8 @@ export function serverLineOf(member: Member): string {
   return membershipLines({ members: new Map([[member.id, member]]), hierarchy: null, version: 0 }).join()
 }
 
-/**
- * Writes the new member's folder, or reuses one from an earlier run. Throws a `CommandError` if the existing folder's settings differ. It
- * may lack `flagKeys` unrelated to access control, because release 0.6.0 did not read `java.env`. Returns those missing keys.
- */
-export function writeMemberFolder(
-  { id, config, settings, member, next }: JoiningMember,
-  flagKeys: readonly string[] = [],
-): string[] {
+/** Writes the new member's folder, or reuses one from an earlier run. Throws a `CommandError` if that folder's settings differ. */
+export function writeMemberFolder({ id, config, settings, member, next }: JoiningMember): void {
   const folder = dirname(config)
   if (existsSync(folder)) {
     const found = existsSync(config) ? readInheritableSettings(config) : new Map<string, string>()
@@ -157,7 +150,7 @@ export function writeMemberFolder(
     const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
     if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== serverLineOf(member))
       keys.push(`server.${id}`)
-    if (keys.every((key) => flagKeys.includes(key) && !found.has(key) && !ACCESS_CONTROL_KEY_PATTERN.test(key))) return keys
+    if (keys.length === 0) return
     const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
     throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
   }
@@ -179,5 +172,4 @@ export function writeMemberFolder(
   writeFilesOrRollBack(files)
   renameSync(staged, folder)
   syncDirectoryEntry(folder)
-  return []
 }

@@ -38,7 +38,7 @@ interface ClaimObject {
 /** The ids of current and former pods whose claim is bound to a volume or has a data source. */
 export async function readServerIdsWithVolumes(pod: PodSettings): Promise<readonly number[]> {
   const ids: number[] = []
-  for (let id = 1; pod.claim !== null && id <= PODS_MAX; id++) {
+  for (let id = 1; id <= PODS_MAX; id++) {
     const claim = await find<ClaimObject>(pod, corePath(pod, `persistentvolumeclaims/${pod.claim}-${podName(pod, id)}`))
     if (claim?.spec.volumeName || claim?.spec.dataSource) ids.push(id)
   }

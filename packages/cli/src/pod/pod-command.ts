@@ -18,13 +18,9 @@ import {
 import { PodReconciler } from './pod-reconciler.ts'
 import { type PodSettings, readPodSettings } from './pod-settings.ts'
 
-const PAUSE_MS = 1000
-
 export async function runPod([verb, ...rest]: readonly string[], environment: Environment): Promise<number> {
-  if (rest.length > 0 || (verb !== 'start' && verb !== 'leave'))
-    throw new CommandError(`Usage: tskeeper pod start|leave, not ${[verb, ...rest].join(' ')}`)
+  if (rest.length > 0 || verb !== 'start') throw new CommandError(`Usage: tskeeper pod start, not ${[verb, ...rest].join(' ')}`)
   const pod = readPodSettings(environment)
-  if (verb === 'leave') return leave(pod, environment)
   const log = launcherLog(environment.variables, [pod.settingsPath, pod.secretSettingsPath ?? []].flat())
   return start(pod, log).catch((error: unknown) => reportLauncherFailure(error, log, environment))
 }
@@ -35,7 +31,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
   const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
-  if (pod.claim !== null) void member.monitorPods()
+  void member.monitorPods()
   let membersFile = findDynamicConfigFile(pod)
   if (membersFile === null) {
     const members = await member.firstMembers()
@@ -49,15 +45,4 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   const ended = runServer([podConfigPath(pod)], { signals, intent: () => member.intent })
   void member.reconcileUntilStopped(password).then(() => signals.emit('SIGTERM'))
   return ended
-}
-
-/** The `preStop` hook of the 0.2.0 manifests. It waits until a surplus pod has been removed from the membership. */
-async function leave(pod: PodSettings, environment: Environment): Promise<number> {
-  const member = new PodReconciler(pod, (text) => environment.error(text))
-  for (let isFirst = true; ; isFirst = false) {
-    const { size, reports } = await member.observe(false)
-    if (typeof size !== 'number' || size === 0 || pod.id <= size || !reports[0]?.voters.includes(pod.id)) return 0
-    if (isFirst) environment.error('The ensemble cannot do without this server yet\n')
-    await environment.sleep(PAUSE_MS)
-  }
 }

@@ -108,7 +108,7 @@ export class PodReconciler {
   }
 
   /** Reads the replica count and this pod's report, and the other pods' reports if `isOthersWanted`. */
-  async observe(isOthersWanted: boolean): Promise<StatefulSetView> {
+  private async observe(isOthersWanted: boolean): Promise<StatefulSetView> {
     const { pod } = this
     const subject = `The size of ${pod.set} is unknown`
     const size = await readReplicaCount(pod, (error) => this.tell(subject, error))

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { ADMIN_COMMANDS_PATH, type AdminConnector, sendAdminCommand } from '../connect/admin-client.ts'
+import { type AdminConnector, sendAdminCommand } from '../connect/admin-client.ts'
 import type { PodReport } from './membership-decisions.ts'
 import { type PodSettings, podHostName } from './pod-settings.ts'
 
@@ -34,12 +34,10 @@ export async function fetchPodReports(pod: PodSettings, ids: readonly number[]):
 
 async function readReport(pod: PodSettings, id: number): Promise<PodReport | null> {
   const origin = `http://${id === pod.id ? '127.0.0.1' : podHostName(pod, id)}:${pod.adminPort}`
-  const query = (path: string, name: string) =>
-    sendAdminCommand(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
-    const reply = await query('/health', 'member')
-    // Fall back to the `diagnosis` command for release 0.2.0. Its reply has the same fields, except for the shutdown intent.
-    return parsePodReport(pod, id, (reply.status === 404 ? await query(ADMIN_COMMANDS_PATH, 'diagnosis') : reply).fields)
+    const timeout = AbortSignal.timeout(TIMEOUT_MS)
+    const { fields } = await sendAdminCommand(new URL('/health', origin), 'member', PLAIN, null, timeout)
+    return parsePodReport(pod, id, fields)
   } catch (error) {
     // The pod is not running yet, or has no address.
     if (error instanceof CommandError) return null

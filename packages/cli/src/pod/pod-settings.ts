@@ -9,10 +9,8 @@ export interface PodSettings {
   readonly namespace: string
   /** The DNS suffix after the pod's name. */
   readonly domain: string
-  /**
-   * The name of the volume claim template for data. Null with the 0.2.0 manifests, whose Role can only read the replica count.
-   */
-  readonly claim: string | null
+  /** The name of the volume claim template for data. */
+  readonly claim: string
   readonly dataDir: string
   readonly dataLogDir: string
   /** The file with the user's settings for `zoo.cfg`. */
@@ -57,7 +55,7 @@ export function readPodSettings({ variables }: Pick<Environment, 'variables'>): 
     id: Number(ordinal) + 1,
     namespace: text('POD_NAMESPACE'),
     domain: text('TSKEEPER_POD_DOMAIN'),
-    claim: variables['TSKEEPER_POD_CLAIM'] || null,
+    claim: text('TSKEEPER_POD_CLAIM'),
     dataDir,
     dataLogDir: text('ZOO_DATA_LOG_DIR', dataDir),
     settingsPath: text('TSKEEPER_SETTINGS', '/etc/tskeeper/zoo.cfg'),

@@ -20,7 +20,7 @@ export function locatePidFile(settings: LaunchSettings, environment: Environment
 
 /**
  * The default path of the PID file. If `dataDir` has several possible spellings (see `directoryNames`), prefers the one that
- * holds a running server's PID file. Apache's script and release 0.2.0 may have used a different spelling than the server.
+ * holds a running server's PID file. Apache's script may have used a different spelling than the server.
  */
 function usualPidFile(settings: LaunchSettings, environment: Environment): string | null {
   const dataDir = configuredValue(settings, 'dataDir')

@@ -4,7 +4,7 @@ import { ShellError } from '../command/shell-error.ts'
 import { parseAclArgument } from '../text/acl-text.ts'
 import type { CommandInvocation } from './command.ts'
 
-/** Thrown for a line with extra arguments, which Apache's shell and release 0.1.0 silently ignore. */
+/** Thrown for a line with extra arguments, which Apache's shell silently ignores. */
 export class SuperfluousWordsError extends ShellError {}
 
 /** Returns a check that rejects more than `wordsMax` arguments. */

@@ -49,7 +49,7 @@ export const serverCommands: readonly ShellCommand[] = [
   whoAmICommand,
 ]
 
-/** A command name from older releases and guides. */
+/** A command name of Apache's shell before 3.6, which guides still use. */
 export interface DeprecatedAlias {
   readonly name: string
   /** The equivalent command and options in the current shell. */

@@ -2,13 +2,14 @@
 
 import { shownText } from '@tskeeper/protocol/basics'
 import { type TopReport, TopViewer } from '@tskeeper/server/internal/admin/console/api'
+import { isSupportedRelease } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
-import type { MemberInfo } from '../survey/ensemble-info.ts'
+import { type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
 import { adminUnavailableReason, adminUrlOf, findEnsemble } from '../survey/find-ensemble.ts'
 import { type AbsentMember, formatTopOutput, type TopOutput } from './top-text.ts'
 
@@ -87,12 +88,16 @@ class EnsembleMeter {
     member: MemberInfo,
     stopped?: AbortSignal,
   ): Promise<{ report: TopReport } | { problem: string; status: number }> {
-    const { id, address, client, diagnosis } = member
+    const { id, address } = member
     const who = id === null ? `The server at ${address}` : `Server ${id} (${address})`
     const admin = adminUrlOf(member)
-    const software = client.kind === 'report' ? client.report.software : `tskeeper ${diagnosis?.version}`
-    if (!software.startsWith('tskeeper'))
-      return { problem: `${who} runs Apache's ${software}, which does not measure its load.`, status: 0 }
+    const software = softwareVersionOf(member)
+    if (software !== null && !isSupportedRelease(software)) {
+      const what = software.startsWith('tskeeper')
+        ? `${software}, which is too old for this command`
+        : `Apache's ${software}, which does not measure its load`
+      return { problem: `${who} runs ${what}.`, status: 0 }
+    }
     if (admin === null) return { problem: adminUnavailableReason(member), status: 0 }
     const timeout = await probeTimeout(admin, TIMEOUT_MS)
     try {
@@ -106,7 +111,7 @@ class EnsembleMeter {
         return { problem: `${who} refuses: ${error}${advice}`, status }
       }
       if (error === null || status === 404 || error.startsWith('Unknown command'))
-        return { problem: `${who} has no command top: it needs tskeeper 0.4.0 or later.`, status }
+        return { problem: `${who} has no command top: it runs Apache's server, or a release that is too old.`, status }
       return { problem: `${who} cannot measure: ${error}`, status }
     } catch (error) {
       if (!(error instanceof CommandError)) throw error

@@ -88,7 +88,7 @@ export function formatTopOutput(top: TopOutput, screen: Screen | null = null): s
 }
 
 function heldNotes(clients: readonly ClientLoad[]): string[] {
-  const held = clients.flatMap(({ address, user, held_ms: heldMs = 0 }) =>
+  const held = clients.flatMap(({ address, user, held_ms: heldMs }) =>
     heldMs < HELD_MS_MIN ? [] : `${`${address} ${user ?? HIDDEN}`.trimEnd()} (${countText(heldMs)} ms/s)`,
   )
   return held.length === 0 ? [] : [`Writes held back: ${held.join(', ')}`]

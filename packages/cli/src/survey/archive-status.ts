@@ -42,7 +42,7 @@ export function archiveStatusesOf(
     if (isArchive(member)) hosts.set(member.id, member.addresses[0]?.host ?? '')
   return [...hosts].map(([id, host]) => {
     const selfReport = archives.find((each) => each.id === id && each.diagnosis !== null)
-    const report = leader?.diagnosis?.archives?.find((each) => each.id === id)
+    const report = leader?.diagnosis?.archives.find((each) => each.id === id)
     const isUp =
       leader?.diagnosis?.learner_ids?.includes(id) ??
       (selfReport === undefined ? null : selfReport.diagnosis?.phase === 'broadcast')
@@ -60,8 +60,8 @@ export function archiveStatusesOf(
       gaps: (history?.gaps ?? []).map((gap) => ({
         afterZxid: hexText(gap.after_zxid),
         lastZxid: hexText(gap.last_zxid),
-        fromMs: gap.from_time ?? null,
-        untilMs: gap.until_time ?? null,
+        fromMs: gap.from_time,
+        untilMs: gap.until_time,
       })),
     }
   })
@@ -74,7 +74,7 @@ export function isArchiveInSync(archive: ArchiveStatus | undefined, phase: Serve
 }
 
 function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, selfReport: ServerDiagnosis | null): string | null {
-  if (selfReport !== null && selfReport.is_archive !== true)
+  if (selfReport !== null && !selfReport.is_archive)
     return 'Its configuration lacks archive=true, so it serves clients and follows any history.'
   if (isUp === null) return 'Its state is unknown, because no leader reports it.'
   if (isUp && (report?.lag_time ?? 0) <= LAG_MS_MAX) return null

@@ -2,10 +2,8 @@
 // healthy ones count mismatches. Apache's members are left out, because their digests can be wrong after a snapshot without any corruption.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
-import type { Connector } from '../connect/connector.ts'
+import { makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import { type EnsembleInfo, isNonMember, type MemberInfo, type ServerDiagnosis } from './ensemble-info.ts'
-import { queryAdminFields } from './query-member.ts'
 
 export interface DigestMismatch {
   readonly zxid: number
@@ -16,19 +14,6 @@ export interface DigestMismatch {
 }
 
 export const DIGEST_MISMATCH_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
-
-/** Fetches the digests with the admin command `hash` if the diagnosis lacks them, as in earlier releases. */
-export async function fetchMissingDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
-  const { diagnosis, endpoint } = info
-  if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return info
-  const { digests } = await queryAdminFields(endpoint.admin, 'hash', connector)
-  if (!Array.isArray(digests)) return info
-  const prints = (digests as NonNullable<ServerDiagnosis['digests']>).map(({ zxid, digest }) => ({
-    zxid,
-    digest: fingerprintOf(digest),
-  }))
-  return { ...info, diagnosis: { ...diagnosis, digests: prints } }
-}
 
 /** Null if each pair of members agrees at the newest zxid that both report. A later write can repair an earlier difference. */
 export function findDigestMismatch({ members, membership }: Omit<EnsembleInfo, 'file'>): DigestMismatch | null {
@@ -62,7 +47,7 @@ export function areDigestsComparable({ members }: EnsembleInfo): boolean {
 
 /** Reports each member whose digest differs from its leader's last transaction, unless all members agree now. */
 export function digestWarningsOf(members: readonly MemberInfo[]): string[] {
-  const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
+  const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests.at(-1)?.digest))
   if (members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
   return members
     .filter(({ diagnosis }) => diagnosis?.digest_differs === true)
@@ -80,5 +65,5 @@ export function digestMismatchText({ zxid, groups, minority }: DigestMismatch): 
 }
 
 function digestsOf(diagnosis: ServerDiagnosis | null): Map<number, number> {
-  return new Map(diagnosis?.digests?.map(({ zxid, digest }) => [zxid, digest]))
+  return new Map(diagnosis?.digests.map(({ zxid, digest }) => [zxid, digest]))
 }

@@ -37,8 +37,10 @@ export interface MemberInfo {
   /** Whether the admin port was given by the user, or was verified to belong to the same server as the client port. */
   readonly isAdminVerified: boolean
   readonly client: ClientPortStatus
-  /** Null for Apache's servers and older releases, and if the admin port does not answer. */
+  /** Null unless the admin port answers and the server runs a supported release (see `isSupportedRelease`). */
   readonly diagnosis: ServerDiagnosis | null
+  /** The software whose diagnosis was dropped, because it is not a supported release. */
+  readonly unsupportedSoftware?: string
   /** Why there is no diagnosis. */
   readonly adminProblem: string | null
   /** Set if a server of another ensemble has answered in this member's place. */
@@ -66,71 +68,69 @@ export interface ServerDiagnosis {
   readonly serving_state: 'serving' | 'read-only' | 'not serving'
   readonly server_state: string
   readonly reason: string | null
-  /** Missing in earlier releases. */
-  readonly awaits_restore?: boolean
+  readonly awaits_restore: boolean
   readonly leader_id: number | null
-  /** This field and the next seven are missing in earlier releases. */
-  readonly instance?: string
-  readonly phase?: string | null
-  readonly last_zxid?: number
-  readonly connections?: number
+  readonly instance: string
+  readonly phase: string | null
+  readonly last_zxid: number
+  readonly connections: number
   /** `maxCnxns`; 0 for no limit. */
-  readonly connections_max?: number
-  readonly avg_latency?: number
-  readonly max_latency?: number
-  readonly purge_interval_hours?: number
-  /** This field and the next five are missing in earlier releases. The epoch is null until the member serves in it. */
-  readonly epoch?: number | null
-  readonly snapshot_compression?: string
-  readonly master_id?: number | null
-  readonly learner_ids?: readonly number[] | null
+  readonly connections_max: number
+  readonly avg_latency: number
+  readonly max_latency: number
+  readonly purge_interval_hours: number
+  /** Null until the member serves in it. */
+  readonly epoch: number | null
+  readonly snapshot_compression: string
+  readonly master_id: number | null
+  readonly learner_ids: readonly number[] | null
   /** Oldest first. */
-  readonly digests?: readonly { readonly zxid: number; readonly digest: number }[]
-  readonly digest_differs?: boolean
-  /** This field and the next are missing in earlier releases. The ID is 0 if the server has none. */
-  readonly cluster_id?: number
-  readonly foreign_servers?: readonly {
+  readonly digests: readonly { readonly zxid: number; readonly digest: number }[]
+  readonly digest_differs: boolean
+  /** 0 if the server has none. */
+  readonly cluster_id: number
+  readonly foreign_servers: readonly {
     readonly address: string
     readonly cluster_id: number
     readonly server_id: number
     readonly is_dialled: boolean
   }[]
-  /** This field and the next are missing in earlier releases. Only the leader lists archives. */
-  readonly is_archive?: boolean
-  readonly archives?: readonly ArchiveReport[]
-  /** Null without `history.retain`, and until the server has read its files. Missing in earlier releases. */
-  readonly history?: HistoryReport | null
-  /** Why other machines cannot reach its peer ports. Missing in earlier releases. */
-  readonly loopback_only?: string | null
+  /** Only the leader lists archives. */
+  readonly is_archive: boolean
+  readonly archives: readonly ArchiveReport[]
+  /** Null without `history.retain`, and until the server has read its files. */
+  readonly history: HistoryReport | null
+  /** Why other machines cannot reach its peer ports. */
+  readonly loopback_only: string | null
   readonly client_port: number
   readonly secure_client_port: number
   readonly membership: string | null
   readonly limits: Readonly<Record<string, number | boolean>>
-  /** The paths of `acl.inherit`, separated by commas. Missing in earlier releases. */
-  readonly acl_inherit?: string
+  /** The paths of `acl.inherit`, separated by commas. */
+  readonly acl_inherit: string
   /** Empty while a disk hangs. */
   readonly disks: readonly DiskInfo[]
-  /** An operation that has been pending for `duration` milliseconds. Missing in earlier releases. */
-  readonly hung_disk?: { readonly operation: string; readonly path: string; readonly duration: number } | null
+  /** An operation that has been pending for `duration` milliseconds. */
+  readonly hung_disk: { readonly operation: string; readonly path: string; readonly duration: number } | null
   readonly log_sync: { readonly count: number; readonly slow: number; readonly max: number; readonly recent_p99: number | null }
   /** Days until each certificate expires, keyed by its use. */
   readonly certificates: Readonly<Record<string, number>>
   readonly set_aside: readonly string[]
-  /** Whether `set_aside` was read without a timeout or disk error. Missing in earlier releases, where a timeout omits `security`. */
-  readonly is_set_aside_read?: boolean
-  /** The corrupt files of the last day and, below, the error of each failing background task. Missing in earlier releases. */
-  readonly disk_repairs?: readonly string[]
-  readonly failed_side_jobs?: Readonly<Record<string, string>>
-  /** Missing in earlier releases. */
+  /** Whether `set_aside` was read without a timeout or disk error. */
+  readonly is_set_aside_read: boolean
+  /** The corrupt files of the last day and, below, the error of each failing background task. */
+  readonly disk_repairs: readonly string[]
+  readonly failed_side_jobs: Readonly<Record<string, string>>
+  /** Missing while a disk hangs, and after a timeout. */
   readonly security?: Partial<SecurityChecklist>
-  /** Counters that have used more than half of their range. Missing in earlier releases. */
-  readonly sequence_counters?: readonly { readonly path: string; readonly counter: number }[]
-  readonly oversized_lists?: readonly { readonly path: string; readonly children: number; readonly bytes: number }[]
-  /** Recent refusals of clients that have seen a later zxid, and the latest such zxid. Missing in earlier releases. */
-  readonly refused_zxid?: { readonly zxid: number; readonly count: number } | null
-  /** The number of containers and TTL nodes overdue for deletion, and the deletion rate limit. Missing in earlier releases. */
-  readonly container_backlog?: number
-  readonly container_max_per_minute?: number | null
+  /** Counters that have used more than half of their range. */
+  readonly sequence_counters: readonly { readonly path: string; readonly counter: number }[]
+  readonly oversized_lists: readonly { readonly path: string; readonly children: number; readonly bytes: number }[]
+  /** Recent refusals of clients that have seen a later zxid, and the latest such zxid. */
+  readonly refused_zxid: { readonly zxid: number; readonly count: number } | null
+  /** The number of containers and TTL nodes overdue for deletion, and the deletion rate limit. */
+  readonly container_backlog: number
+  readonly container_max_per_minute: number | null
   readonly data_bytes: number
   readonly memory_used_bytes: number
   readonly memory_max_bytes: number
@@ -138,12 +138,12 @@ export interface ServerDiagnosis {
   readonly open_files_max: number | null
   /**
    * The number of open client connections, the maximum that the open-file limit allows, and the number of connections refused at
-   * that maximum. Missing in earlier releases.
+   * that maximum.
    */
-  readonly clients?: { readonly count: number; readonly max: number; readonly refused: number } | null
+  readonly clients: { readonly count: number; readonly max: number; readonly refused: number } | null
 }
 
-/** Times are in milliseconds since 1970, and are missing in earlier releases. */
+/** Times are in milliseconds since 1970. The first two are missing until an archive has read its files and reported. */
 interface HistoryReport {
   /** The oldest restorable moment; null if there is only the latest state. */
   readonly oldest_time?: number | null
@@ -152,8 +152,8 @@ interface HistoryReport {
   readonly gaps: readonly {
     readonly after_zxid: number
     readonly last_zxid: number
-    readonly from_time?: number | null
-    readonly until_time?: number | null
+    readonly from_time: number | null
+    readonly until_time: number | null
   }[]
 }
 
@@ -168,9 +168,9 @@ export interface ArchiveReport extends HistoryReport {
 export interface DiskInfo {
   readonly path: string
   readonly free_bytes: number | null
-  /** The free bytes that snapshots leave to the log. Missing in earlier releases. */
+  /** The free bytes that snapshots leave to the log. This field and the next are missing if the disk could not be read in time. */
   readonly reserve_bytes?: number
-  /** Null if the file system has no fixed number of inodes. Missing in earlier releases. */
+  /** Null if the file system has no fixed number of inodes. */
   readonly inodes?: { readonly free: number; readonly total: number } | null
 }
 
@@ -230,9 +230,9 @@ export function membersWithDiagnosis(info: EnsembleInfo): readonly (MemberInfo &
   return info.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
 }
 
-export function softwareVersionOf({ diagnosis, client }: MemberInfo): string | null {
+export function softwareVersionOf({ diagnosis, client, unsupportedSoftware }: MemberInfo): string | null {
   if (diagnosis !== null) return softwareName(diagnosis.version)
-  return client.kind === 'report' ? client.report.software : null
+  return client.kind === 'report' ? client.report.software : (unsupportedSoftware ?? null)
 }
 
 /** For a member's name at the start of a sentence. */

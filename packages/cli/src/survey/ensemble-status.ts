@@ -3,13 +3,7 @@
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStatus, archiveStatusesOf } from './archive-status.ts'
-import {
-  type DigestMismatch,
-  digestMismatchText,
-  digestWarningsOf,
-  fetchMissingDigests,
-  findDigestMismatch,
-} from './digest-comparison.ts'
+import { type DigestMismatch, digestMismatchText, digestWarningsOf, findDigestMismatch } from './digest-comparison.ts'
 import { hasUnknownAddress, isNonMember, isQuorumHiddenByDns, isServing, type MemberInfo } from './ensemble-info.ts'
 import type { DiscoveredEnsemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
@@ -60,17 +54,15 @@ export async function measureEnsembleStatus(ensemble: DiscoveredEnsemble, connec
   const first = ensemble.members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
-  const replies = await Promise.all(readings.map(({ info }) => fetchMissingDigests(info, connector)))
+  const replies = readings.map(({ info }) => info)
   return ensembleStatusOf({ ...ensemble, members: replies }, await queryLeaderFollowerCount(replies, connector))
 }
 
-/** Queries the newest leader's follower count. Null if its diagnosis already lists the learner ids, or it reports no count. */
+/** Queries the newest leader's follower count. Null if it has a diagnosis, which lists the learner ids, or it reports no count. */
 export async function queryLeaderFollowerCount(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  return leader === undefined || leader.info.diagnosis?.learner_ids !== undefined
-    ? null
-    : queryFollowerCount(leader.info, connector)
+  return leader === undefined || leader.info.diagnosis !== null ? null : queryFollowerCount(leader.info, connector)
 }
 
 /** Computes the status from the members' replies. `followerCount` is for a leader that reports a count instead of its followers' ids. */
@@ -135,7 +127,7 @@ async function readAgain(reading: Reading, connector: Connector): Promise<Readin
   const { info } = reading
   const { endpoint, diagnosis } = info
   if (reading.zxid === null) return reading
-  if (diagnosis?.last_zxid === undefined)
+  if (diagnosis === null)
     return endpoint.client === null ? reading : readingOf({ ...info, client: await queryClientPort(endpoint.client, connector) })
   const examined = await queryDiagnosis(endpoint.admin, connector, ({ instance }) => instance === diagnosis.instance)
   return readingOf({ ...info, ...examined, client: { kind: 'unasked' } })
@@ -144,15 +136,15 @@ async function readAgain(reading: Reading, connector: Connector): Promise<Readin
 function readingOf(info: MemberInfo): Reading {
   const { diagnosis, client } = info
   const nothing = { info, role: null, zxid: null, connections: null, latencyMs: null }
-  if (diagnosis?.last_zxid !== undefined) {
-    const { phase = null, server_state: role, last_zxid: zxid, connections = 0, avg_latency = 0, max_latency = 0 } = diagnosis
+  if (diagnosis !== null) {
+    const { phase, server_state: role, last_zxid: zxid, connections, avg_latency, max_latency } = diagnosis
     // A member keeps serving during an election, and a leader with `leaderServes=no` never does.
     const isUp = phase === null ? isServing(info) : phase === 'broadcast' && (isServing(info) || role === 'leader')
     if (!isUp) return { ...nothing, isUp }
     return { info, isUp, role, zxid, connections, latencyMs: { average: avg_latency, max: max_latency } }
   }
   const isUp = isServing(info) && client.kind !== 'not serving'
-  if (!isUp || client.kind !== 'report') return { ...nothing, isUp, role: isUp ? (diagnosis?.server_state ?? null) : null }
+  if (!isUp || client.kind !== 'report') return { ...nothing, isUp }
   const { mode: role, zxid, connections, latencyMs } = client.report
   // The count of `srvr` includes our own connection.
   return {

@@ -39,7 +39,7 @@ export function accuserOf<T extends Pick<MemberInfo, 'diagnosis'>>(
   others: readonly T[],
 ): T | undefined {
   return others.find((other) =>
-    other.diagnosis?.foreign_servers?.some(
+    other.diagnosis?.foreign_servers.some(
       (seen) => seen.is_dialled && seen.server_id === diagnosis?.server_id && seen.cluster_id === diagnosis.cluster_id,
     ),
   )
@@ -47,7 +47,7 @@ export function accuserOf<T extends Pick<MemberInfo, 'diagnosis'>>(
 
 /** 0 if the server does not serve, or names no cluster. */
 function servedClusterOf({ diagnosis }: MemberInfo): number {
-  return diagnosis?.epoch == null ? 0 : (diagnosis.cluster_id ?? 0)
+  return diagnosis?.epoch == null ? 0 : diagnosis.cluster_id
 }
 
 /** One sentence for each server of another ensemble that members have met. */

@@ -1,7 +1,7 @@
 // Queries one server at its client port and its admin port, of which at least one is known.
 
 import { addressText } from '@tskeeper/protocol/basics'
-import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
+import { type AdminPlace, isSupportedRelease, parseSrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { hostPortOf, probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
@@ -11,8 +11,6 @@ import { type ClientPortStatus, type MemberInfo, type ServerDiagnosis, TLS_ADVIC
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
-/** Matches the releases that lack the four-letter word `admn`. They would log it as a malformed request. */
-const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const NO_REPLY_PROBLEM = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPPED_CONNECTION_PROBLEM = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
@@ -23,7 +21,7 @@ export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdmi
     /** Whether the server's id differs from that of the member expected at this address. */
     readonly hasOtherId?: boolean
   }
-type Examination = Pick<MemberInfo, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
+type Examination = Pick<MemberInfo, 'diagnosis' | 'adminProblem' | 'clockAheadMs' | 'unsupportedSoftware'>
 
 /** The reply to the four-letter word `admn`: the server's instance id and the location of its admin port. */
 interface Announcement {
@@ -102,7 +100,8 @@ async function queryByClientPort(
   const isSecure = client.port === usual?.diagnosis?.secure_client_port
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
   const reply = await queryClientPort(isSecure ? { ...client, isSecure } : client, connector)
-  const mayAnnounce = reply.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(reply.report.software) : reply.kind === 'not serving'
+  // Apache's servers would log the four-letter word `admn` as a malformed request.
+  const mayAnnounce = reply.kind === 'report' ? reply.report.software.startsWith('tskeeper') : reply.kind === 'not serving'
   const announced = mayAnnounce ? await queryAdminPortInfo(client, connector) : null
   if (announced === null) return byGuess(usual ?? (await query(guess, isPlausible)), reply)
   const { instance } = announced
@@ -176,11 +175,12 @@ export async function queryDiagnosis(
     const { fields, error } = await sendAdminCommand(admin, 'diagnosis', anonymous, null, timeout)
     const repliedMs = Date.now()
     if (error !== null || typeof fields['limits'] !== 'object')
-      return unexamined(
-        `${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software or an older release'})`,
-      )
+      return unexamined(`${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software'})`)
     const diagnosis = fields as unknown as ServerDiagnosis
     if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
+    const software = softwareName(String(diagnosis.version))
+    if (!isSupportedRelease(software))
+      return { ...unexamined(`${admin.host} runs ${software}, which is too old for this command`), unsupportedSoftware: software }
     return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, sentMs, repliedMs) }
   } catch (cause) {
     if (cause instanceof CommandError) return unexamined(cause.message)
@@ -205,11 +205,7 @@ export async function queryAdminFields(
 }
 
 /** A leader's `synced_followers`; null if it does not report it. */
-export async function queryFollowerCount({ diagnosis, endpoint }: MemberInfo, connector: Connector): Promise<number | null> {
-  if (diagnosis !== null) {
-    const count = (await queryAdminFields(endpoint.admin, 'monitor', connector))['synced_followers']
-    return typeof count === 'number' ? count : null
-  }
+export async function queryFollowerCount({ endpoint }: MemberInfo, connector: Connector): Promise<number | null> {
   if (endpoint.client === null) return null
   const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.sendWord(endpoint.client, 'mntr')).text)
   return found === null ? null : Number(found[1])

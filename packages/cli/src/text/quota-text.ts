@@ -28,7 +28,7 @@ export function parseQuotaLimits(text: string): QuotaLimits {
   }
 }
 
-/** Formats the limits so that every release can parse them. */
+/** Formats the limits so that Apache's older releases can also parse them. */
 export function formatQuotaLimits(limits: QuotaLimits): string {
   const { count, bytes, countHardLimit, byteHardLimit } = limits
   return `count=${count},bytes=${bytes}=;byteHardLimit=${byteHardLimit};countHardLimit=${countHardLimit}`

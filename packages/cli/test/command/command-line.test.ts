@@ -10,11 +10,10 @@ const SYNTAX = {
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment' },
     yes: { short: 'y', help: 'do not ask' },
-    old: { help: null },
   },
 } as const
 
-test('the help is generated from the options, and omits hidden ones', () => {
+test('the help is generated from the options', () => {
   const environment = new FakeEnvironment()
   expect(readCommandLine(SYNTAX, ['-h'], environment)).toBeNull()
   expect(environment.stdout).toBe(`\
@@ -28,8 +27,8 @@ Tries it.
 
 test('with long options only, words with one dash stay positional and a value may start with a dash', () => {
   const read = (...args: string[]) => readCommandLine({ ...SYNTAX, hasLongOptionsOnly: true }, args, new FakeEnvironment())
-  expect(read('-size', '-10', '--to', '-5m', '/a', '--old', '--', '--yes')).toEqual({
-    values: { to: '-5m', old: true },
+  expect(read('-size', '-10', '--to', '-5m', '/a', '--yes', '--', '--yes')).toEqual({
+    values: { to: '-5m', yes: true },
     positionals: ['-size', '-10', '/a', '--', '--yes'],
   })
   expect(() => read('/a', '--to')).toThrow('--to needs a value')

@@ -151,9 +151,9 @@ test('an unreachable election port is reported with the reason', () => {
 })
 
 test('different releases are a note', () => {
-  const version = '3.9.5-tskeeper.0.2.0, built on 2027-01-01 00:00 UTC'
+  const version = '3.9.5-tskeeper.0.9.0, built on 2027-01-01 00:00 UTC'
   expect(told(checkVersions(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
-    'note: The members run different releases: tskeeper 0.1.0 (server 1); tskeeper 0.2.0 (server 2).',
+    'note: The members run different releases: tskeeper 0.10.0 (server 1); tskeeper 0.9.0 (server 2).',
   ])
 })
 
@@ -299,7 +299,7 @@ test('a committed list that uses a port twice is a warning', () => {
 test.each<[Partial<ServerDiagnosis>, string[]]>([
   [{ history: { oldest_time: 5, lost_from_time: null, gaps: [] }, set_aside: ['/data/set-aside/x-restore'] }, []],
   [{ history: { oldest_time: 5, lost_from_time: 1, gaps: [] } }, ['archives']],
-  [{ history: { gaps: [{ after_zxid: 1, last_zxid: 9 }] } }, ['archives']],
+  [{ history: { gaps: [{ after_zxid: 1, last_zxid: 9, from_time: null, until_time: null }] } }, ['archives']],
   [{ certificates: { servers: 3 } }, ['certificates']],
   [{ disk_repairs: ['log.1 has been deleted'] }, ['damaged files']],
   [{ hung_disk: { operation: 'sync', path: '/data', duration: 9000 } }, ['speed of disks']],

@@ -15,15 +15,8 @@ const withoutAdmin = (version: string): MemberInfo =>
 test.each([
   ['differs', withPaths(3, '/app,/kafka'), 'error', '/app,/kafka'],
   ['has no paths', withPaths(3, ''), 'error', 'not set'],
-  ['runs an earlier release', exampleMember(3), 'error', 'not supported by tskeeper 0.1.0'],
-  [
-    'runs an earlier release without an admin port',
-    withoutAdmin('3.9.5-tskeeper.0.4.0'),
-    'error',
-    'not supported by tskeeper 0.4.0',
-  ],
   ["runs Apache's server", withoutAdmin('3.9.5-abc'), 'error', 'not supported by ZooKeeper 3.9.5'],
-  ['has no admin port', withoutAdmin('3.9.5-tskeeper.0.5.0'), 'warning', 'unknown'],
+  ['has no admin port', withoutAdmin('3.9.5-tskeeper.0.10.0'), 'warning', 'unknown'],
   ['is down', unreachableMember(3), 'warning', 'unknown'],
 ])('a voter that %s is reported', (_, third, severity, value) => {
   expect(checkAclInheritance(exampleEnsembleInfo([withPaths(1), withPaths(2), third]))).toMatchObject([

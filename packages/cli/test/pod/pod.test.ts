@@ -24,6 +24,7 @@ const VARIABLES = {
   POD_NAME: 'my-zk-2',
   POD_NAMESPACE: 'default',
   TSKEEPER_POD_DOMAIN: 'pods',
+  TSKEEPER_POD_CLAIM: 'data',
   ZOO_DATA_DIR: join(FOLDER, 'data'),
   TSKEEPER_SETTINGS: join(FOLDER, 'settings'),
   TSKEEPER_PASSWORD_FILE: join(FOLDER, 'password'),
@@ -44,6 +45,7 @@ test('a pod derives its StatefulSet and server id from its name', () => {
 test.each([
   [{ POD_NAME: 'zk' }, 'POD_NAME must end with a number, as the pods of a StatefulSet do, not zk'],
   [{ POD_NAMESPACE: '' }, 'POD_NAMESPACE is not set. This command runs in a pod of the chart in conf/kubernetes'],
+  [{ TSKEEPER_POD_CLAIM: '' }, 'TSKEEPER_POD_CLAIM is not set. This command runs in a pod of the chart in conf/kubernetes'],
   [{ TSKEEPER_ADMIN_PORT: '80800' }, 'TSKEEPER_ADMIN_PORT must be a port, not 80800'],
 ])('%j is refused', async (changed, message) => {
   const environment = new FakeEnvironment({ ...VARIABLES, ...changed })

@@ -4,11 +4,13 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from '
 import { expect, onTestFinished, test } from 'vitest'
 import { type RestoreStatus, withoutStrangers } from '../../src/backup/restore-status.ts'
 import { Connector } from '../../src/connect/connector.ts'
+import { softwareVersionOf } from '../../src/survey/ensemble-info.ts'
 import { queryEnsemble } from '../../src/survey/query-ensemble.ts'
+import { exampleDiagnosis } from '../doctor/example-info.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
 test('a member named by its TLS port is queried only on its admin port', async () => {
-  const diagnosis = { error: null, server_id: 1, limits: {}, time: 0, client_port: -1, secure_client_port: 2281 }
+  const diagnosis = { error: null, ...exampleDiagnosis(1, { membership: null, client_port: -1, secure_client_port: 2281 }) }
   const admin = createServer((_request, response) => response.end(JSON.stringify(diagnosis))).listen(0, '127.0.0.1')
   onTestFinished(() => admin.close().closeAllConnections())
   await once(admin, 'listening')
@@ -23,13 +25,14 @@ test('a member named by its TLS port is queried only on its admin port', async (
 
 /** Surveys named servers that give these diagnoses. Their ids count from 1, and `ports` are the quorum ports in their lists. */
 async function survey(
-  ...servers: { ports: number[]; cluster_id: number | undefined; epoch?: number; foreign_servers?: object[] }[]
+  ...servers: { ports: number[]; cluster_id: number; version?: string; epoch?: number; foreign_servers?: object[] }[]
 ) {
   const endpoints = await Promise.all(
     servers.map(async ({ ports, ...fields }, index) => {
       const membership = ports.map((port, at) => `server.${at + 1}=127.0.0.1:${port}:${port + 10}`).join('\n')
-      const common = { error: null, limits: {}, time: 0, serving_state: 'serving' }
-      const diagnosis = { ...common, server_id: index + 1, membership, ...fields }
+      // These servers have no client port to compare.
+      const common = { error: null, ...exampleDiagnosis(1), client_port: undefined }
+      const diagnosis = { ...common, server_id: index + 1, instance: `instance ${index + 1}`, membership, ...fields }
       const admin = createServer((_request, response) => response.end(JSON.stringify(diagnosis))).listen(0, '127.0.0.1')
       onTestFinished(() => admin.close().closeAllConnections())
       await once(admin, 'listening')
@@ -41,7 +44,7 @@ async function survey(
   return { ...found, areForeign: found.members.map(({ isForeign }) => isForeign === true) }
 }
 
-test.each([8, undefined])(
+test.each([8, 0])(
   'a neighbour (ID %s) at the first named address does not replace the ensemble, although their lists overlap',
   async (otherId) => {
     const member = { ports: [1, 2, 3], cluster_id: 7 }
@@ -55,6 +58,23 @@ test.each([[[1, 2]], [[5, 6]]])('a member without a quorum outweighs the strange
   const seen = [{ address: '127.0.0.1', cluster_id: 8, server_id: 1, is_dialled: true }]
   const member = { ports: [1, 2], cluster_id: 7, foreign_servers: seen }
   expect((await survey({ ports, cluster_id: 8, epoch: 1 }, member)).areForeign).toEqual([true, false])
+})
+
+test.each([
+  ['0.1.0', false],
+  ['0.8.0', false],
+  ['0.9.0', true],
+  ['0.10.0', true],
+  ['1.0.0', true],
+])('the diagnosis of release %s is used: %s', async (release, isUsed) => {
+  const version = `3.9.5-tskeeper.${release}, built on 2027-01-01 00:00 UTC`
+  const { members } = await survey({ ports: [1], cluster_id: 7, version })
+  expect(members.map(softwareVersionOf)).toEqual([`tskeeper ${release}`])
+  expect(members).toMatchObject([
+    isUsed
+      ? { diagnosis: { version }, adminProblem: null }
+      : { diagnosis: null, adminProblem: expect.stringContaining(`runs tskeeper ${release}, which is too old`) },
+  ])
 })
 
 test('a server with the same cluster ID is no stranger, however its list is spelled', async () => {
@@ -78,7 +98,7 @@ test.each([false, true])(
     }
     const ports = [await clientPort(isTunnel ? 'local' : 'named', 'leader'), await clientPort('other', 'standalone')]
     const membership = ports.map((port, at) => `server.${at + 1}=127.0.0.1:${at + 1}:${at + 11};127.0.0.1:${port}`).join('\n')
-    const common = { error: null, limits: {}, time: 0, serving_state: 'serving' }
+    const common = { error: null, ...exampleDiagnosis(1, { client_port: -1 }) }
     const diagnosis = { ...common, server_id: 1, instance: 'named', client_port: ports[0], membership }
     const adminPort = await portOf(createServer((_request, response) => response.end(JSON.stringify(diagnosis))))
     const endpoints = [{ id: null, client: null, admin: new URL(`http://127.0.0.1:${adminPort}/commands`) }]

@@ -129,7 +129,7 @@ export function ackEpochFieldsOf(disk: DiskStatus, greeting: LeaderInfoContext):
     lastZxid: !isCounted ? AckEpochZxidSentinel.uncounted : wantsRoot ? AckEpochZxidSentinel.wantsRoot : heldZxid,
     // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
     currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : votedZxidAndEpoch(disk, greeting).currentEpoch,
-    // Earlier releases recognise a new disk only by zxid 0. This flag makes them treat this disk as new, too.
+    // Makes the leader treat this disk as new, although its zxid may not be 0. Leaders of 0.9.0 read this flag, too.
     isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
     claim: positionBeforeDataLoss(disk) ?? undefined,
   }

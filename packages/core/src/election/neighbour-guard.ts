@@ -111,7 +111,7 @@ export class NeighbourGuard {
     return peer.joinedId === clusterId ? 'guest' : 'foreign'
   }
 
-  /** Like `relationTo`, for a vote. A leader of an earlier release shows its ID only in LEADERINFO, and is a `suspect` once refused. */
+  /** Like `relationTo`, for a vote. A leader that sends no identity is a `suspect` once its LEADERINFO was refused. */
   relationToSender(serverId: number, peer: ClusterIdentity | undefined): ClusterRelation | 'suspect' {
     return peer === undefined && this.refusedEpochs.has(serverId) ? 'suspect' : this.relationTo(peer)
   }
@@ -232,7 +232,7 @@ export class NeighbourGuard {
 
   /**
    * Why a learner must leave the leader that has sent this LEADERINFO, or null. `elected` is the outcome of its election, if any.
-   * Releases before 0.9.0 send only a `historyId`, and Apache's leaders nothing.
+   * Apache's leaders send no identity. A bare `historyId` can still expose another ensemble, whose data would replace this server's.
    */
   whyLeaderRefused(
     leader: { readonly identity?: ClusterIdentity; readonly historyId?: number } | null,
@@ -248,7 +248,7 @@ export class NeighbourGuard {
     // A stale name can lead elsewhere than the link that the winner has opened. An observer's master is another server anyway.
     if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
       return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
-    // A quorum of the other voters must confirm a leader of an earlier release with another ID, and one that already serves with entirely
+    // A quorum of the other voters must confirm a leader with another `historyId`, and one that already serves with entirely
     // other addresses. A missing ID alone is no such sign: during an upgrade or a migration, this server may have to complete the quorum.
     const hasOtherId = server.clusterId() !== 0 && (leader?.historyId ?? 0) !== 0
     if (elected === null) return hasOtherId ? 'the designated leader has another cluster ID' : null

@@ -41,7 +41,7 @@ export interface Member {
 
 /**
  * Whether the line is that of an archive: an observer with the quorum port 0, so that it cannot lead, and without a client address, so
- * that no client finds it. Apache's servers and earlier releases accept and keep such a line.
+ * that no client finds it. Apache's servers accept and keep such a line.
  */
 export function isArchive(member: Member | null | undefined): boolean {
   return (

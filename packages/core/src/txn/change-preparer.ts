@@ -578,7 +578,7 @@ function isMalformedQuota(path: Uint8Array, start: number, length: number, data:
 
 /**
  * The next data or ACL version, wrapping at 32 bits. It skips -1, which means "any version" in requests, as Apache's 3.10
- * does. Members of every release take the version from the transaction.
+ * does. All members take the version from the transaction.
  */
 function versionAfter(version: number): number {
   return version === -2 ? 0 : (version + 1) | 0

@@ -2,8 +2,8 @@
 // `syncLimit`. The follower's part is in leader-liveness.ts.
 //
 // The next leader can expire sessions one session timeout after its election. By then, no server that stayed with this leader may
-// still answer their clients. Servers with leases stop by themselves. For servers without leases (Apache's and earlier releases),
-// the leader takes two precautions:
+// still answer their clients. Servers with leases stop by themselves. For servers without leases (Apache's), the leader
+// takes two precautions:
 //
 // - It allows early failover only if no such learner could be left behind with it.
 // - It resigns when the silent voters are enough to have replaced it. That closes all its links, and with them those of observers
@@ -21,8 +21,8 @@ import { partitionLimitMs } from './partition-detector.ts'
 const UNHEARD_INTERVALS = 2
 /**
  * If the leader has not heard from a quorum for this long, it sends the "unheard" flag to all followers. That frees them to join
- * the other voters in an election. The value is long enough for idle followers of earlier releases, which send a packet only
- * twice per tick.
+ * the other voters in an election. The value is long enough for an idle follower's PING replies, which come only twice
+ * per tick.
  */
 const NO_QUORUM_MS = 1500
 /**
@@ -47,8 +47,8 @@ export interface FastHeartbeatSettings {
 
 /** The I/O and timers that `FastHeartbeats` needs from the server. */
 export interface FastHeartbeatEffects<Link> {
-  /** The capabilities in the learner's first packet. `isAnnounced` is false if it had no extension, as with Apache's servers. */
-  capabilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
+  /** Whether the learner's first packet announced session leases. Apache's servers have none, and get no fast heartbeats. */
+  hasLeases(link: Link): boolean
   /** Schedules a call of `intervalPassed` after `delayMs`, unless `cancelTimer` comes first. */
   startTimer(delayMs: number): void
   cancelTimer(): void
@@ -106,8 +106,7 @@ export class FastHeartbeats<Link extends object> {
   private heartbeatDuringDiskWork(): void {
     const { effects } = this
     if (--this.diskIntervalsLeft > 0) effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
-    for (const link of this.leader.awaitingDisk)
-      if (effects.capabilitiesOf(link).hasLeases) effects.sendFastHeartbeat(link, true, false)
+    for (const link of this.leader.awaitingDisk) if (effects.hasLeases(link)) effects.sendFastHeartbeat(link, true, false)
   }
 
   intervalPassed(): void {
@@ -144,8 +143,7 @@ export class FastHeartbeats<Link extends object> {
   heard(link: Link): void {
     if (this.stage === 'listening') this.effects.contacted?.()
     const sid = this.leader.sidOf(link)
-    if (sid !== null)
-      this.heardIn.set(sid, this.effects.capabilitiesOf(link).isAnnounced ? this.interval : Number.POSITIVE_INFINITY)
+    if (sid !== null) this.heardIn.set(sid, this.effects.hasLeases(link) ? this.interval : Number.POSITIVE_INFINITY)
   }
 
   acknowledged(link: Link, zxid: number): void {
@@ -171,16 +169,14 @@ export class FastHeartbeats<Link extends object> {
   private sign(): void {
     const { leader, effects } = this
     const links = [...leader.forwarding, ...leader.observing]
-    const isFailoverAllowed = links.every(
-      (link) => effects.capabilitiesOf(link).hasLeases || this.isNeededForFailover(leader.sidOf(link)),
-    )
+    const isFailoverAllowed = links.every((link) => effects.hasLeases(link) || this.isNeededForFailover(leader.sidOf(link)))
     const silent = this.silentVoters(NO_QUORUM_MS)
     const hasQuorum = leader.committed.containsQuorum(new Set([...leader.committed.voters].filter((sid) => !silent.has(sid))))
     const limitMs = Math.max(partitionLimitMs(this.settings.leaderSilenceLimitMs), NO_QUORUM_MS)
     this.isPartitioned = !hasQuorum && leader.committed.containsQuorum(this.silentVoters(limitMs))
     effects.signed?.(isFailoverAllowed)
     for (const link of links) {
-      if (!leader.isInBroadcast(link) || !this.maySendHeartbeat(link)) continue
+      if (!leader.isInBroadcast(link) || !effects.hasLeases(link)) continue
       this.signedLinks.add(link)
       effects.sendFastHeartbeat(link, isFailoverAllowed, isFailoverAllowed && this.isUnheard(link, hasQuorum))
     }
@@ -190,20 +186,6 @@ export class FastHeartbeats<Link extends object> {
     const sid = this.leader.sidOf(link)
     if (sid === null || !this.leader.committed.voters.has(sid)) return false
     return !hasQuorum || this.awaitsStalledCommit(link) || this.interval - (this.heardIn.get(sid) ?? 0) >= UNHEARD_INTERVALS
-  }
-
-  /**
-   * Whether this follower may get fast heartbeats. Earlier releases treat the first one as permanent permission for early failover. So they
-   * get heartbeats only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with
-   * the old leader.
-   */
-  private maySendHeartbeat(link: Link): boolean {
-    const { hasLeases, isAnnounced } = this.effects.capabilitiesOf(link)
-    if (hasLeases || this.signedLinks.has(link)) return true
-    const { voters, observers } = this.leader.committed
-    return (
-      isAnnounced && [...voters, ...observers].every((sid) => sid === this.settings.serverId || this.isNeededForFailover(sid))
-    )
   }
 
   /**

@@ -137,7 +137,7 @@ export function readLearnerHistory(reportedZxid: number, data: ByteReader, local
     clusterId: info.historyId,
     firstRoot: info.firstRoot,
     claim: info.claim,
-    // Ignore the learner's flag if it requests a snapshot or sends a `claim`. It then only tells earlier releases that the disk is new.
+    // Ignore the learner's flag if it requests a snapshot or sends a `claim`. Those describe its disk more exactly.
     isFromElsewhere: (info.isFromElsewhere && zxid === reportedZxid && info.claim === undefined) || hasNothingInCommon,
     isNewDiskApproved: info.isNewDiskApproved,
   }

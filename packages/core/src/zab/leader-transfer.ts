@@ -35,7 +35,7 @@ const LINGER_MS = 500
 
 /** The I/O operations and queries that the server provides to a leader transfer. `Requester` identifies an operator's request. */
 export interface LeaderTransferEffects<Link, Requester> {
-  /** False for Apache's servers and for releases before 0.4.0. */
+  /** False for Apache's servers. */
   knowsLeaderTransfer(link: Link): boolean
   /** Whether this learner closes its client connections when the leader changes. A null `link` means this server. */
   closesConnections(link: Link | null): boolean
@@ -258,7 +258,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     if (lastSeen.version > committed.version) return 'a reconfiguration is in progress'
     // A voter that does not support leader transfer would start an election, and the successor may need it for its quorum.
     const others = this.votersAmong(links.filter((link) => !this.effects.knowsLeaderTransfer(link)))
-    if (others.length > 0) return `all voters must run tskeeper 0.4.0 or later, unlike ${serverNames(others)}`
+    if (others.length > 0) return `all voters must run this release of tskeeper, unlike ${serverNames(others)}`
     const followers = this.votersAmong(links)
     if (targetId === null) return followers.length === 0 ? 'the leader has no follower that could take over' : null
     if (!committed.voters.has(targetId))

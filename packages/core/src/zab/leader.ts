@@ -551,7 +551,7 @@ export class Leader<Link extends object> {
 
   /**
    * Refuses a learner whose disk is from an epoch that a restore has skipped. The leader announces an earlier epoch than the learner's,
-   * which makes learners of every release disconnect. Returns true if the learner was refused.
+   * which makes every learner disconnect, also Apache's. Returns true if the learner was refused.
    */
   private refusesPreRestoreDisk(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options

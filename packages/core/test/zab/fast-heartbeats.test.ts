@@ -3,16 +3,11 @@ import { FastHeartbeats } from '../../src/zab/fast-heartbeats.ts'
 import type { Leader } from '../../src/zab/leader.ts'
 import { makeConfig } from './configs.ts'
 
-const RELEASES = {
-  new: { isAnnounced: true, hasLeases: true },
-  old: { isAnnounced: true, hasLeases: false },
-  apache: { isAnnounced: false, hasLeases: false },
-}
-type Release = keyof typeof RELEASES
+type Software = 'tskeeper' | 'apache'
 
 /** Server 1 leads. Its learners have the ids 2, 3 and so on, followers first. */
-function lead(followers: readonly Release[], observers: readonly Release[] = [], leaderSilenceLimitMs = 900, isServing = true) {
-  const links = [...followers, ...observers].map((release, i) => ({ sid: i + 2, release }))
+function lead(followers: readonly Software[], observers: readonly Software[] = [], leaderSilenceLimitMs = 900, isServing = true) {
+  const links = [...followers, ...observers].map((software, i) => ({ sid: i + 2, software }))
   type Link = (typeof links)[number]
   const [forwarding, observing] = [links.slice(0, followers.length), links.slice(followers.length)]
   const committed = makeConfig([1, ...forwarding.map(({ sid }) => sid)], { observers: observing.map(({ sid }) => sid) })
@@ -28,7 +23,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
   let hasTimer = false
   const settings = { serverId: 1, tickTimeMs: 2000, minSessionTimeoutMs: 4000, leaderSilenceLimitMs }
   const fastHeartbeats = new FastHeartbeats(settings, leader as unknown as Leader<Link>, {
-    capabilitiesOf: ({ release }) => RELEASES[release],
+    hasLeases: ({ software }) => software === 'tskeeper',
     startTimer: () => {
       hasTimer = true
     },
@@ -60,16 +55,12 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
   }
 }
 
-test.for<[Release[], Release[], (boolean | null)[]]>([
-  [['new', 'new'], ['new'], [true, true, true]],
-  [['new', 'old'], [], [true, true]],
-  [['old', 'old'], [], [true, true]],
-  [['new', 'apache'], [], [true, null]],
-  [['new', 'new'], ['apache'], [false, false, null]],
-  [['new', 'new'], ['old'], [false, false, null]],
-  [['old', 'old'], ['new'], [null, null, true]],
-  [['new', 'new', 'new', 'apache'], [], [false, false, false, null]],
-  [['old', 'old', 'old', 'old'], [], [null, null, null, null]],
+test.for<[Software[], Software[], (boolean | null)[]]>([
+  [['tskeeper', 'tskeeper'], ['tskeeper'], [true, true, true]],
+  [['tskeeper', 'apache'], [], [true, null]],
+  [['apache', 'apache'], ['tskeeper'], [null, null, true]],
+  [['tskeeper', 'tskeeper'], ['apache'], [false, false, null]],
+  [['tskeeper', 'tskeeper', 'tskeeper', 'apache'], [], [false, false, false, null]],
 ])(
   'with followers %j and observers %j, early failover is allowed only if every server that could miss it has leases',
   ([followers, observers, fastHeartbeats]) => {
@@ -78,7 +69,7 @@ test.for<[Release[], Release[], (boolean | null)[]]>([
 )
 
 test('a leader resigns when a quorum has been silent for the silence limit plus half of the minimum session timeout', () => {
-  const leader = lead(['new', 'old'])
+  const leader = lead(['tskeeper', 'tskeeper'])
 
   leader.pass(29)
   expect(leader.reasons).toEqual([])
@@ -88,7 +79,7 @@ test('a leader resigns when a quorum has been silent for the silence limit plus 
 })
 
 test("a leader waits for syncLimit if the others cannot replace it without Apache's followers", () => {
-  const leader = lead(['new', 'apache'])
+  const leader = lead(['tskeeper', 'apache'])
 
   leader.pass(100)
 
@@ -96,7 +87,7 @@ test("a leader waits for syncLimit if the others cannot replace it without Apach
 })
 
 test('a voter that synchronises does not count as silent', () => {
-  const { leader, pass, reasons } = lead(['new', 'new'])
+  const { leader, pass, reasons } = lead(['tskeeper', 'tskeeper'])
   leader.synchronisingSids = () => [2]
   pass(100)
   expect(reasons).toEqual([])
@@ -114,7 +105,7 @@ test.for([
   { when: 'a reconfiguration stalls', heard: ALL, acked: [3], isReconfig: true, intervals: 17, unheard: [3] },
   { when: 'only the new members are late', heard: ALL, acked: [3, 4, 5], isReconfig: true, intervals: 17, unheard: [] },
 ])('when $when, the voters $unheard get the unheard flag, and a silent observer never', (row) => {
-  const { fastHeartbeats, leader, links, sent, ...time } = lead(['new', 'new', 'new', 'new'], ['new'])
+  const { fastHeartbeats, leader, links, sent, ...time } = lead(['tskeeper', 'tskeeper', 'tskeeper', 'tskeeper'], ['tskeeper'])
   if (row.acked !== undefined) leader.lastProposed = 8
   if (row.isReconfig === true) leader.lastSeen = makeConfig([1, 2, 3], { version: 8 })
   for (const link of links) if (row.acked?.includes(link.sid)) fastHeartbeats.acknowledged(link, 8)
@@ -129,7 +120,7 @@ test.for([
   { stage: 'signing', limitMs: 900, count: 2 },
   { stage: 'over', limitMs: 900, count: 0 },
 ])('in the stage $stage, a joining learner and an interval each cause $count heartbeats', ({ stage, limitMs, count }) => {
-  const leader = lead(['new', 'new'], [], limitMs)
+  const leader = lead(['tskeeper', 'tskeeper'], [], limitMs)
   if (stage === 'over') leader.fastHeartbeats.stop()
 
   leader.fastHeartbeats.learnerJoins()
@@ -138,11 +129,11 @@ test.for([
   expect(leader.sent.size).toBe(count)
 })
 
-test('a winner sends heartbeats only while its disk answers, and only for releases that accept it', () => {
-  const { fastHeartbeats, pass } = lead(['new', 'old', 'apache'], [], 900, false)
+test('a winner sends heartbeats only while its disk answers, and only to learners with leases', () => {
+  const { fastHeartbeats, pass } = lead(['tskeeper', 'apache'], [], 900, false)
   for (let call = 0; call < 3; call++) {
     fastHeartbeats.diskWorkStarted()
-    expect(pass(15)).toEqual([true, null, null])
+    expect(pass(15)).toEqual([true, null])
   }
-  expect(pass(1)).toEqual([null, null, null])
+  expect(pass(1)).toEqual([null, null])
 })

@@ -457,10 +457,7 @@ function readAuditSettings(
 /** Apache's servers allow at least this many bytes beyond `jute.maxbuffer`. */
 const EXTRA_SIZE_MIN = 1024
 
-type TransactionLimits = Pick<
-  ServerConfig,
-  'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes' | 'isSilentLimitSet'
->
+type TransactionLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes'>
 
 /**
  * The size limits for requests and transactions, both for this server and for members that do not announce their limits.
@@ -469,13 +466,11 @@ type TransactionLimits = Pick<
 function readTransactionLimits(settings: Settings, properties: ReadonlyMap<string, string>): TransactionLimits {
   const juteMaxBuffer = settings.integer('jute.maxbuffer')
   const extraSize = settings.optionalInteger('jute.maxbuffer.extrasize')
-  const othersMaxBuffer = settings.optionalInteger('jute.maxbuffer.others')
-  const silentMaxBuffer = othersMaxBuffer ?? apacheMaxBuffer(properties)
+  const silentMaxBuffer = settings.optionalInteger('jute.maxbuffer.others') ?? apacheMaxBuffer(properties)
   return {
     juteMaxBuffer,
     juteMaxBufferExtraSize: extraSize ?? Math.max(juteMaxBuffer, EXTRA_SIZE_MIN),
     silentReadableBytes: silentMaxBuffer + (extraSize ?? Math.max(silentMaxBuffer, EXTRA_SIZE_MIN)),
-    isSilentLimitSet: othersMaxBuffer !== null,
   }
 }
 

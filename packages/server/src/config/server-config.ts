@@ -63,9 +63,9 @@ export interface ServerConfig {
   readonly snapshotCompression: SnapshotCompression
   readonly snapshotTrustEmpty: boolean
   /** Whether to refuse clients while the tree has never been used (see `isNeverUsedTree`), so that a backup can be restored first. */
-  readonly awaitsRestore?: boolean
+  readonly awaitsRestore: boolean
   /** The data losses that an operator has accepted with `acceptLoss`, by name. */
-  readonly acceptedLosses?: readonly string[]
+  readonly acceptedLosses: readonly string[]
   readonly serializeLastProcessedZxid: boolean
   readonly forceSync: boolean
   readonly fsyncWarningThresholdMs: number
@@ -88,8 +88,6 @@ export interface ServerConfig {
   readonly juteMaxBufferExtraSize: number
   /** The longest transaction in bytes that a member is assumed to accept if it does not announce its limit. */
   readonly silentReadableBytes: number
-  /** True if `jute.maxbuffer.others` is set. Probing a member's size limit then cannot raise `silentReadableBytes`. */
-  readonly isSilentLimitSet?: boolean
   readonly globalOutstandingLimit: number
   /** 0 or less turns the request throttle off. */
   readonly requestThrottleLimit: number

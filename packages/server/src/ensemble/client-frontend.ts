@@ -324,7 +324,7 @@ export class ClientFrontend implements MemberApi {
     this.retained.attach(term, { isServing, hasKeeper: config.hasKeeperExtensions })
     if (config.hasKeeperExtensions && !term.hasKeeper)
       this.deps.logger.warn(
-        "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper 0.4.0 or later with keeper.extensions=true on all members",
+        "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper with keeper.extensions=true on all members",
       )
     this.leaderlessTimer?.cancel()
     this.partition.stop()

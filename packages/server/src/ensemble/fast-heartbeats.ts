@@ -20,7 +20,7 @@ export function makeFastHeartbeats(
   }
   let timer: TimerHandle | null = null
   const heartbeats: FastHeartbeats<QuorumLink> = new FastHeartbeats(settings, leader, {
-    capabilitiesOf: (link) => deps.limits.of(link),
+    hasLeases: (link) => deps.limits.of(link).hasLeases,
     startTimer: (delayMs) => {
       timer = deps.runtime.timers.after(delayMs, () => heartbeats.intervalPassed())
     },

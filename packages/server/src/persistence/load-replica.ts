@@ -71,7 +71,7 @@ export async function loadReplica(
 
 /** Whether the operator has accepted this disk's current data loss in the configuration. */
 export function isDataLossAccepted({ integrityMonitor: { loss } }: Replica, config: ServerConfig): boolean {
-  return loss !== null && config.acceptedLosses?.includes(formatAcceptLossValue(loss)) === true
+  return loss !== null && config.acceptedLosses.includes(formatAcceptLossValue(loss))
 }
 
 /** Marks an incomplete disk as intact with the data that could be loaded, and quarantines its old files. */

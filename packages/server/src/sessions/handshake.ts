@@ -74,7 +74,7 @@ export class SessionHandshakeHandler {
 
   /** While true, no client is admitted: it would conclude that its nodes were deleted, or that its session had expired. */
   get awaitsRestore(): boolean {
-    return this.context.config.awaitsRestore === true && isNeverUsedTree(this.context.database)
+    return this.context.config.awaitsRestore && isNeverUsedTree(this.context.database)
   }
 
   logIfWaiting(): void {
@@ -331,7 +331,7 @@ export class SessionHandshakeHandler {
   }
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
-    // Close the connection if its session moved again during the handshake (rule `close-at-resumption`). Leaders of other releases send no
+    // Close the connection if its session moved again during the handshake (rule `close-at-resumption`). Apache's leaders send no
     // resumption zxid, so the check is skipped.
     if (connection.localResumptionZxid > 0 && hasSessionMoved(connection)) {
       this.context.endpoints.warnings.closed(

@@ -22,8 +22,6 @@ import { hostNameOfServer, QUORUM_PORT } from './settings.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
 import { EMPTY_HISTORY, encodeToBytes, historyContains, type Transaction } from './storage-model.ts'
 
-const ABILITIES = { isAnnounced: true, hasLeases: true }
-
 export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, SimulatedLinkHost {
   readonly isWaiting = false
   readonly localHistory: LocalHistoryView
@@ -100,7 +98,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       tickTimeMs,
     }
     return new FastHeartbeats(settings, this.leader, {
-      capabilitiesOf: () => ABILITIES,
+      hasLeases: () => true,
       sendFastHeartbeat: (wire, isFailoverAllowed, isUnheard) =>
         wire.send(QuorumPacketType.ping, this.leader.round, EMPTY_HISTORY.bytes, {
           fastHeartbeat: { isFailoverAllowed, isUnheard },

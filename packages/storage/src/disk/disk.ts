@@ -41,8 +41,6 @@ export interface Disk extends BackgroundIo {
   readFile(path: string): Uint8Array
   /** Like `readFile`, but fails with ETIMEDOUT if the file system hangs. For files outside the data directories. */
   readFileOrTimeOut?(path: string): Uint8Array
-  /** Updates the file's timestamps without blocking, and calls `done` on success or failure. The server no longer calls it. */
-  touchLater?(path: string, done: () => void): void
   /** The operations that run in the background, oldest first. */
   readonly pending?: readonly PendingOperation[]
   /** Overwrites the file in place, without a sync. See `writeFileAtomically` for a durable write. */

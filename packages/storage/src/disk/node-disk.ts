@@ -1,4 +1,4 @@
-import { type Dirent, type Stats, type StatsFs, utimes } from 'node:fs'
+import { type Dirent, type Stats, type StatsFs } from 'node:fs'
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers'
 import { DirectoryGuards } from './directory-guards.ts'
@@ -110,15 +110,6 @@ export class NodeDisk implements Disk {
 
   pin(path: string): Pin {
     return runBlocking(this.jobs.pin(path))
-  }
-
-  touchLater(path: string, done: () => void): void {
-    const pending = diskStallDetector.begin('write', path)
-    const now = new Date()
-    utimes(path, now, now, () => {
-      diskStallDetector.end(pending)
-      done()
-    })
   }
 
   readFileOrTimeOut(path: string): Uint8Array {

@@ -4,7 +4,7 @@ import type { Finding } from '../finding.ts'
 /** Reports background tasks that have failed, such as a snapshot. */
 export function checkBackgroundTasks(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
-    Object.entries(diagnosis.failed_side_jobs ?? {}).map(
+    Object.entries(diagnosis.failed_side_jobs).map(
       ([job, problem]): Finding => ({
         severity: 'warning',
         problem: `${capitalize(name)} has a failed background task (${job}): ${problem}`,

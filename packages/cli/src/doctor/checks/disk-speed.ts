@@ -7,7 +7,7 @@ const SLOW_MS = 100
 /** Reports disks that hang or sync slowly. */
 export function checkDiskSpeed(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }): Finding[] => {
-    if (diagnosis.hung_disk != null) {
+    if (diagnosis.hung_disk !== null) {
       const { operation, path, duration } = diagnosis.hung_disk
       return [
         {

@@ -36,8 +36,7 @@ export function checkAclInheritance({ members, membership }: EnsembleInfo): read
       problem: `The members ${areAlike(known) ? 'may have' : 'have'} different values of acl.inherit (${values}).`,
       meaning:
         "The leader's setting decides. While a member without one of the paths leads, new nodes below that path stay open.",
-      remedy:
-        'Run tskeeper 0.5.0 or later with the same acl.inherit on all members. Then look for open nodes with tskeeper doctor --security.',
+      remedy: 'Run tskeeper with the same acl.inherit on all members. Then look for open nodes with tskeeper doctor --security.',
     },
   ]
 }
@@ -45,9 +44,9 @@ export function checkAclInheritance({ members, membership }: EnsembleInfo): read
 /** The member's `acl.inherit`, formatted for display. Null if the member may support the setting but does not report it. */
 function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
-  if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'
+  if (diagnosis !== null) return shownText(diagnosis.acl_inherit) || 'not set'
   const software = softwareVersionOf(member)
-  if (software === null || (diagnosis === null && /^tskeeper (?!0\.[0-4]\.)/.test(software))) return null
+  if (software === null || software.startsWith('tskeeper')) return null
   return `not supported by ${software}`
 }
 
@@ -60,7 +59,7 @@ interface OpenNodes {
 
 /** Asks one member to search for nodes with open ACLs below protected nodes. Returns no check if no member can search. */
 export async function fetchUnprotectedNodeChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly DoctorCheck[]> {
-  const able = membersWithDiagnosis(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
+  const able = membersWithDiagnosis(info).filter(isServing)
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []
   const reply = await sendAdminCommand(
@@ -79,7 +78,7 @@ export async function fetchUnprotectedNodeChecks(info: EnsembleInfo, caller: Adm
     meaning: 'There may be open nodes below protected ones.',
     remedy: 'Run tskeeper doctor --security again.',
   }
-  const listed = member.diagnosis.acl_inherit?.match(/[^,]+/g) ?? []
+  const listed = member.diagnosis.acl_inherit.match(/[^,]+/g) ?? []
   const findings =
     reply.error === null && 'nodes' in reply.fields ? findingsOf(reply.fields as unknown as OpenNodes, listed) : [failure]
   return [{ name: 'security: open nodes', needsDiagnosis: true, run: () => findings }]

@@ -3,7 +3,7 @@ import type { Finding } from '../finding.ts'
 
 /** Reports lists of children that are too long for Apache's Java client. Each is reported once, even if several members sent it. */
 export function checkLargeChildLists(info: EnsembleInfo): readonly Finding[] {
-  const lists = membersWithDiagnosis(info).flatMap(({ diagnosis }) => diagnosis.oversized_lists ?? [])
+  const lists = membersWithDiagnosis(info).flatMap(({ diagnosis }) => diagnosis.oversized_lists)
   // Deduplicate ACL-protected nodes by child count, because they all report the same placeholder instead of a path.
   const distinct = new Map(lists.map((list) => [list.path.startsWith('/') ? list.path : list.children, list]))
   return Array.from(distinct.values(), ({ path, children, bytes }) => ({

@@ -4,7 +4,7 @@ import type { Finding } from '../finding.ts'
 
 /** Reports members that never remove old snapshots and logs. It is only a note, because a cron job may do that. */
 export function checkPurging(info: EnsembleInfo): readonly Finding[] {
-  const members = membersWithDiagnosis(info).filter(({ diagnosis }) => (diagnosis.purge_interval_hours ?? 1) <= 0)
+  const members = membersWithDiagnosis(info).filter(({ diagnosis }) => diagnosis.purge_interval_hours <= 0)
   if (members.length === 0) return []
   const ids = members.flatMap(({ id }) => id ?? [])
   return [

@@ -22,7 +22,7 @@ export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
 /** Reports the corrupt files that a server has found in the last day. */
 export function checkCorruptionRepairs(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
-    (diagnosis.disk_repairs ?? []).map(
+    diagnosis.disk_repairs.map(
       (repair): Finding => ({
         severity: 'warning',
         problem: `${capitalize(name)} has found corruption on its disk: ${repair}`,

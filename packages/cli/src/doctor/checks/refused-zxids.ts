@@ -15,7 +15,7 @@ export function checkRefusedZxids(info: EnsembleInfo): readonly Finding[] {
     const meaning = "The members have awaitRestore=true, and have never held clients' data."
     return [{ severity: 'error', problem: 'The ensemble waits for a restore.', meaning, remedy: AWAITS_RESTORE_TEXT }]
   }
-  const lastZxid = Math.max(...reports.map(({ last_zxid = 0 }) => last_zxid))
+  const lastZxid = Math.max(...reports.map(({ last_zxid }) => last_zxid))
   const seen = reports.flatMap(({ refused_zxid: refused }) => (refused && refused.count >= REFUSALS_MIN ? [refused.zxid] : []))
   const zxid = Math.max(0, ...seen)
   if (seen.length === 0 || zxid <= lastZxid) return []

@@ -19,7 +19,7 @@ export function checkMemoryAndOpenFiles(info: EnsembleInfo): readonly Finding[] 
           'Add memory, one member at a time. Look for clients that keep creating nodes: tskeeper top shows the subtrees that grow.',
       })
     }
-    if (clients != null && (clients.refused > 0 || clients.count > FULL * clients.max)) {
+    if (clients !== null && (clients.refused > 0 || clients.count > FULL * clients.max)) {
       findings.push({
         severity: clients.count >= clients.max ? 'error' : clients.count > FULL * clients.max ? 'warning' : 'note',
         problem: `${capitalize(name)} has ${clients.count} of the ${clients.max} clients that its limit of ${openMax} open files allows, and has refused ${clients.refused} since its start.`,
@@ -44,20 +44,18 @@ export function checkConnections(info: EnsembleInfo): readonly Finding[] {
 }
 
 function checkConnectionCounts(info: EnsembleInfo): readonly Finding[] {
-  return membersWithDiagnosis(info).flatMap(
-    ({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
-      if (max <= 0 || count <= FULL * max) return []
-      return [
-        {
-          severity: count >= max ? 'error' : 'note',
-          problem: `${capitalize(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
-          meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
-          remedy:
-            'Look for clients that leak connections with tskeeper top --admin HOST:ADMINPORT, or raise maxCnxns and restart the server.',
-        },
-      ]
-    },
-  )
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis: { connections: count, connections_max: max } }): Finding[] => {
+    if (max <= 0 || count <= FULL * max) return []
+    return [
+      {
+        severity: count >= max ? 'error' : 'note',
+        problem: `${capitalize(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
+        meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
+        remedy:
+          'Look for clients that leak connections with tskeeper top --admin HOST:ADMINPORT, or raise maxCnxns and restart the server.',
+      },
+    ]
+  })
 }
 
 function percent(share: number): string {
@@ -67,8 +65,8 @@ function percent(share: number): string {
 /** Reports empty containers and expired TTL nodes that await deletion. Only a leader or a standalone server has this backlog. */
 export function checkContainerNodeBacklog(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info)
-    .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
-    .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit = null } }) => ({
+    .filter(({ diagnosis }) => diagnosis.container_backlog > 0)
+    .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit } }) => ({
       severity: 'warning',
       problem: `${count} empty containers and expired TTL nodes wait for their deletion.`,
       meaning: 'They use memory, and TTL nodes outlive their time. Each lock with a new name leaves a container.',
@@ -77,8 +75,4 @@ export function checkContainerNodeBacklog(info: EnsembleInfo): readonly Finding[
           ? 'Check the speed of the disks, and find the clients that create them with tskeeper top.'
           : `Remove or raise znode.container.maxPerMinute, which is ${limit}, on all members.`,
     }))
-}
-
-export function isContainerNodeBacklogKnown(info: EnsembleInfo): boolean {
-  return membersWithDiagnosis(info).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
 }

@@ -155,7 +155,7 @@ function checkCoverage({ members }: EnsembleInfo): readonly Finding[] {
       severity: 'warning',
       problem: `The security checklist was not checked for ${names.join(', ')}.`,
       meaning:
-        'The member sent no security report. Its admin port may not answer, its disk may hang, or it may run Apache ZooKeeper or an earlier release.',
+        'The member sent no security report. Its admin port may not answer, its disk may hang, or it may run Apache ZooKeeper or another release.',
       remedy:
         "Run tskeeper doctor --security on that member's machine, name its port with --admin, or go through docs/operating/security.md.",
     },

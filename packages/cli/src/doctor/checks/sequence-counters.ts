@@ -6,8 +6,7 @@ import type { Finding } from '../finding.ts'
 export function checkSequenceCounters(info: EnsembleInfo): readonly Finding[] {
   const highest = new Map<string, number>()
   for (const { diagnosis } of membersWithDiagnosis(info))
-    for (const { path, counter } of diagnosis.sequence_counters ?? [])
-      highest.set(path, Math.max(counter, highest.get(path) ?? 0))
+    for (const { path, counter } of diagnosis.sequence_counters) highest.set(path, Math.max(counter, highest.get(path) ?? 0))
   return Array.from(highest, ([path, counter]): Finding => {
     const isUsedUp = counter >= SEQUENCE_MAX
     const state = isUsedUp ? 'is used up' : `has used ${Math.floor((100 * counter) / SEQUENCE_MAX)} % of its range`

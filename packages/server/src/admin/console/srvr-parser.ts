@@ -41,7 +41,7 @@ export function parseSrvrAnswer(text: string): SrvrAnswer {
   }
 }
 
-/** From `3.9.5-tskeeper.0.1.0, built on ...` to `tskeeper 0.1.0`; from `3.9.3-c26634f, built on ...` to `ZooKeeper 3.9.3`. */
+/** From `3.9.5-tskeeper.0.10.0, built on ...` to `tskeeper 0.10.0`; from `3.9.3-c26634f, built on ...` to `ZooKeeper 3.9.3`. */
 export function softwareName(version: string): string {
   const [release = '', build = ''] = (version.split(',')[0] ?? '').split(/-(.*)/)
   return build.startsWith('tskeeper.') ? build.replace('.', ' ') : `ZooKeeper ${release}`
@@ -50,4 +50,9 @@ export function softwareName(version: string): string {
 function count(text: string): number {
   const value = Number(text)
   return Number.isFinite(value) ? value : 0
+}
+
+/** Whether the admin replies of this software, as `softwareName` names it, have the fields that we read. Any other counts as Apache's. */
+export function isSupportedRelease(software: string): boolean {
+  return /^tskeeper (?!0\.[0-8]\.)/.test(software)
 }

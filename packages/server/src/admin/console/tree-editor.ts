@@ -311,7 +311,7 @@ export class TreeEditor {
 }
 
 /**
- * Commits the ops if the node matches `guard`. An Apache leader, or one of an earlier release, checks only the version. Returns the first
+ * Commits the ops if the node matches `guard`. An Apache leader checks only the version. Returns the first
  * error and the index of its op, which is -1 for the guard.
  */
 async function commit(

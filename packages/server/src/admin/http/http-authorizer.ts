@@ -141,7 +141,7 @@ export class HttpAuthorizer {
   }
 }
 
-/** Decodes the `Authorization` header as UTF-8, which most tools send, or as Latin-1 if its bytes are not valid UTF-8. */
+/** Decodes the `Authorization` header as UTF-8, which most tools send, or else as Latin-1, as Apache's admin server does. */
 function loginsIn(request: HttpRequest): string {
   const header = request.header('authorization') ?? ''
   const text = Buffer.from(header, 'latin1').toString('utf8')

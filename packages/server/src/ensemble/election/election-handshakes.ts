@@ -20,7 +20,7 @@ import type { PeerOrigin } from './peer-screening.ts'
 
 /** The maximum number of concurrent handshakes. Further connections are refused, because anyone can connect to this port. */
 const HANDSHAKES_MAX = 256
-/** How long to wait for the introduction of a server with a larger id. Apache's servers and earlier releases may send nothing. */
+/** How long to wait for the introduction of a server with a larger id. Apache's servers may send nothing. */
 const INTRODUCTION_MS = 100
 /** A server with a smaller id either introduces itself or closes, so a longer wait delays nobody. */
 const CALLER_INTRODUCTION_MS = 1200
@@ -138,7 +138,7 @@ export class ElectionHandshakes {
     return frame === undefined || connection.write(frame, frame.length)
   }
 
-  /** Reads the answer of a server with a larger id. Servers of every release close the connection themselves. */
+  /** Reads the answer of a server with a larger id. That server closes the connection itself, also if it is Apache's. */
   awaitIntroduction(connection: NetworkConnection, origin: PeerOrigin, rest: Uint8Array): void {
     const { screening, handshakeTimeoutMs, unreachable } = this.options
     if (screening === undefined) return this.closeGracefully(connection)

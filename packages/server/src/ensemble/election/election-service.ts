@@ -374,8 +374,8 @@ export class ElectionService {
 
   /**
    * Answers a follower that has lost contact with its leader: this server has no leader either. Without the answer, the last
-   * remaining follower could not learn that a quorum has left the leader. A follower of an earlier release gets no answer,
-   * because its leader may keep serving clients until `syncLimit` expires.
+   * remaining follower could not learn that a quorum has left the leader. A follower whose leader forbids early failover gets
+   * no answer, because members without leases may keep serving clients until `syncLimit` expires.
    */
   private answerMissing(serverId: number, leader: number): void {
     const { voters } = this.configuration.committed

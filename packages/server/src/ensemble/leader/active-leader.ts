@@ -288,7 +288,7 @@ export class ActiveLeader {
     if (replica.lastTransactionZxid < replica.database.restoredAt) this.proposeNoOp()
   }
 
-  /** Proposes a failing delete as a no-op, because every tskeeper release and Apache's server can log that transaction. */
+  /** Proposes a failing delete as a no-op, because Apache's servers can also log that transaction. */
   proposeNoOp(): void {
     const { runtime } = this.deps
     this.pipeline.submitDeleteContainer(utf8Bytes(ReservedPath.config), 0, runtime.clock.nowMs(), runtime.clock.monotonicMs())

@@ -432,7 +432,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     )
     writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
     this.fastHeartbeats.learnerJoins()
-    this.links.probeLimit(link)
     link.flushLater()
   }
 

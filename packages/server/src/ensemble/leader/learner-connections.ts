@@ -13,7 +13,6 @@ import { QuorumLink, type QuorumLinkHandler } from '../link/quorum-link.ts'
 import { learnerQueueMetricsOf, type Role, type RoleDeps } from '../role.ts'
 import { isLearnerInfoPacket } from '../sync/member-packet-limits.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
-import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { ActiveLeader } from './active-leader.ts'
 import { BackupReceiver, leadershipLostError } from './backup-receiver.ts'
 
@@ -34,7 +33,6 @@ interface LinkState {
   hasAnswered: boolean
   /** Null until the learner is synchronised. */
   probe: AckLatencySampler | null
-  limitProbe: PacketLimitProbe | null
 }
 
 interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
@@ -118,7 +116,7 @@ export class LearnerConnections implements QuorumLinkHandler {
     }
     const { config, runtime } = this.deps
     const link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
-    this.links.set(link, { isObserver: false, ackedZxid: -1, hasAsked: false, hasAnswered: false, probe: null, limitProbe: null })
+    this.links.set(link, { isObserver: false, ackedZxid: -1, hasAsked: false, hasAnswered: false, probe: null })
     this.leader.linkOpened(link)
   }
 
@@ -134,17 +132,6 @@ export class LearnerConnections implements QuorumLinkHandler {
 
   proposed(batch: WriteBatch): void {
     for (const { probe } of this.links.values()) probe?.proposed(batch.lastZxid, batch.startedMs)
-  }
-
-  probeLimit(link: QuorumLink): void {
-    const { limits } = this.deps
-    const linkState = this.links.get(link)
-    if (linkState === undefined || limits.of(link).isAnnounced) return
-    const onRead = (): void => {
-      limits.proved(link)
-      this.role.serving?.checkMembers()
-    }
-    linkState.limitProbe = limits.probe(String(this.leader.sidOf(link)), { link, type: QuorumPacketType.ping, onRead })
   }
 
   stopListening(): void {
@@ -202,8 +189,6 @@ export class LearnerConnections implements QuorumLinkHandler {
       return
     }
     this.deliverAck(link, linkState)
-    // Do not return after this call: the reply to a size limit probe is also a session report, which must still be processed.
-    linkState.limitProbe?.take(packet, view)
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {
       const deliver = (data: Uint8Array): unknown => this.leader.packet(link, type, zxid, data, 0, data.length)

@@ -1,7 +1,7 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
 import type { LeaderTerm, Session, SessionIdleTime, SessionRevalidation } from '@tskeeper/core'
-import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
+import { type ByteWriter, type Extension, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../connections/listener/request-cursor.ts'
 import type { PendingConnectRequest } from '../../sessions/connect-queue.ts'
@@ -22,7 +22,6 @@ import {
 } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService, ObserverUpstream } from '../sync/observer-master-service.ts'
-import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { ActiveLearner } from './active-learner.ts'
 import type { LearnerRoleDeps } from './learner-master-connector.ts'
 
@@ -50,8 +49,6 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   aclInherit = ''
   readonly isRemote = true
   readonly pipeline = null
-  limitProbe: PacketLimitProbe | null = null
-  private isLimitReported = false
   private knowsHandover = false
   private isReportDelayed = false
   /** The callback for the leader's refusal of the last `moveLeader`. */
@@ -73,7 +70,6 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   /** Takes the limits from the leader's LEADERINFO. `extension` is null if it contained only the epoch. */
   leaderGreeted(extension: Extension | null): void {
     this.requestBytesMax = extension?.readableBytes ?? this.deps.config.silentReadableBytes
-    this.isLimitReported = extension !== null
     this.areSyncsConfirmed = extension?.hasLeases === true
     this.knowsHandover = extension?.knowsHandover === true
     this.hasKeeper = extension?.hasKeeper === true
@@ -83,7 +79,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
     if (localPaths === this.aclInherit) return
     this.deps.logger.error(
       `acl.inherit is ${localPaths || 'not set'} on this server, but ${this.aclInherit || 'not set or not supported'} on its leader. ` +
-        "The leader's setting decides which new nodes stay open. Run tskeeper 0.5.0 or later with the same acl.inherit on all members",
+        "The leader's setting decides which new nodes stay open. Run tskeeper with the same acl.inherit on all members",
     )
   }
 
@@ -92,21 +88,11 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
     return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster, hasKeeper: this.hasKeeper }
   }
 
-  probeLimit(masterId: string, link: QuorumLink): void {
-    const { limits } = this.deps
-    // Raise the size limit as soon as the probe is sent. If the probe is too large for the leader, the leader closes the link and never
-    // sees the large requests that follow.
-    const onSent = (): void => {
-      this.requestBytesMax = limits.probeBytes
-    }
-    if (!this.isLimitReported) this.limitProbe = limits.probe(masterId, { link, type: QuorumPacketType.revalidate, onSent })
-  }
-
   /** See `Role`. */
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
     const link = this.openLink()
     this.refuseMove = refuse
-    if (!this.knowsHandover) refuse('the leader does not run tskeeper 0.4.0 or later, or this server has an observer master')
+    if (!this.knowsHandover) refuse('the leader does not run this release of tskeeper, or this server has an observer master')
     else if (link !== null) sendTransferRequest(link, targetId)
   }
 
@@ -122,8 +108,8 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   // --- RequestSender ---------------------------------------------------------------------------
 
   submit({ session }: ClientConnection, { sessionId, xid, op, record, identities, arrivedMs }: RequestCursor): void {
-    // Report the session as active now. The reply restarts the client's own timeout, but a leader running Apache ZooKeeper or an earlier
-    // release does not renew a session for a forwarded write, only for a session report.
+    // Report the session as active now. The reply restarts the client's own timeout, but an Apache leader
+    // does not renew a session for a forwarded write, only for a session report.
     if (session !== null && !session.isLocal && arrivedMs >= session.leaseEndMs) {
       this.touched(sessionId, session.timeoutMs)
       this.reportSessions()

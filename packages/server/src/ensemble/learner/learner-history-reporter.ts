@@ -87,7 +87,7 @@ export class LearnerHistoryReporter {
       currentEpoch: this.joining.currentEpoch,
       isRepeated: epoch === EPOCH_ALREADY_ACKED,
       comparesHistories: this.comparesHistories,
-      // An Apache leader may leave a differing root ACL in place, open or restricted. Releases before 0.5.0 leave only an open one.
+      // An Apache leader may leave a differing root ACL in place, open or restricted.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
       wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, localHistory.refusedTruncation),
     })

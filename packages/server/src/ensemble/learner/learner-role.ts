@@ -242,8 +242,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
 
   // --- QuorumLinkHandler --------------------------------------------------------------------------------
 
-  linkPacket(_link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
-    if (this.upstream.limitProbe?.take(packet, view) === true) return
+  linkPacket(_link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array): void {
     const { type, zxid, dataStart, dataLength } = packet
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (isFastHeartbeat(packet)) {
@@ -600,7 +599,6 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.deps.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
     // `member.synchronised` writes to the disk, and a failure ends the role.
     if (this.phase.name === 'over') return
-    this.upstream.probeLimit(this.observerMasterId ?? String(this.deps.leaderId), this.openedLink())
     if (clients.stack.writes.unanswered.hasWritesAt(this.learner.leaderEpoch)) this.upstream.sendSync(0n)
     else this.serveClients(serving)
   }

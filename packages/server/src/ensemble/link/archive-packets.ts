@@ -25,7 +25,7 @@ export function writeArchiveReport(
     out.writeNumber(afterZxid)
     out.writeNumber(lastZxid)
   }
-  // The times come last, because 0.6.0 neither sends nor reads them. 0 stands for none.
+  // The times are left out until the archive has read its files. 0 stands for none.
   if (oldestMs !== undefined)
     for (const timeMs of [oldestMs, lostFromMs, ...gaps.flatMap(({ fromMs, untilMs }) => [fromMs, untilMs])])
       out.writeNumber(timeMs ?? 0)

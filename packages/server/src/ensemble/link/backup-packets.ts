@@ -39,11 +39,14 @@ export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, sk
   endDataPacket(out, start)
 }
 
-/** Releases before 0.5.0 neither send nor read `ending`, and those before 0.6.0 `skippedEpochs`. */
 export function readBackupBegin(input: ByteReader): BackupBeginPacket {
   const [serverId, isAnew] = [input.readNumber(), input.readBoolean()]
-  const optional = (): number => (input.remaining() > 0 ? input.readInt() : 0)
-  return { serverId, isAnew, ending: SESSION_CLOSE_POLICIES[optional()] ?? 'changed', skippedEpochs: optional() || undefined }
+  return {
+    serverId,
+    isAnew,
+    ending: SESSION_CLOSE_POLICIES[input.readInt()] ?? 'changed',
+    skippedEpochs: input.readInt() || undefined,
+  }
 }
 
 export function writeBackupChunk(out: ByteWriter, bytes: Uint8Array): void {

@@ -59,7 +59,7 @@ export function writePing(out: ByteWriter, zxid: number): void {
 /**
  * Writes a fast heartbeat: a PING with data, for tskeeper learners only. The first byte says whether followers may replace this leader
  * before `syncLimit` expires; leaders without leases always send false. A second byte is present only if the leader has not heard from
- * the learner lately, and asks for an answer. Earlier releases ignore that byte, and the first release answers every heartbeat.
+ * the learner lately, and asks for an answer.
  */
 export function writeFastHeartbeat(
   out: ByteWriter,
@@ -97,7 +97,7 @@ export function writeSyncReply(out: ByteWriter): void {
 
 export const FAILED_REVALIDATION: SessionRevalidation = { isValid: false, resumptionZxid: 0 }
 
-/** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the fields that they do not know. */
+/** Answers a REVALIDATE packet, echoing its zxid. Apache's learners ignore the fields that they do not know. */
 export function sendRevalidationReply(
   link: QuorumLink,
   zxid: number,

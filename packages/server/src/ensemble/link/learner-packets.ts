@@ -61,7 +61,7 @@ export function writeSessionReport(out: ByteWriter, zxid: number, touched: Touch
 
 /**
  * A report that begins with this session id lists the sessions of queued connect requests: see `SessionTracker.touchWaiting`. No session
- * has the id, so Apache's leader and earlier releases skip the marker, and treat the rest as an ordinary session report.
+ * has the id, so Apache's leader skips the marker, and treats the rest as an ordinary session report.
  */
 export const WAITING_SESSIONS_MARKER = 0n
 

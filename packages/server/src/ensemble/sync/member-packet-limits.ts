@@ -2,24 +2,20 @@
 // these limits.
 //
 // tskeeper servers announce their limits in their first packets. Apache's servers do not, and take jute.maxbuffer only from a
-// Java system property. Release 0.1.0 does not announce its limit either, but it can be probed (packet-limit-probe.ts).
+// Java system property.
 
 import type { LeaderConfigs } from '@tskeeper/core'
 import { ByteReader, QuorumPacketType, readLearnerInfoData } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { logEntryReadLimitBytes } from '../../writes/transaction-limits.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import { PacketLimitProbe, type PacketLimitProbeDeps } from './packet-limit-probe.ts'
-
-/** A larger probe would block the link for too long. */
-const PROBE_BYTES_MAX = 64 * 1024 * 1024
 
 export interface MemberPacketLimit {
   /** Longest packet data and log entry, in bytes. */
   readonly bytes: number
   /** Names the server with this limit, for log messages. */
   readonly owner: string
-  /** True if the server announced its limit. Otherwise the limit is a guess or the result of a probe. */
+  /** True if the server announced its limit. Otherwise the limit is `jute.maxbuffer.others`, or a guess. */
   readonly isAnnounced: boolean
   /** See `Extension` for the following fields. */
   readonly hasLeases: boolean
@@ -30,13 +26,13 @@ export interface MemberPacketLimit {
 }
 
 type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
-type LimitSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes' | 'isSilentLimitSet'>
+type LimitSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes'>
 
 /** Returns advice for the operator about a limit that is lower than this server's. */
 export function packetLimitAdvice({ isAnnounced }: MemberPacketLimit): string {
   return isAnnounced
     ? 'Give all servers the same jute.maxbuffer'
-    : 'That limit is a guess. A member of release 0.1.0 is tested when it has joined. If you know the limit, set jute.maxbuffer.others'
+    : 'That limit is a guess. If you know the limit, set jute.maxbuffer.others'
 }
 
 /** True for the types of a learner's first packet. */
@@ -47,20 +43,13 @@ export function isLearnerInfoPacket(type: number): boolean {
 interface KnownMember {
   readonly link: LearnerLink
   readonly isObserver: boolean
-  limit: MemberPacketLimit
+  readonly limit: MemberPacketLimit
 }
 
 /** One instance outlives all roles, so that the limit of a disconnected voter is remembered. */
 export class MemberPacketLimits {
   private readonly localLimit: MemberPacketLimit
   private readonly silentBytes: number
-  /**
-   * The size of the packet that tests a learner's limit. 0 if probing is disabled, or if the probe would be no larger than `silentBytes`,
-   * the limit assumed for servers that announce none.
-   */
-  readonly probeBytes: number
-  /** The servers that have not answered a large probe. Another probe would break their link again. */
-  private readonly unproven = new Set<string>()
   private readonly ofLinks = new WeakMap<LearnerLink, MemberPacketLimit>()
   /** By server id: each server's limit at its last connection. */
   private readonly members = new Map<number, KnownMember>()
@@ -75,8 +64,6 @@ export class MemberPacketLimits {
       hasClients: false,
     }
     this.silentBytes = config.silentReadableBytes
-    const probeBytes = Math.min(this.localLimit.bytes, PROBE_BYTES_MAX)
-    this.probeBytes = config.isSilentLimitSet || probeBytes <= this.silentBytes ? 0 : probeBytes
   }
 
   /** Records the limit from `data`, the payload of a learner's first packet. */
@@ -96,37 +83,6 @@ export class MemberPacketLimits {
     }
     this.ofLinks.set(link, limit)
     if (serverId !== null) this.members.set(serverId, { link, isObserver, limit })
-  }
-
-  /** Starts to probe a server that has not announced its limit. Returns null if a probe would not help. */
-  probe(
-    server: string,
-    { link, type, onSent, onRead }: Pick<PacketLimitProbeDeps, 'link' | 'type'> & Partial<PacketLimitProbeDeps>,
-  ): PacketLimitProbe | null {
-    if (this.probeBytes === 0 || this.unproven.has(server)) return null
-    return new PacketLimitProbe({
-      link,
-      type,
-      bytes: this.probeBytes,
-      onSent: () => {
-        this.unproven.add(server)
-        onSent?.()
-      },
-      onRead: () => {
-        this.unproven.delete(server)
-        onRead?.()
-      },
-    })
-  }
-
-  /**
-   * Records that the learner has read the probe. The result applies only to the current link, because the learner may run other
-   * software when it reconnects.
-   */
-  proved(link: LearnerLink): void {
-    const limit = { ...this.of(link), bytes: this.probeBytes }
-    this.ofLinks.set(link, limit)
-    for (const member of this.members.values()) if (member.link === link) member.limit = limit
   }
 
   /** The packet limit of a learner that has sent FOLLOWERINFO or OBSERVERINFO. */

@@ -95,7 +95,7 @@ export class AccessControl {
    * With `awaitRestore`, only the superuser may administer until the restore: the empty root is open by default, not by choice.
    */
   isReservedForSuperUser(): boolean {
-    return this.config.awaitsRestore === true && hasSuperUser(this.config) && isNeverUsedTree(this.database())
+    return this.config.awaitsRestore && hasSuperUser(this.config) && isNeverUsedTree(this.database())
   }
 
   private missingLogin(identities: readonly Identity[], address: string): string | null {

@@ -11,8 +11,8 @@ export type ClientLoad = {
   requests: number
   bytes_in: number
   bytes_out: number
-  /** The total time that the connections have waited for the write budget. Members before 0.5.0 omit it. */
-  held_ms?: number
+  /** The total time that the connections have waited for the write budget. */
+  held_ms: number
   new_connections: number
   /** `connections` and `watches` are counts at the end of the measurement, never rates. */
   connections: number
@@ -103,7 +103,7 @@ function ratesOf(client: ClientLoad, seconds: number): ClientLoad {
     requests: rounded(client.requests / seconds),
     bytes_in: rounded(client.bytes_in / seconds),
     bytes_out: rounded(client.bytes_out / seconds),
-    held_ms: rounded((client.held_ms ?? 0) / seconds),
+    held_ms: rounded(client.held_ms / seconds),
     new_connections: rounded(client.new_connections / seconds),
     busiest_session: session === null ? null : { ...session, requests: rounded(session.requests / seconds) },
   }
@@ -132,7 +132,7 @@ export class ClientLoadTally {
     sum.requests += load.requests
     sum.bytes_in += load.bytes_in
     sum.bytes_out += load.bytes_out
-    sum.held_ms = (sum.held_ms ?? 0) + (load.held_ms ?? 0)
+    sum.held_ms += load.held_ms
     sum.new_connections += load.new_connections
     sum.connections += load.connections
     sum.watches += load.watches

@@ -1,9 +1,8 @@
 import { makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
-import { ByteWriter, beginDataPacket, endPacketData, QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
+import { ByteWriter, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { writeLearnerInfo } from '../../../src/ensemble/link/learner-packets.ts'
 import { MemberPacketLimits, packetLimitAdvice } from '../../../src/ensemble/sync/member-packet-limits.ts'
-import type { PacketLimitProbe } from '../../../src/ensemble/sync/packet-limit-probe.ts'
 
 const OWN = 4000
 const SILENT = 3000
@@ -80,75 +79,4 @@ test('the advice about a guessed limit does not blame jute.maxbuffer', () => {
   expect(packetLimitAdvice(known.smallest(members(1, 2, 3)))).toMatch(/is a guess.*set jute\.maxbuffer\.others$/)
   known.greeted(new Link(), introduction(2, 2000), false)
   expect(packetLimitAdvice(known.smallest(members(1, 2, 3)))).toBe('Give all servers the same jute.maxbuffer')
-})
-
-class ProbedLink extends Link {
-  readonly out = new ByteWriter()
-  flushLater() {}
-
-  /** Removes and returns the sent packet, if there is one. */
-  sent() {
-    if (this.out.position === 0) return null
-    const span = new QuorumPacketSpan()
-    expect(span.scan(this.out.view, 0, this.out.position, OWN)).toBe(0)
-    const packet = { zxid: span.zxid, bytes: span.dataLength, identityCount: this.out.view.getInt32(span.authStart) }
-    this.out.reset()
-    return packet
-  }
-}
-
-function answer(probe: PacketLimitProbe | null, zxid: number, identityCount: number) {
-  const out = new ByteWriter()
-  endPacketData(out, beginDataPacket(out, QuorumPacketType.ping, zxid))
-  out.writeInt(identityCount)
-  const span = new QuorumPacketSpan()
-  span.scan(out.view, 0, out.position, OWN)
-  return probe?.take(span, out.view)
-}
-
-function probed(known: MemberPacketLimits) {
-  const link = new ProbedLink()
-  known.greeted(link, introduction(2, null), false)
-  return { link, probe: known.probe('2', { link, type: QuorumPacketType.ping, onRead: () => known.proved(link) }) }
-}
-
-test('a learner of release 0.1.0 that reads a probe as large as the limit of the leader is assigned that limit', () => {
-  const known = limits()
-  const { link, probe } = probed(known)
-  expect(link.sent()).toEqual({ zxid: -2, bytes: 12, identityCount: 0 })
-  expect(answer(probe, 7, -1)).toBe(false)
-  expect(answer(probe, -2, -1)).toBe(true)
-  expect(link.sent()?.bytes).toBe(OWN)
-  expect(known.smallest(members(1, 2, 3)).bytes).toBe(SILENT)
-  answer(probe, -2, -1)
-  expect(link.sent()).toBeNull()
-  expect(known.smallest(members(1, 2, 3)).bytes).toBe(OWN)
-
-  // The learner is probed again when it reconnects, because it may then run other software.
-  expect(probed(known).probe).not.toBeNull()
-  expect(known.smallest(members(1, 2, 3)).bytes).toBe(SILENT)
-})
-
-test('a server that echoes the identities in the first probe, as Apache’s do, gets no large probe and keeps the assumed limit', () => {
-  const known = limits()
-  const { link, probe } = probed(known)
-  link.sent()
-  answer(probe, -2, 0)
-  expect(link.sent()).toBeNull()
-  expect(known.smallest(members(1, 2, 3)).bytes).toBe(SILENT)
-})
-
-test('a server that did not answer the large probe is not probed again', () => {
-  const known = limits()
-  answer(probed(known).probe, -2, -1)
-  expect(probed(known).link.sent()).toBeNull()
-  expect(known.smallest(members(1, 2, 3)).bytes).toBe(SILENT)
-})
-
-test.each([
-  ['the assumed limit is that of this server', { silentReadableBytes: OWN }],
-  ['jute.maxbuffer.others is set', { silentReadableBytes: SILENT, isSilentLimitSet: true }],
-])('no probe is sent if %s', (_, settings) => {
-  const known = new MemberPacketLimits({ juteMaxBuffer: OWN / 2, juteMaxBufferExtraSize: OWN / 2, ...settings })
-  expect(probed(known).link.sent()).toBeNull()
 })

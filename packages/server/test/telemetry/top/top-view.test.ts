@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { type ClientLoad, ClientLoadTally, type TopReport, TopViewer } from '../../../src/telemetry/top/top-view.ts'
 
 function client(address: string, figures: Partial<ClientLoad>): ClientLoad {
-  const nothing = { requests: 0, bytes_in: 0, bytes_out: 0, new_connections: 0, connections: 1, watches: 0 }
+  const nothing = { requests: 0, bytes_in: 0, bytes_out: 0, held_ms: 0, new_connections: 0, connections: 1, watches: 0 }
   return { address, user: '', ...nothing, busiest_session: null, ...figures }
 }
 
@@ -28,7 +28,7 @@ test('requests add up over the members, while the tree, which they share, counts
   })
 })
 
-test('the waits of held writers add up, and a member of 0.4.0 reports none', () => {
+test('the waits of held writers add up', () => {
   const reports = [{}, { held_ms: 600 }, { held_ms: 200 }].map((figures) => report({ clients: [client('a', figures)] }))
   expect(new TopViewer().next(reports).clients).toMatchObject([{ held_ms: 400 }])
 })

@@ -7,6 +7,7 @@ import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } fro
 import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
 import { collectEnsembleStatus } from '../ensemble-status.ts'
 import { Refused } from '../refused-error.ts'
+import { isSupportedRelease } from '../srvr-parser.ts'
 import type { PortAddress } from '../tcp-request.ts'
 import { NoAnswerError } from '../tcp-request.ts'
 import { LOCAL_QUERY_HANDLERS, type MemberQueryReplies } from './local-query-handlers.ts'
@@ -85,8 +86,11 @@ export class MemberQueryClient {
     } = this.deps
     const absent = (state: AbsentMember['state'], problem: string): AbsentMember => ({ server: member.id, state, problem })
     if (status.state === 'silent') return absent(status.isHanging ? 'hanging' : 'down', status.problem ?? '')
-    if (status.report?.software.startsWith('tskeeper') === false)
-      return absent('apache', `${status.report.software} has no console`)
+    const software = status.report?.software
+    if (software !== undefined && !isSupportedRelease(software))
+      return software.startsWith('tskeeper')
+        ? absent('closed', `${software} is too old`)
+        : absent('apache', `${software} has no console`)
     if (this.link === null) return absent('closed', 'set the same console.password on all members')
     const address = adminAddress(member, ensemble?.membership.members.get(ensemble.serverId), config.admin.port)
     if (address === null)

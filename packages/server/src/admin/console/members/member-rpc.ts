@@ -24,8 +24,8 @@ export interface MemberQuery<Name extends keyof MemberQueryReplies> {
   readonly name: Name
   readonly query: string
   readonly credentials: readonly string[]
-  /** The operator's address. Earlier releases do not send it. */
-  readonly visitorAddress?: string
+  /** The operator's address. */
+  readonly visitorAddress: string
 }
 
 interface Envelope extends MemberQuery<keyof MemberQueryReplies> {
@@ -106,9 +106,10 @@ export class MemberRpc {
     const ageMs = Math.abs(runtime.clock.nowMs() - sentMs)
     if (ageMs > AGE_MS_MAX)
       return { refusal: `Its clock differs by ${Math.round(ageMs / 1000)} s; the limit is ${AGE_MS_MAX / 1000} s.` }
-    if (!Object.hasOwn(LOCAL_QUERY_HANDLERS, name)) return { refusal: `Its release does not support the query ${name}.` }
+    if (!Object.hasOwn(LOCAL_QUERY_HANDLERS, name) || typeof visitorAddress !== 'string')
+      return { refusal: `Its release does not support the query ${name}.` }
     // The operator counts as a loopback client only if both the operator and the asking member connected over loopback.
-    const remoteAddress = isLoopback(memberAddress) ? (visitorAddress ?? memberAddress) : memberAddress
+    const remoteAddress = isLoopback(memberAddress) ? visitorAddress : memberAddress
     const identities = credentials.flatMap((each) => accessControl.logInOperator(each, remoteAddress))
     try {
       return {
@@ -127,7 +128,7 @@ export class MemberRpc {
 }
 
 const STATUS_PROBLEMS: Readonly<Record<string, string>> = {
-  401: 'it has no console.password, or runs an older release',
+  401: 'it has no console.password',
   403: 'its console.password differs',
   404: "it has no console: the console is disabled, or the server is Apache's",
   413: 'the query is too long for it',
