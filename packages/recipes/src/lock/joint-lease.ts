@@ -50,7 +50,7 @@ export class JointLease implements Lease {
 
   startAudit(): () => Promise<Loss> {
     const verdicts = this.leases.map(auditLease)
-    return async () => (await Promise.all(verdicts.map((verdict) => verdict()))).find((loss) => loss !== null) ?? null
+    return async () => (await Promise.all(verdicts.map(async (verdict) => verdict()))).find((loss) => loss !== null) ?? null
   }
 
   toJSON(key?: string): object {

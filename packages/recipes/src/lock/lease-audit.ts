@@ -12,7 +12,6 @@
 import { isZooKeeperError, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../argument-rules.ts'
 import { isSessionExpiredError, retryInSession } from '../session/retry.ts'
-import { monitorSession } from '../session/session-monitor.ts'
 import type { ContenderNode } from '../wait-queue/contender-node.ts'
 
 /** Why a lease was lost, or null if it was kept. */
@@ -33,11 +32,12 @@ export function lossShownBy({ reason }: AbortSignal): Loss {
   return isZooKeeperError(reason) && reason.code !== 'ABORTED' && reason.code !== 'CLOSED' ? reason : null
 }
 
-/** The audit of one node. It stops listening once it has its verdict, at the latest when the session ends. */
+/** The audit of one node. Its lease reports the session's events, until `onVerdict` is called. */
 export class LeaseAudit {
   readonly #zk: ZooKeeper
   readonly #path: string
-  readonly #stops: (() => void)[] = []
+  readonly #onVerdict: () => void
+  readonly #stopListening: () => void
   readonly #waiters: ((loss: Loss) => void)[] = []
   /** Undefined until there is evidence. */
   #verdict: Loss | undefined
@@ -45,30 +45,33 @@ export class LeaseAudit {
   #mayHaveDeleted = false
 
   /** Returns null for a stand-in client, which does not report its deletes. */
-  static start(contender: ContenderNode): LeaseAudit | null {
-    const { zk, path, sessionId } = contender
+  static start({ zk, path }: ContenderNode, onVerdict: () => void): LeaseAudit | null {
     const hooks = checks.hooksOf(zk)
-    if (hooks === undefined) return null
-    const audit = new LeaseAudit(zk, path)
-    const stopListening = hooks.onDeletion(path, {
-      onDelete: () => (error) => audit.#noteDeleteOutcome(error),
-      onClose: () => audit.#decide(audit.#wasAliveAtRelease || !zk.isSuspect ? null : unconfirmed(path)),
-    })
-    audit.#stops.push(stopListening)
-    const session = monitorSession(zk, sessionId, {
-      onDoubt: () => {
-        if (audit.#wasAliveAtRelease) audit.#decide(null)
-      },
-      // An expiry that precedes any doubt was forced, for example by an operator, and may have happened while the task ran.
-      onEnd: (reason) => audit.#decide(audit.#wasAliveAtRelease && !isSessionExpiredError(reason) ? null : reason),
-    })
-    audit.#stops.push(session.stop)
-    return audit
+    return hooks === undefined ? null : new LeaseAudit(zk, hooks, path, onVerdict)
   }
 
-  private constructor(zk: ZooKeeper, path: string) {
+  private constructor(zk: ZooKeeper, hooks: NonNullable<ReturnType<typeof checks.hooksOf>>, path: string, onVerdict: () => void) {
     this.#zk = zk
     this.#path = path
+    this.#onVerdict = onVerdict
+    this.#stopListening = hooks.onDeletion(path, {
+      onDelete: () => (error) => this.#noteDeleteOutcome(error),
+      onClose: () => this.#decide(this.#wasAliveAtRelease || !zk.isSuspect ? null : unconfirmed(path)),
+    })
+  }
+
+  get isPending(): boolean {
+    return this.#verdict === undefined
+  }
+
+  /** The session may have expired. */
+  noteDoubt(): void {
+    if (this.#wasAliveAtRelease) this.#decide(null)
+  }
+
+  /** The session is over. An expiry that precedes any doubt was forced, and may have happened while the task ran. */
+  noteSessionEnd(reason: ZooKeeperError): void {
+    this.#decide(this.#wasAliveAtRelease && !isSessionExpiredError(reason) ? null : reason)
   }
 
   /** The holder ends the lease, and is about to delete the node. */
@@ -121,7 +124,8 @@ export class LeaseAudit {
   #decide(verdict: Loss): void {
     if (this.#verdict !== undefined) return
     this.#verdict = verdict
-    for (const stop of this.#stops) stop()
+    this.#stopListening()
+    this.#onVerdict()
     for (const waiter of this.#waiters) waiter(verdict)
   }
 }

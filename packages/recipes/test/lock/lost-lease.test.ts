@@ -33,7 +33,7 @@ interface Scene {
   /** One of the lease's nodes. */
   readonly node: string
   /** Advances only the holder's clock past its session timeout, so the session is suspect but alive. */
-  suspect(): void
+  readonly suspect: () => void
 }
 
 const SESSION_TIMEOUT_MS = 60_000
