@@ -31,7 +31,7 @@ test('a lease is lost immediately after a process pause longer than the session 
   })
   const options = { directory: '/lock', kind: 'lock-', kinds: ['lock-'], data: '', acl: [] }
   const lease = NodeLease.hold({ zk: client, path: '/lock/a', name: 'a', options, sessionId: 7n, czxid: 3n })
-  const joint = new JointLease('/locks', [lease], client)
+  const joint = new JointLease('/locks', [lease], client, 'locks')
   expect([lease.signal.aborted, joint.signal.aborted]).toEqual([false, false])
   // No event has fired. Only the clock has moved.
   Object.assign(client, { isSuspect: true })

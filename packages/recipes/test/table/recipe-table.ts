@@ -261,7 +261,8 @@ export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
     roles: {
       holder: holder(
         ({ zk, wait }) => recipes.MultiLock.of(zk, [CHILD, `${PATH}/b`]).acquire(wait),
-        ({ leases }) => leases,
+        ({ leases }) => leases.map(({ path }) => path),
+        ({ leases }) => leases[0]?.fencingToken ?? 0n,
       ),
     },
   },

@@ -91,16 +91,17 @@ function running(run: (signal: AbortSignal) => Promise<unknown>): Required<Pick<
 /** Holds a lease. */
 export function holder<L extends recipes.Lease>(
   acquire: (stage: RoleContext) => Promise<L>,
-  partsOf = (lease: L): readonly recipes.Lease[] => [lease],
+  nodesOf = (lease: L): string[] => [lease.path],
+  tokenOf = (lease: L): bigint => lease.fencingToken,
 ): Role {
   return {
     isExclusive: true,
     async open(stage) {
       const lease = await acquire(stage)
       return {
-        isRight: async () => (await Promise.all(partsOf(lease).map(({ path }) => owns(stage, path)))).every(Boolean),
+        isRight: async () => (await Promise.all(nodesOf(lease).map((path) => owns(stage, path)))).every(Boolean),
         hasEnded: () => lease.signal.aborted,
-        lease: () => ({ signal: lease.signal, fencingToken: partsOf(lease)[0]?.fencingToken ?? 0n }),
+        lease: () => ({ signal: lease.signal, fencingToken: tokenOf(lease) }),
         close: () => lease.release(),
       }
     },
