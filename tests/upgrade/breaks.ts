@@ -13,7 +13,13 @@ interface Break {
   readonly findings: readonly string[]
 }
 
-export const BREAKS: readonly Break[] = []
+export const BREAKS: readonly Break[] = [
+  {
+    changelog: '`withLock`',
+    check: 'mishaps',
+    findings: ['lock, a lost worker, the instances: returned and running, now LEASE_LOST and running'],
+  },
+]
 
 export function listedFor(check: Check): string[] {
   return BREAKS.filter((each) => each.check === check).flatMap(({ findings }) => findings)
