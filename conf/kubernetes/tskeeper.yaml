@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.10.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "282e5db39c35d4fe7b2fda004c7362030121cfd71e9fa4d764dda4e7fa7cccd9"
+        checksum/settings: "5085767ee4bc1216b9b257452ffd1e6c60a0f9648002dee4aea771d2ed8be419"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.

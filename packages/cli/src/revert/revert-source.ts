@@ -60,7 +60,7 @@ interface HistoryEnd {
   readonly commonZxid: number
   /**
    * A live node's pzxid disagrees with the history at `zxid`. This alone does not prove that the history is from another
-   * ensemble, because members of old releases can disagree on a pzxid.
+   * ensemble, because the trees that old releases stored can disagree on a pzxid.
    */
   readonly hasOtherChildren: boolean
   /** The live containers and TTL nodes. Apache's servers do not reveal a node's kind to clients. */

@@ -174,11 +174,11 @@ export async function queryDiagnosis(
   try {
     const { fields, error } = await sendAdminCommand(admin, 'diagnosis', anonymous, null, timeout)
     const repliedMs = Date.now()
-    if (error !== null || typeof fields['limits'] !== 'object')
+    if (error !== null || typeof fields['limits'] !== 'object' || typeof fields['version'] !== 'string')
       return unexamined(`${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software'})`)
     const diagnosis = fields as unknown as ServerDiagnosis
     if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
-    const software = softwareName(String(diagnosis.version))
+    const software = softwareName(diagnosis.version)
     if (!isSupportedRelease(software))
       return { ...unexamined(`${admin.host} runs ${software}, which is too old for this command`), unsupportedSoftware: software }
     return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, sentMs, repliedMs) }

@@ -587,7 +587,7 @@ function versionAfter(version: number): number {
 const SEQUENCE_BYTES_MAX = 11
 
 /**
- * The error code for a write that is refused for lack of memory. Clients of every release know SYSTEMERROR, and none retries it
+ * The error code for a write that is refused for lack of memory. All ZooKeeper clients know SYSTEMERROR, and none retries it
  * at once. Codes added in 3.7 or later, such as QUOTAEXCEEDED, crash some older clients.
  */
 const NO_MEMORY = ErrorCode.SYSTEM_ERROR

@@ -1,8 +1,8 @@
 // Queue entries are named `_c_<uuid>-entry-<rank>-<number>`. The rank has a fixed width, to distinguish it from the number.
 // Entries are taken in order of rank, and within a rank in order of creation.
 //
-// An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. Releases before 0.3.0
-// and kazoo do not read this prefix, and take the entry like any other.
+// An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
+// this prefix, and takes the entry like any other.
 //
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
 // queue, whichever library renames or deletes the entry.
@@ -18,7 +18,7 @@ export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */
 export const DEAD_LETTER_DIRECTORY = 'failed'
 /**
- * While this persistent child exists, consumers claim no entries. kazoo and releases up to 0.8.0 ignore it. The prefix keeps it apart from a
+ * While this persistent child exists, consumers claim no entries. kazoo ignores it. The prefix keeps it apart from a
  * program's own flag `paused`.
  */
 export const PAUSE_NODE = '_tskeeper_paused'
@@ -78,7 +78,7 @@ export function claimText(mark: string, workerName: string): string {
   return mark === '' || workerName === '' ? mark : `${mark} ${workerName}`
 }
 
-/** The parts of a claim's data. Claims of kazoo and of releases up to 0.8.0 have only a mark. */
+/** The parts of a claim's data. kazoo's claims have only a mark. */
 export function parseClaimText(text: string): { readonly mark: string; readonly workerName: string } {
   const space = text.indexOf(' ')
   return space < 0 ? { mark: text, workerName: '' } : { mark: text.slice(0, space), workerName: text.slice(space + 1) }
@@ -105,7 +105,7 @@ export function retryName(
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
 }
 
-/** Whether an entry was requeued with a delay. Earlier releases mark all retries as delayed. */
+/** Whether an entry was requeued with a delay. In queues that earlier releases stored, all retries are marked as delayed. */
 export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean {
   return retryAtMs >= DELAYED_FROM_MS
 }

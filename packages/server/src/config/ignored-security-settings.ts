@@ -1,6 +1,6 @@
 // Aborts startup if the server would ignore a TLS or authentication setting, and so admit more clients than intended. Other unknown keys
 // only cause a warning, because existing files contain them. A known security setting that has no effect also only causes a warning,
-// because earlier releases accepted it.
+// because Apache's server starts with it, and a rolling switch to TLS or SASL passes through such states.
 
 import { ConfigError } from '@tskeeper/core'
 import { editDistance, type Logger, nearestName } from '@tskeeper/protocol/basics'

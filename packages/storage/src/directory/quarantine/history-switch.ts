@@ -11,7 +11,7 @@
 // 6. Change the disk's record, which must not ask for them any more.
 // 7. Remove the plan.
 //
-// Apache's server and older releases ignore the plan. Step 4 precedes step 5 so that they still find a snapshot after a crash.
+// Apache's server ignores the plan. Step 4 precedes step 5 so that it still finds a snapshot after a crash.
 
 import { assert, type RecordChange } from '@tskeeper/core'
 import { type Clock, type Logger } from '@tskeeper/protocol/basics'
