@@ -30,6 +30,7 @@ export {
 export { MissedEventsWriter, type ResumedWatches } from './database/missed-events.ts'
 export type { OriginalMultiOp } from './database/multi-applier.ts'
 export { RecentChanges } from './database/recent-changes.ts'
+export { PageRing } from './database/recent-changes-page.ts'
 export {
   EphemeralChecksums,
   endRestoredSessions,

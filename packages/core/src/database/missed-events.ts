@@ -92,7 +92,7 @@ export class MissedEventsWriter {
     this.pageCount++
     const { view, position: end } = page.records
     for (let at = 0; at < end; at += view.getInt32(at + ChangeRecordOffset.LENGTH))
-      if (view.getFloat64(at + ChangeRecordOffset.ZXID) > this.watches.since && !page.isOutcome(at)) this.writeChange(page, at)
+      if (view.getFloat64(at + ChangeRecordOffset.ZXID) > this.watches.since) this.writeChange(page, at)
     return !this.isWithdrawn && REPLY_HEADER_SIZE + this.out.position - this.begin <= RESUMPTION_BYTES_MAX
   }
 

@@ -3,7 +3,7 @@
 //    0 int length of the record    4 int EventType    8 double zxid    16 int ACL id    20 int ACL id of the parent
 //   24 string path | buffer data, Stat (unless the node was deleted, or its data is too long)
 //
-// A record of the type `WRITE_OUTCOME_RECORD_TYPE` has the result of a write instead: see write-outcomes.ts.
+// `WriteOutcomes` has pages of its own, with other records.
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
@@ -19,9 +19,6 @@ export const ChangeRecordOffset = {
   PATH: 28,
 } as const
 
-/** The record type of a write's result. It differs from every `EventType`. */
-export const WRITE_OUTCOME_RECORD_TYPE = -2
-
 /** The size of a page, which is enough for a record with the longest path. */
 export const CHANGE_PAGE_BYTES: number = 128 * 1024
 
@@ -36,9 +33,8 @@ export class RecentChangesPage {
   readonly acls: Map<number, AclList> = new Map()
   /** The estimated memory of `acls`, which counts towards the page's size. */
   aclBytes = 0
-  /** The zxids of the newest change and the newest outcome. */
+  /** The zxid of the newest record. */
   lastZxid = 0
-  lastOutcomeZxid = 0
   /**
    * A Bloom filter of the paths and their ancestors. After an election thousands of clients search the same pages, and most pages
    * have nothing for them. The first search fills the filter, so writes do not pay for it.
@@ -50,13 +46,8 @@ export class RecentChangesPage {
     this.records.position = 0
     this.acls.clear()
     this.aclBytes = 0
-    this.lastOutcomeZxid = 0
     this.filter = null
     this.filteredEnd = 0
-  }
-
-  isOutcome(at: number): boolean {
-    return this.records.view.getInt32(at + ChangeRecordOffset.TYPE) === WRITE_OUTCOME_RECORD_TYPE
   }
 
   keepAcl(id: number, list: AclList): void {
@@ -95,8 +86,35 @@ export class RecentChangesPage {
       setBit(filter, hash >>> 16)
     }
     for (; this.filteredEnd < records.position; this.filteredEnd += records.view.getInt32(this.filteredEnd))
-      if (!this.isOutcome(this.filteredEnd)) this.eachPrefix(this.filteredEnd, seed, add)
+      this.eachPrefix(this.filteredEnd, seed, add)
     return filter
+  }
+}
+
+/** A bounded list of pages, which reuses its oldest page once it is full. */
+export class PageRing {
+  /** Oldest first. */
+  readonly pages: RecentChangesPage[] = []
+  private readonly countMax: number
+  private readonly onEvict: (page: RecentChangesPage) => void
+  private newest: RecentChangesPage | null = null
+
+  /** `onEvict` receives a page before it is reused. */
+  constructor(countMax: number, onEvict: (page: RecentChangesPage) => void) {
+    this.countMax = countMax
+    this.onEvict = onEvict
+  }
+
+  /** The page for a new record of `size` bytes. */
+  pageWithSpace(size: number): RecentChangesPage {
+    const { newest, pages } = this
+    if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
+    const page = (pages.length === this.countMax ? pages.shift() : null) ?? new RecentChangesPage()
+    this.onEvict(page)
+    page.clear()
+    pages.push(page)
+    this.newest = page
+    return page
   }
 }
 

@@ -5,14 +5,14 @@
 // Recording adds a tenth to the cost of a small write. A standalone server knows all watches, so it records nothing while no
 // session has a persistent watch.
 //
-// `WriteOutcomes` keeps its records in the same pages, and moves them out of a page that is about to be reused.
+// This class also knows from which zxid on `WriteOutcomes` is complete, because the same events make gaps in both.
 
 import { EventType } from '@tskeeper/protocol/server'
 import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, copyBytes } from '../lib/byte-area.ts'
 import { ACL_ID, DATA_LENGTH, PARENT, STAT_BYTES } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { CHANGE_PAGE_BYTES, ChangeRecordOffset, RecentChangesPage } from './recent-changes-page.ts'
+import { CHANGE_PAGE_BYTES, ChangeRecordOffset, PageRing, type RecentChangesPage } from './recent-changes-page.ts'
 
 /** Longer data is not recorded, because a few such writes would evict everything else. */
 const DATA_BYTES_MAX = 16 * 1024
@@ -21,12 +21,10 @@ const OWNED_COUNT_MAX = 5_000
 
 export class RecentChanges {
   /** The pages of records, oldest first. */
-  readonly pages: RecentChangesPage[] = []
+  readonly pages: readonly RecentChangesPage[]
   readonly pageCountMax: number
   /** The result of every tracked write after this zxid is kept. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
-  /** Receives a page with outcomes before it is reused. */
-  onEvict: ((page: RecentChangesPage) => void) | null = null
   /** The zxid of each open session's last outcome that was dropped for lack of space. */
   readonly droppedOutcomes: Map<bigint, number> = new Map()
   /** Up to this zxid, the outcomes of any session may be missing. */
@@ -41,11 +39,13 @@ export class RecentChanges {
   private requesters: Set<bigint> | null = null
   private isRecording: boolean
   private readonly tree: DataTree
-  private newest: RecentChangesPage | null = null
+  private readonly ring: PageRing
 
   constructor(tree: DataTree, bytesMax: number) {
     this.tree = tree
     this.pageCountMax = Math.ceil(bytesMax / CHANGE_PAGE_BYTES)
+    this.ring = new PageRing(this.pageCountMax, (page) => this.forgetChangesUpTo(page.lastZxid))
+    this.pages = this.ring.pages
     this.isRecording = this.pageCountMax > 0
   }
 
@@ -134,7 +134,7 @@ export class RecentChanges {
     const dataLength = nodes.getInt(node, DATA_LENGTH)
     const hasValue = type !== EventType.nodeDeleted && dataLength <= DATA_BYTES_MAX
     const size = ChangeRecordOffset.PATH + length + (hasValue ? 4 + dataLength + STAT_BYTES : 0)
-    const page = this.pageWithSpace(size)
+    const page = this.ring.pageWithSpace(size)
     const aclId = nodes.getInt(node, ACL_ID)
     const parentAclId = type === EventType.nodeDataChanged ? OPEN_ACL_ID : nodes.getInt(nodes.getInt(node, PARENT), ACL_ID)
     if (aclId !== OPEN_ACL_ID) page.keepAcl(aclId, acls.list(aclId))
@@ -153,18 +153,5 @@ export class RecentChanges {
     if (!hasValue) return
     nodes.writeData(node, out)
     nodes.writeStat(node, out)
-  }
-
-  /** The page for a new record of `size` bytes. If the buffer is full, its oldest page is reused. */
-  pageWithSpace(size: number): RecentChangesPage {
-    const { newest, pages } = this
-    if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
-    const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new RecentChangesPage()
-    this.forgetChangesUpTo(page.lastZxid)
-    if (page.lastOutcomeZxid > 0) this.onEvict?.(page)
-    page.clear()
-    pages.push(page)
-    this.newest = page
-    return page
   }
 }

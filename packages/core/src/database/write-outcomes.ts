@@ -1,21 +1,24 @@
 // Keeps the replies to the writes of clients that ask for it, so that any member can repeat a reply that was lost with its connection.
-// The protocol's `write-outcomes.ts` defines the query and its reply. The records are in the pages of `RecentChanges`:
+// The protocol's `write-outcomes.ts` defines the query and its reply. The records do not share the pages of `RecentChanges`,
+// where they would more than halve the number of small changes that a disconnected watcher can catch up on:
 //
-//    0 int length of the record    4 int record type    8 double zxid    16 long session id    24 int xid    28 int error code
-//   32 int count | ids of the ACLs that protect the created paths | buffer body of the reply
+//    0 int length of the record    4 double zxid    12 long session id    20 int xid    24 int error code
+//   28 int count | ids of the ACLs that protect the created paths | buffer body of the reply
 
 import { ByteWriter, ErrorCode, isKeptXid, Op, OUTCOMES_END_ALLOWING_PROBES, txnCxid } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import type { DatabaseState } from './database-state.ts'
-import { CHANGE_PAGE_BYTES, ChangeRecordOffset, RecentChangesPage, WRITE_OUTCOME_RECORD_TYPE } from './recent-changes-page.ts'
+import { CHANGE_PAGE_BYTES, PageRing, type RecentChangesPage } from './recent-changes-page.ts'
 
-const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
+const OutcomeField = { LENGTH: 0, ZXID: 4, SESSION: 12, XID: 20, CODE: 24, ACL_COUNT: 28, ACL_IDS: 32 } as const
 
 /** A query searches at most this many pages, so that it cannot keep the server busy. */
 const PAGES_PER_REPLY = 16
-/** The size of the overflow pages, relative to the change buffer. */
-const OVERFLOW_SHARE = 1 / 8
+/** The space for outcomes, relative to the change buffer. By default it holds 40,000 results of `set`. */
+const SHARE = 1 / 2
+/** With a single page, an eviction would also drop the newest outcomes. */
+const PAGE_COUNT_MIN = 2
 
 export class WriteOutcomes {
   private readonly database: DatabaseState
@@ -23,12 +26,12 @@ export class WriteOutcomes {
   /** Receives the results of a multi whose client is not connected to this server. */
   private readonly multiResults = new ByteWriter(256)
   private readonly parentAcls = new Map<number, AclList>()
-  /** The outcomes from evicted pages, oldest first. A busy server fills the change buffer faster than a client moves to it. */
-  private readonly overflow: RecentChangesPage[] = []
+  private readonly ring: PageRing
 
   constructor(database: DatabaseState) {
     this.database = database
-    database.recent.onEvict = (page) => this.moveToOverflow(page)
+    const pageCountMax = Math.max(PAGE_COUNT_MIN, Math.ceil(database.recent.pageCountMax * SHARE))
+    this.ring = new PageRing(pageCountMax, (page) => this.drop(page))
   }
 
   /** Call it before the transaction at `start` is applied. Returns true if `record` must be called afterwards. */
@@ -62,19 +65,18 @@ export class WriteOutcomes {
     const fullSize = OutcomeField.ACL_IDS + 4 * parentAcls.size + 4 + body.position
     const hasBody = fullSize <= CHANGE_PAGE_BYTES
     const size = hasBody ? fullSize : OutcomeField.ACL_IDS + 4
-    const page = database.recent.pageWithSpace(size)
+    const page = this.ring.pageWithSpace(size)
     const out = page.records
     const { view, position: at } = out
-    view.setInt32(at + ChangeRecordOffset.LENGTH, size)
-    view.setInt32(at + ChangeRecordOffset.TYPE, WRITE_OUTCOME_RECORD_TYPE)
-    view.setFloat64(at + ChangeRecordOffset.ZXID, database.appliedZxid)
+    view.setInt32(at + OutcomeField.LENGTH, size)
+    view.setFloat64(at + OutcomeField.ZXID, database.appliedZxid)
     view.setInt32(at + OutcomeField.SESSION, txn.getInt32(start))
     view.setInt32(at + OutcomeField.SESSION + 4, txn.getInt32(start + 4))
     view.setInt32(at + OutcomeField.XID, txnCxid(txn, start))
     view.setInt32(at + OutcomeField.CODE, code)
     view.setInt32(at + OutcomeField.ACL_COUNT, hasBody ? parentAcls.size : 0)
     out.position = at + OutcomeField.ACL_IDS
-    if (database.appliedZxid > page.lastOutcomeZxid) page.lastOutcomeZxid = database.appliedZxid
+    if (database.appliedZxid > page.lastZxid) page.lastZxid = database.appliedZxid
     if (!hasBody) {
       out.writeInt(-1)
       return
@@ -84,36 +86,14 @@ export class WriteOutcomes {
     writeSlice(out, body, 0, body.position)
   }
 
-  private moveToOverflow(source: RecentChangesPage): void {
-    const { overflow } = this
-    const { view } = source.records
-    const pageCountMax = Math.floor(this.database.recent.pageCountMax * OVERFLOW_SHARE)
-    if (pageCountMax === 0) return this.drop(source)
-    eachOutcome(source, (at, end) => {
-      let page = overflow.at(-1)
-      if (page === undefined || page.records.position + page.aclBytes + end - at > CHANGE_PAGE_BYTES) {
-        page = (overflow.length === pageCountMax ? overflow.shift() : null) ?? new RecentChangesPage()
-        this.drop(page)
-        page.clear()
-        overflow.push(page)
-      }
-      for (let index = 0; index < view.getInt32(at + OutcomeField.ACL_COUNT); index++) {
-        const id = view.getInt32(at + OutcomeField.ACL_IDS + 4 * index)
-        page.keepAcl(id, source.acls.get(id) as AclList)
-      }
-      writeSlice(page.records, source.records, at, end - at)
-      page.lastOutcomeZxid = Math.max(page.lastOutcomeZxid, view.getFloat64(at + ChangeRecordOffset.ZXID))
-    })
-  }
-
   /** Notes whose outcomes are lost with this page. All other sessions can still learn that a write was not applied. */
   private drop(page: RecentChangesPage): void {
     const { recent, sessions } = this.database
     const { view } = page.records
-    recent.outcomesAfter = Math.max(recent.outcomesAfter, page.lastOutcomeZxid)
+    recent.outcomesAfter = Math.max(recent.outcomesAfter, page.lastZxid)
     eachOutcome(page, (at) => {
       const sessionId = view.getBigInt64(at + OutcomeField.SESSION)
-      if (sessions.has(sessionId)) recent.droppedOutcomes.set(sessionId, view.getFloat64(at + ChangeRecordOffset.ZXID))
+      if (sessions.has(sessionId)) recent.droppedOutcomes.set(sessionId, view.getFloat64(at + OutcomeField.ZXID))
     })
   }
 
@@ -130,11 +110,11 @@ export class WriteOutcomes {
     const restAt = out.position
     out.writeNumber(OUTCOMES_END_ALLOWING_PROBES)
     const after = Math.max(since, retainedAfter)
-    const pages = [...this.overflow, ...recent.pages].filter((page) => page.lastOutcomeZxid > after)
+    const pages = this.ring.pages.filter((page) => page.lastZxid > after)
     for (const [index, page] of pages.entries()) {
       const isAnyWritten = writeOutcomes(page, sessionId, after, mayKnowChildren, out)
       if (index + 1 === pages.length || (!isAnyWritten && index + 1 < PAGES_PER_REPLY)) continue
-      out.view.setBigInt64(restAt, BigInt(page.lastOutcomeZxid))
+      out.view.setBigInt64(restAt, BigInt(page.lastZxid))
       return
     }
   }
@@ -143,8 +123,8 @@ export class WriteOutcomes {
 function eachOutcome(page: RecentChangesPage, visit: (at: number, end: number) => void): void {
   const { view, position } = page.records
   for (let at = 0, end = 0; at < position; at = end) {
-    end = at + view.getInt32(at + ChangeRecordOffset.LENGTH)
-    if (page.isOutcome(at)) visit(at, end)
+    end = at + view.getInt32(at + OutcomeField.LENGTH)
+    visit(at, end)
   }
 }
 
@@ -170,7 +150,7 @@ function writeOutcomes(
     return verdicts.get(id) === true
   }
   eachOutcome(page, (at, end) => {
-    if (view.getFloat64(at + ChangeRecordOffset.ZXID) <= since) return
+    if (view.getFloat64(at + OutcomeField.ZXID) <= since) return
     if (view.getBigInt64(at + OutcomeField.SESSION) !== sessionId) return
     out.writeInt(view.getInt32(at + OutcomeField.XID))
     out.writeInt(view.getInt32(at + OutcomeField.CODE))

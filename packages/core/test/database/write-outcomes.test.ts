@@ -55,7 +55,13 @@ function stage(pageCount = 8) {
     for (let count = 0; count < 8 * pages; count++) bench.run(bench.setData('/filler', 'x'.repeat(16_000)))
     bench.cxid = cxid
   }
-  return { bench, database, run, ask, lastBody, fill }
+  /** Fills pages with the outcomes of another session. */
+  const crowd = (pages: number) => {
+    bench.run(bench.createSession(9n))
+    const path = `/${'x'.repeat(16_000)}`
+    for (let count = 0; count < 8 * pages; count++) bench.run(bench.create(path, '', CreateMode.persistentSequential, 9n))
+  }
+  return { bench, database, run, ask, lastBody, fill, crowd }
 }
 
 test('each kind of write keeps the path and the Stat of its reply', () => {
@@ -133,11 +139,11 @@ test('a result that is larger than a page is kept without its body', () => {
 })
 
 test('an answer is incomplete only if outcomes after its zxid were evicted', () => {
-  const { bench, database, run, ask, fill } = stage(2)
+  const { bench, database, run, ask, crowd } = stage(2)
   const before = database.lastZxid
   run(bench.create('/evicted'))
   const evicted = database.lastZxid
-  fill(3)
+  crowd(3)
   const kept = run(bench.create('/kept'))
   expect([ask(before), ask(evicted)]).toMatchObject([
     { isComplete: false, xids: [kept] },
@@ -179,20 +185,20 @@ test.each([2, 16])('when %i pages overflow, an answer is complete exactly if it 
 })
 
 test("another session's dropped outcomes are no gap, but those from a session's local time are", () => {
-  const { bench, database, run, ask, fill } = stage(2)
+  const { bench, database, run, ask, crowd } = stage(2)
   const since = database.lastZxid
   run(bench.create('/foreign', '', 0, 2n))
   run(bench.create('/local', '', 0, 3n))
-  fill(3)
+  crowd(3)
   run(bench.createSession(3n))
   expect([1n, 2n, 3n].map((session) => ask(since, { session })?.isComplete)).toEqual([true, false, false])
   run(bench.closeSession(2n))
-  expect(database.recent.droppedOutcomes.size).toBe(0)
+  expect(database.recent.droppedOutcomes.has(2n)).toBe(false)
 })
 
 test('outcomes in several pages come in several answers, each once and in order', () => {
   const { bench, run, ask } = stage()
-  const xids = Array.from({ length: 1_500 }, (_, index) => run(bench.create(`/${index}`)))
+  const xids = Array.from({ length: 3_000 }, (_, index) => run(bench.create(`/${index}`)))
   const answers = [ask(0)]
   for (let rest = answers[0]?.rest ?? -1; rest >= 0; rest = answers.at(-1)?.rest ?? -1) answers.push(ask(rest))
   expect(answers.length).toBeGreaterThan(2)
@@ -200,11 +206,8 @@ test('outcomes in several pages come in several answers, each once and in order'
 })
 
 test('one answer searches at most 16 pages', () => {
-  const { bench, run, ask, fill } = stage(32)
-  for (let page = 0; page < 20; page++) {
-    run(bench.create(`/${page}`, '', 0, 2n))
-    fill(1)
-  }
+  const { bench, run, ask, crowd } = stage(64)
+  crowd(20)
   const xid = run(bench.create('/mine'))
   const first = ask(0)
   expect([first?.xids, ask(first?.rest ?? 0)]).toMatchObject([[], { xids: [xid], rest: -2 }])
@@ -270,6 +273,18 @@ test('outcomes in the buffer do not change the events that a watch has missed', 
   }
   expect(eventsWith(KEPT_XID_MIN)).toEqual(eventsWith(0))
   expect(new TextDecoder().decode(eventsWith(KEPT_XID_MIN))).toContain('value')
+})
+
+test('outcomes do not shorten the history that a disconnected watcher can catch up on', () => {
+  const reachWith = (cxid: number) => {
+    const { bench, database, run } = stage()
+    run(bench.create('/a'))
+    const since = database.lastZxid
+    bench.cxid = cxid
+    while (database.hasChangesAfter(since, 1n)) run(bench.setData('/a', 'value'))
+    return database.lastZxid - since
+  }
+  expect(reachWith(KEPT_XID_MIN)).toBe(reachWith(0))
 })
 
 test('a standalone server keeps outcomes while no session has a persistent watch', () => {

@@ -1,6 +1,6 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
-import { CommittedWindow, CrossThreadTreeReader, RecentChanges } from '@tskeeper/core'
+import { CommittedWindow, CrossThreadTreeReader, PageRing } from '@tskeeper/core'
 import { DEFAULT_SCHEDULER_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
@@ -59,13 +59,13 @@ export function shrinkSlabChunks(): () => void {
   }
 }
 
-/** Makes a page in the buffer of recent changes count as full after a few records. Returns a function that undoes this. */
+/** Makes a page of recent changes or write outcomes count as full after a few records. Returns a function that undoes this. */
 export function shrinkRecentChangesPages(): () => void {
   return patchMethod(
-    RecentChanges,
+    PageRing,
     'pageWithSpace',
     (original) =>
-      function (this: RecentChanges, size: number): unknown {
+      function (this: PageRing, size: number): unknown {
         const isFull = (this.pages.at(-1)?.records.position ?? 0) > SMALL_PAGE_BYTES
         return original.call(this, isFull ? RECENT_CHANGES_PAGE_KIB * 1024 : size)
       },
