@@ -6,8 +6,8 @@ import { CREATOR_ALL_ACL, connect, isZooKeeperError, READ_ACL } from 'tskeeper/c
 
 const servers = process.env.SERVERS ?? '127.0.0.1:2181'
 // The scheme `digest` sends the password as plain text, so use TLS in production.
-const owner = await connect(servers, { auth: [{ scheme: 'digest', auth: 'billing:secret' }], retryWrites: true })
-const guest = await connect(servers, { retryWrites: true })
+const owner = await connect(servers, { auth: [{ scheme: 'digest', auth: 'billing:secret' }] })
+const guest = await connect(servers)
 
 // CREATOR_ALL_ACL gives all permissions to the identities of the client that creates the node.
 const ownerWrites = [...CREATOR_ALL_ACL, ...READ_ACL]

@@ -5,7 +5,7 @@
 
 import { connect, decodeText } from 'tskeeper/client'
 
-const client = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const client = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 // Each run begins with an empty subtree, which is the root for `zk`.
 await client.delete('/examples/assignment', { recursive: true, missingOk: true })
 await client.create('/examples/assignment', '', { withParents: true })

@@ -12,7 +12,7 @@ const begun = Array.from({ length: STEPS }, () => 0)
 const ended = Array.from({ length: STEPS }, () => 0)
 
 async function takePart(index) {
-  const zk = await connect(servers, { retryWrites: true })
+  const zk = await connect(servers)
   const barrier = new DoubleBarrier(zk, '/simulation/step', { participants: PARTICIPANTS })
   for (let step = 0; step < STEPS; step++) {
     const round = await barrier.enter()

@@ -6,7 +6,7 @@
 import { connect } from 'tskeeper/client'
 import { Configuration, jsonCodec } from 'tskeeper/recipes'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 
 function asLimits(value) {
   if (typeof value?.perSecond !== 'number') throw new TypeError('limits need a number perSecond')

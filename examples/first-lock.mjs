@@ -14,7 +14,6 @@ const holdMs = Number(process.env.HOLD_MS ?? 2000)
 const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', {
   sessionTimeoutMs: 6_000,
   deadlineMs: 10_000,
-  retryWrites: true,
 })
 const lock = new Lock(zk, '/lock', { data: name })
 

@@ -13,7 +13,6 @@ const [role = 'watch', name = 'somebody'] = process.argv.slice(2)
 const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', {
   sessionTimeoutMs: Number(process.env.SESSION_MS ?? 6000),
   renewSession: true,
-  retryWrites: true,
 })
 const group = new Group(zk, '/members')
 

@@ -5,7 +5,7 @@
 import { connect } from 'tskeeper/client'
 import { balancers, ServiceRegistry } from 'tskeeper/recipes'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 const registry = new ServiceRegistry(zk, '/services')
 const provide = (port) => registry.register('billing', { address: '127.0.0.1', port, payload: null })
 const provider = registry.provider('billing', { balancer: balancers.roundRobin(), payload: () => null })

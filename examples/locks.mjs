@@ -5,7 +5,7 @@
 import { connect } from 'tskeeper/client'
 import { Lock, ReadWriteLock } from 'tskeeper/recipes'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 const pause = (durationMs) => new Promise((resolve) => setTimeout(resolve, durationMs))
 
 // Without the lock, concurrent updates of this counter would be lost.

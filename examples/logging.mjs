@@ -12,7 +12,7 @@ const pino = Object.fromEntries(
   ]),
 )
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: fromPino(pino), retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: fromPino(pino) })
 await zk.put('/logged', 'first')
 await zk.get('/logged', {
   watch: () => {

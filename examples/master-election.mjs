@@ -11,7 +11,6 @@ const name = process.argv[2] ?? 'somebody'
 const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', {
   sessionTimeoutMs: Number(process.env.SESSION_MS ?? 6000),
   renewSession: true,
-  retryWrites: true,
 })
 
 const latch = new LeaderLatch(zk, '/leader', { id: name })

@@ -4,7 +4,7 @@
 
 import { connect, decodeJson, encodeJson, isZooKeeperError } from 'tskeeper/client'
 
-const client = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const client = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 // Each run begins with an empty subtree, which is the root for `zk`.
 await client.delete('/examples/metadata', { recursive: true, missingOk: true })
 await client.create('/examples/metadata', '', { withParents: true })

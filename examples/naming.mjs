@@ -5,7 +5,7 @@
 import { connect } from 'tskeeper/client'
 import { NameRegistry, UniqueIds } from 'tskeeper/recipes'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 
 // The name stays bound while its owner's session lives. Any client can resolve it to the address.
 const names = new NameRegistry(zk, '/names')

@@ -7,7 +7,7 @@ import { connect, decodeText } from 'tskeeper/client'
 
 const [role = 'wait', news = 'hello'] = process.argv.slice(2)
 const NODE = '/news'
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 
 if (role === 'tell') {
   if ((await zk.exists(NODE)) === null) await zk.create(NODE, news)

@@ -17,7 +17,7 @@ function bar({ done, total, message }) {
 }
 
 async function work(name) {
-  const zk = await connect(servers, { retryWrites: true })
+  const zk = await connect(servers)
   const reporter = new ProgressReporter(zk, PATH, name, { done: 0, total: TOTAL, message: 'begins' })
   for (let done = 1; done <= TOTAL; done++) {
     await pause()
@@ -27,7 +27,7 @@ async function work(name) {
   return { zk, reporter }
 }
 
-const zk = await connect(servers, { retryWrites: true })
+const zk = await connect(servers)
 const board = new ProgressBoard(zk, PATH)
 const workers = Promise.all([work('alice'), work('bob')])
 for await (const reports of board.changes()) {

@@ -6,12 +6,12 @@ import { connect, decodeText } from 'tskeeper/client'
 import { FifoQueue } from 'tskeeper/recipes'
 
 const servers = process.env.SERVERS ?? '127.0.0.1:2181'
-const zk = await connect(servers, { retryWrites: true })
+const zk = await connect(servers)
 const queue = new FifoQueue(zk, '/mails')
 for (const mail of ['first', 'second', 'third']) await queue.put(mail)
 
 // This worker takes an entry and dies: its session ends, and nothing was acknowledged.
-const doomed = await connect(servers, { retryWrites: true })
+const doomed = await connect(servers)
 const lost = await new FifoQueue(doomed, '/mails').take()
 console.log(`taken and dropped: ${decodeText(lost.data)}`)
 await doomed.close()

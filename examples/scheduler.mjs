@@ -8,7 +8,7 @@ import { connect } from 'tskeeper/client'
 import { FifoQueue, ScheduledJob, textCodec } from 'tskeeper/recipes'
 
 const { SERVERS = '127.0.0.1:2181', SESSION_MS = 5_000, WORK_MS = 500 } = process.env
-const zk = await connect(SERVERS, { renewSession: true, retryWrites: true, sessionTimeoutMs: Number(SESSION_MS) })
+const zk = await connect(SERVERS, { renewSession: true, sessionTimeoutMs: Number(SESSION_MS) })
 const shutdown = new AbortController()
 for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => shutdown.abort())
 

@@ -36,7 +36,7 @@ subscribe('tskeeper:client:request:end', ({ request, error }) => {
   span?.end()
 })
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
 await zk.create('/traced', 'hello')
 await zk.getOrNull('/missing')
 await zk.delete('/traced')

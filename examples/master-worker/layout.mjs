@@ -20,7 +20,6 @@ export async function connectToSystem() {
   const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', {
     sessionTimeoutMs: Number(process.env.SESSION_MS ?? 6000),
     renewSession: true,
-    retryWrites: true,
   })
   for (const path of [EPOCH, WORKERS, ASSIGN, TASKS]) await createIfMissing(zk, path)
   return zk

@@ -69,7 +69,6 @@ export class Service {
       recipeTimeoutMs: CALL_MS,
       logger,
       renewSession: true,
-      retryWrites: true,
     })
     this.#configuration = new Configuration(this.#zk, '/mailer/settings', schemaCodec(Settings))
     this.#subscription = this.#configuration.subscribe()

@@ -150,7 +150,7 @@ const EVENTS: readonly [name: string, hasVictim: boolean, event: (drill: Drill) 
 test.each(EVENTS)('the example service keeps working through %s', async (name, hasVictim, event) => {
   const member = { target: 'ours' } as const
   await using ensemble = await ProcessEnsemble.start([member, member, member], { config: { tickTime: TICK_MS } })
-  await using zk = await connect(connectStringOf(ensemble), { retryWrites: true })
+  await using zk = await connect(connectStringOf(ensemble))
   const drill = new Drill(connectStringOf(ensemble))
   await Promise.all([1, 2, 3].map(() => drill.start(OLD_INBOXES)))
   await sleep(FREE_WAIT_MS_MAX)

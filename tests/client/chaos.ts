@@ -61,7 +61,11 @@ async function runThrough(proxy: ChaosProxy, server: ServerProcess, operations: 
   const { port } = server
   const options = { sessionTimeoutMs: SESSION_TIMEOUT_MS, renewSession: true, deadlineMs: SETTLE_MS }
   const sure = await connect(`127.0.0.1:${port}`, { sessionTimeoutMs: 30_000 })
-  const clients = await Promise.all(Array.from({ length: WORKERS + OBSERVERS }, () => connect(proxy.address, options)))
+  const clients = await Promise.all(
+    Array.from({ length: WORKERS + OBSERVERS }, (_, index) =>
+      connect(proxy.address, { ...options, retryWrites: index % 2 === 0 }),
+    ),
+  )
   const workers = clients.slice(0, WORKERS).map((zk, index) => new ChaosWorker(zk, `worker-${index}`, random.fork(index)))
   for (const worker of workers) await worker.prepare(sure)
   const observers = new ChaosObservers(sure, random.fork('changes'))

@@ -37,7 +37,9 @@ export class Contention implements AsyncDisposable {
     const server = await startServer({ target, config })
     const proxy = await new ChaosProxy(server.port, random.fork('proxy')).listen()
     const options = { sessionTimeoutMs: SESSION_TIMEOUT_MS, renewSession: true, deadlineMs: CONNECT_MS }
-    const clients = await Promise.all(Array.from({ length: clientCount }, () => connect(proxy.address, options)))
+    const clients = await Promise.all(
+      Array.from({ length: clientCount }, (_, index) => connect(proxy.address, { ...options, retryWrites: index % 2 === 0 })),
+    )
     const sure = await connect(`127.0.0.1:${server.port}`, { sessionTimeoutMs: 30_000 })
     return new Contention(server, proxy, random, sure, clients)
   }

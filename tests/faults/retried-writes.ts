@@ -57,7 +57,7 @@ async function createUnderFaults(context: FaultContext): Promise<string> {
   const members = [1, 2, 3].map(() => ({ target: context.target }))
   await using ensemble = await ProcessEnsemble.start(members, { config: { maxSessionTimeout: SESSION_TIMEOUT_MS } })
   const proxies = await Promise.all(ensemble.clientPorts.map((port) => new CuttingProxy(port, context.random).listen()))
-  const options = { retryWrites: true, sessionTimeoutMs: SESSION_TIMEOUT_MS, logger: silentLogger }
+  const options = { sessionTimeoutMs: SESSION_TIMEOUT_MS, logger: silentLogger }
   const servers = proxies.map(({ address }) => address).join(',')
   const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(servers, options)))
   let gapCount = 0

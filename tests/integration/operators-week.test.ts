@@ -49,7 +49,7 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   }
   await Promise.all([0, 1, 2].map(launch))
   expect(await run('status', '--wait')).toMatchObject({ voters: { upCount: 3, spareCount: 1 } })
-  await using app = await connect(all, { auth: [{ scheme: 'digest', auth: login.split(' ')[1] ?? '' }], retryWrites: true })
+  await using app = await connect(all, { auth: [{ scheme: 'digest', auth: login.split(' ')[1] ?? '' }] })
   await run('create', '-p', '/app/config', 'at first')
   await fill(app)
 

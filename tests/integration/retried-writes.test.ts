@@ -20,8 +20,8 @@ test('another member reports the result of each kind of write, and a write that 
   await using first = await TcpProxy.start(ensemble.server(1).port)
   await using second = await TcpProxy.start(ensemble.server(2).port)
   second.block()
-  const zk = await client(`${first.address},${second.address}`, { retryWrites: true })
-  const reader = await client(ensemble.connectString, { retryWrites: true })
+  const zk = await client(`${first.address},${second.address}`)
+  const reader = await client(ensemble.connectString)
   await zk.create('/a')
   first.swallowsReplies = true
   const applied = Promise.allSettled([
@@ -60,7 +60,7 @@ test('a client that resumes on a member with a newer snapshot gets the result fr
   await using second = await TcpProxy.start(follower.port)
   second.block()
   await follower.stop()
-  const zk = await client(`${first.address},${second.address}`, { retryWrites: true })
+  const zk = await client(`${first.address},${second.address}`)
   const reader = await client(leader.connectString)
   await zk.exists('/')
   first.swallowsReplies = true
@@ -84,7 +84,7 @@ test('a client that resumes on a member with a newer snapshot gets the result fr
 test('a server without the buffer of recent changes leaves the outcome unknown', async () => {
   await using server = await startServer({ properties: { 'history.resumeSizeInKb': 0 } })
   await using proxy = await TcpProxy.start(server.port)
-  const [zk, reader] = [await client(proxy.address, { retryWrites: true }), await client(server.connectString)]
+  const [zk, reader] = [await client(proxy.address), await client(server.connectString)]
   await zk.exists('/')
   proxy.swallowsReplies = true
   const outcome = zk.create('/n-', '', { mode: 'persistent-sequential' }).catch((error: unknown) => error)

@@ -144,7 +144,7 @@ export interface OperationOptions {
 export interface ReadOptions extends OperationOptions {
   /**
    * Whether the read must see every write that any client completed before the call. This costs a round trip to a quorum, plus a
-   * no-op write if the leader runs Apache ZooKeeper or an earlier release. Without a quorum the call waits or rejects. False by
+   * no-op write if the leader runs Apache ZooKeeper. Without a quorum the call waits or rejects. False by
    * default: the server answers from its own copy, which may be stale.
    *
    * The client sends a second request, the fence, just before the read. Reads that start together share one fence, and each retry

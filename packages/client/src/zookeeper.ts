@@ -379,7 +379,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Makes the server catch up with the leader, so that later reads return data at least as new as this call. A leader that runs
-   * Apache ZooKeeper or an earlier release answers without asking a quorum, and may have been deposed. Use `linearizable` reads
+   * Apache ZooKeeper answers without asking a quorum, and may have been deposed. Use `linearizable` reads
    * to rule that out.
    */
   sync(path = '/', options?: ReadOptions): Promise<void> {
@@ -392,7 +392,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Whether a node is a container. Null if the server cannot tell: Apache's servers and earlier releases. Needs the same permission as
+   * Whether a node is a container. Null if the server cannot tell: Apache's cannot. Needs the same permission as
    * `getAcl`. Rejects with `NO_NODE`, `NO_AUTH`.
    */
   isContainer(path: string, options?: ReadOptions): Promise<boolean | null> {
@@ -571,8 +571,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Ends the session: waits for the answers to earlier requests, and deletes the session's ephemeral nodes. After `deadlineMs`
-   * the client drops the connection and leaves the session to expire, as it does without a connection. Never rejects. Does
-   * nothing on a client that `at` returned.
+   * the client drops the connection and leaves the session to expire. So it does without a connection, except that it first
+   * waits up to 8 s if it has just left a silent or partitioned server. Never rejects. Does nothing on a client that `at` returned.
    *
    * An aborted `signal` sets a deadline of 250 ms, so that a reachable server still ends the session.
    */

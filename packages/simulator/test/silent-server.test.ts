@@ -30,7 +30,7 @@ async function stage(overrides = {}) {
   }
   const clientAt = async (id: number): Promise<ZooKeeper> => {
     const hosts = nodes.map(({ id }) => `${serverAddress(id)}:${CLIENT_PORT}`).join()
-    const zk = new ZooKeeper(hosts, { runtime: machineClientRuntime(machine, network), retryWrites: true })
+    const zk = new ZooKeeper(hosts, { runtime: machineClientRuntime(machine, network) })
     await timeOf(() => zk.set('/', 'x'))
     return zk.server === `${serverAddress(id)}:${CLIENT_PORT}` ? zk : clientAt(id)
   }
@@ -112,6 +112,41 @@ test('a client that was idle since it reconnected leaves a dead server as soon',
   await ensemble.pass(1000)
   network.unplug(zk.server?.split(':')[0] ?? expect.unreachable())
   expect(await timeOf(() => zk.set('/', 'y'))).toBeLessThan(4000)
+})
+
+test.each(['before', 'after'])('a close %s its client is released ends the session once a short stall is over', async (when) => {
+  const { ensemble, network, timeOf, clientAt, partition, ids } = await stage()
+  const [zk, witness] = [await clientAt(ids.follower), await clientAt(ids.leader)]
+  await timeOf(() => zk.create('/lock', '', { mode: 'ephemeral' }))
+  for (const id of [1, 2, 3]) partition(id)
+  let isWritten = false
+  ensemble.machine.after(
+    0,
+    () =>
+      void zk.set('/', 'y').then(
+        () => (isWritten = true),
+        () => {},
+      ),
+  )
+  ensemble.world.after(4500, () => network.mendAll())
+  await ensemble.pass(when === 'before' ? 1000 : 3000)
+  expect(zk.state).toBe(when === 'before' ? 'connected' : 'suspended')
+  await timeOf(() => zk.close())
+  await timeOf(async () => expect(await witness.exists('/lock', { linearizable: true })).toBeNull())
+  expect(isWritten).toBe(true)
+})
+
+test.each([
+  ['goes on', 8000],
+  ['turns out to be a stop of all servers', 1000],
+])('a close of a released client gives up if the stall %s', async (how, limitMs) => {
+  const { ensemble, timeOf, clientAt, partition, ids } = await stage()
+  const zk = await clientAt(ids.follower)
+  for (const id of [1, 2, 3]) partition(id)
+  ensemble.machine.after(0, () => void zk.set('/', 'y').catch(() => {}))
+  await ensemble.until(() => zk.state === 'suspended')
+  if (how !== 'goes on') for (const node of ensemble.nodes) node.killProcess()
+  expect(await timeOf(() => zk.close())).toBeLessThanOrEqual(limitMs + 100)
 })
 
 const NO_OUTCOMES = { 'history.resumeSizeInKb': '0' }

@@ -124,7 +124,7 @@ async function loseReply(ensemble: ProcessEnsemble, from: number, to: number, pa
   await using first = await TcpProxy.start(ensemble.portsOf(from).client)
   await using second = await TcpProxy.start(ensemble.portsOf(to).client)
   second.block()
-  await using zk = await connect(`${first.address},${second.address}`, { retryWrites: true })
+  await using zk = await connect(`${first.address},${second.address}`)
   await using reader = await connect(`127.0.0.1:${ensemble.portsOf(from).client}`)
   const create = (): Promise<string> =>
     zk

@@ -33,7 +33,8 @@ async function overtakeLock({ target }: SuiteContext): Promise<unknown> {
     if (operation === 'create' || operation === 'multi') writeCount += 1
   }
   const runtime = { ...observer.runtime, tracing: { isEnabled: true, start, end: () => undefined } }
-  await using zk = await connect(`${HOST}:${proxy.port}`, { runtime })
+  // The lock itself must look for its node, as it does whenever the outcome is unknown.
+  await using zk = await connect(`${HOST}:${proxy.port}`, { runtime, retryWrites: false })
   // Creates the directory before, because this test is not about that create.
   await (await new Lock(zk, LOCK).acquire()).release()
 

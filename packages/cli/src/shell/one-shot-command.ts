@@ -164,8 +164,8 @@ async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
   const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
   try {
     await requireReachableServer(servers)
-    // `renewSession` lets `watch` survive an outage, and `retryWrites` recovers a write's result after a lost connection.
-    return await openSession(settings, servers, { renewSession: true, retryWrites: true })
+    // `renewSession` lets `watch` survive an outage.
+    return await openSession(settings, servers, { renewSession: true })
   } catch (error) {
     throw error instanceof CommandError ? new ShellError(error.message, { code: 'NO_SESSION' }) : error
   }

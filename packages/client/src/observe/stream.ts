@@ -2,6 +2,7 @@ import { whenAborted } from '../abort-listeners.ts'
 import { asError } from '../callback-errors.ts'
 import { rejectWithCallerFrames } from '../caller-stack.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
+import { EXPIRY_REMEDY } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
 
@@ -97,7 +98,11 @@ export class Stream<T> implements AsyncIterableIterator<T> {
 /** Creates the error that ends an iteration because the session has ended. */
 export function sessionEndedError(state: string, path: string): ZooKeeperError {
   const code = state === 'expired' ? 'SESSION_EXPIRED' : state === 'auth-failed' ? 'AUTH_FAILED' : 'CLOSED'
-  return new ZooKeeperError(code, `watching ${path} has ended: the client is ${state} (${code})`, { path })
+  return new ZooKeeperError(
+    code,
+    `watching ${path} has ended: the client is ${state}${state === 'expired' ? EXPIRY_REMEDY : ''} (${code})`,
+    { path },
+  )
 }
 
 /**

@@ -1,12 +1,6 @@
 // Internal requests that the session sends on its own.
 
-import {
-  CONFIRMED_SYNC_PATH,
-  encodeResumePoint,
-  LINEARIZABLE_SYNC_PATH,
-  Op,
-  OUTCOMES_END_ALLOWING_PROBES,
-} from '@tskeeper/protocol'
+import { CONFIRMED_SYNC_PATH, encodeResumePoint, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
 import { TransactionError } from '../errors.ts'
 import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
@@ -95,7 +89,6 @@ export interface WriteOutcomesReply {
   readonly isComplete: boolean
   /** The zxid to pass to the next query for the remaining outcomes; null if none remain. */
   readonly restAfter: bigint | null
-  readonly allowsProbes: boolean
   readonly list: readonly { readonly xid: number; readonly wireCode: number; readonly body: Uint8Array | null }[]
 }
 
@@ -118,7 +111,7 @@ export const queryWriteOutcomes: Operation<bigint, WriteOutcomesReply | null> = 
     const rest = input.readLong()
     const list = []
     while (input.remaining() > 0) list.push({ xid: input.readInt(), wireCode: input.readInt(), body: input.readBuffer() })
-    return { isComplete, restAfter: rest < 0n ? null : rest, allowsProbes: Number(rest) === OUTCOMES_END_ALLOWING_PROBES, list }
+    return { isComplete, restAfter: rest < 0n ? null : rest, list }
   },
 }
 

@@ -187,7 +187,7 @@ export class Connection implements TransportHandler {
     return true
   }
 
-  /** Call when the server has confirmed that the session and its write outcomes survive a move, and that it tolerates probes. */
+  /** Call when the server has confirmed that the session and its write outcomes survive a move. Such a server tolerates probes. */
   allowProbes(): void {
     const { runtime, servers } = this.#context
     if (servers !== undefined && this.target !== null && !this.#isReadOnly && canProbeThrough(runtime.transport))

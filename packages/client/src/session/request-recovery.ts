@@ -54,10 +54,8 @@ export class RequestRecovery {
   #canFenceCurrent = false
   /** Whether the lost connection's server supported outcome queries. If not, its writes may still be applied after a fence. */
   #canFenceLost = false
-  /** Whether the last server that answered a query allows probes: see `silent-server-probe.ts`. */
-  #wereProbesAllowed = false
-  /** Whether the lost connection's server allowed probes. Only such servers release their clients in a partition. */
-  #mayHaveMovedEarly = false
+  /** Like `#canFenceCurrent`, but for the last server that answered a query. Only such a server is left early when it goes silent. */
+  #movesEarly = false
   /** Whether the client itself has left the lost connection, because the host was unreachable. */
   #hasLeftUnreachable = false
   /** The servers that seem to have stopped, by address. */
@@ -79,6 +77,10 @@ export class RequestRecovery {
 
   get isQuerying(): boolean {
     return this.#isQuerying
+  }
+
+  get movesEarly(): boolean {
+    return this.#movesEarly
   }
 
   /** The oldest call that waits for its recovery. */
@@ -112,7 +114,6 @@ export class RequestRecovery {
     this.#serversWithGap = []
     this.#canFenceLost = this.#canFenceCurrent
     this.#stoppedServers.clear()
-    this.#mayHaveMovedEarly = this.#wereProbesAllowed
     this.#hasLeftUnreachable = connection.isUnreachable
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
@@ -130,7 +131,7 @@ export class RequestRecovery {
     if (this.#doubts.size > 0)
       this.#send(connection, noOpWriteOperation, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
     // Even an idle client asks then, or it would not notice early that its new server has failed, too.
-    else if (this.#lost.length > 0 || this.#wereProbesAllowed) this.#probe(connection, null)
+    else if (this.#lost.length > 0 || this.#movesEarly) this.#probe(connection, null)
   }
 
   /**
@@ -172,7 +173,7 @@ export class RequestRecovery {
       this.#isQueryDue = false
       this.#recordSupport(connection, outcomes)
       // An early move must not fail a write that waiting would have completed. Apache's ensembles are spared the search.
-      const mayOtherKnow = outcomes === null ? this.#mayHaveMovedEarly : this.#isFirstDoubtInGap(outcomes)
+      const mayOtherKnow = outcomes === null ? this.#canFenceLost : this.#isFirstDoubtInGap(outcomes)
       if (mayOtherKnow && this.#shouldLeave(connection.server, outcomes === null ? this.#stoppedServers.values() : []))
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
       if (outcomes === null) return this.#finish(false)
@@ -184,8 +185,8 @@ export class RequestRecovery {
 
   #recordSupport(connection: Connection, outcomes: WriteOutcomesReply | null): void {
     this.#canFenceCurrent = outcomes !== null
-    this.#wereProbesAllowed = outcomes?.allowsProbes === true
-    if (this.#wereProbesAllowed) connection.allowProbes()
+    this.#movesEarly = outcomes !== null
+    if (this.#movesEarly) connection.allowProbes()
   }
 
   #isFirstDoubtInGap({ isComplete, list }: WriteOutcomesReply): boolean {

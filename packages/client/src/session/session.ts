@@ -22,10 +22,10 @@ import type { AuthCredentials, OperationOptions, SessionCredentials } from '../o
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
-import { warn } from '../warning-logger.ts'
+import { warnOfIncident } from '../warning-logger.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { ConnectErrorReporter, nameNotAcceptedError } from './connect-errors.ts'
+import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
@@ -62,6 +62,12 @@ const ROLLBACK_PAUSE_MS = 250
 
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
+
+/**
+ * How long after an early move `close` waits for a server. A client that stayed with its partitioned member would be disconnected this
+ * much later, and could until then have ended its session once the partition healed.
+ */
+const EARLY_MOVE_CLOSE_MS = 8_000
 
 type FinalState = 'expired' | 'auth-failed' | 'closed'
 
@@ -122,6 +128,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #hasOldServers = false
   /** When the client began to look for a session, or lost its connection. Queued requests wait for one session timeout from then. */
   #startedMs = 0
+  /** When the connection ended in what may have been an early move from a live server. Null once a server refuses to connect: it has stopped. */
+  #movedEarlyMs: number | null = null
   #closing: Promise<void> | null = null
   #resolveClosed: (() => void) | null = null
   readonly #closeLimits: TimerHandle[] = []
@@ -327,8 +335,11 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
         this.#resolveClosed = resolve
       })
       const end = (): void => this.#finish('closed', null)
-      if (this.#isOver || this.#ready === null) end()
+      const waitMs = this.#ready === null ? this.#closeWaitMs() : null
+      if (this.#isOver || waitMs === 0) end()
       else {
+        const wait = afterDeadline(this.#runtime, waitMs, () => this.#ready === null && end())
+        if (wait !== null) this.#closeLimits.push(wait)
         const request = internalRequest(closeSession, undefined, end, end)
         request.credentialCount = this.#auth.count
         if (!this.#trySend(request)) this.#waiting.add(request)
@@ -342,6 +353,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (signal?.aborted === true) hurry()
     else if (!this.#isOver) this.#closeLimits.push({ cancel: whenAborted(signal, hurry) })
     return this.#closing
+  }
+
+  /** How long `close` may wait without a connection. Giving up after a short stall would keep the session's locks for its whole timeout. */
+  #closeWaitMs(): number {
+    if (this.#movedEarlyMs === null || this.#state !== 'suspended' || this.isSuspect) return 0
+    const leftMs = this.#movedEarlyMs + EARLY_MOVE_CLOSE_MS - this.#runtime.clock.monotonicMs()
+    return Math.max(0, Math.min(leftMs, this.leaseLeftMs))
   }
 
   // ---- attempts
@@ -390,10 +408,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.#isReconnecting = connection.unknown !== null
       if (!this.#isReconnecting) this.#suspend(error)
     } else if (this.#isReconnecting) this.#suspend(error)
+    if (wasEstablished && this.#requestRecovery.movesEarly && connection.isAwaitingReply)
+      this.#movedEarlyMs = this.#runtime.clock.monotonicMs()
+    else if (wasEstablished || isRefusedByHost(error)) this.#movedEarlyMs = null
     this.#requestRecovery.takeFrom(connection, error)
     // A listener of the state may have closed the client.
     if (this.#isOver) this.#requestRecovery.abandon()
-    if (this.#closing !== null) return this.#finish('closed', error)
+    if (this.#closing !== null && (this.#grantStage === 'adopted' || this.#movedEarlyMs === null))
+      return this.#finish('closed', error)
     if (this.#grantStage !== 'adopted') {
       this.#lossDetector.onAttemptFailed(connection)
       this.#requestRecovery.onAttemptFailed(connection, error)
@@ -605,9 +627,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #expireForGood(cause: ZooKeeperError): void {
     // A program that only watches or holds nodes makes no call that could fail. One that resumes a session learns it from `connect`.
     if (!this.#isOver && this.#negotiatedTimeoutMs > 0)
-      warn(
-        `the session ${hexText(this.#sessionId)} has expired, and its ephemeral nodes and watches are gone${EXPIRY_REMEDY}`,
+      warnOfIncident(
         this.settings,
+        'session expiry',
+        `the session ${hexText(this.#sessionId)} has expired, and its ephemeral nodes and watches are gone${EXPIRY_REMEDY}`,
       )
     this.#finish('expired', new ZooKeeperError(cause.code, cause.message + EXPIRY_REMEDY, cause))
   }

@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/protocol'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import type { ClientOptions } from '../../src/portable.ts'
+import { type ClientOptions, retries } from '../../src/portable.ts'
 import { nodeBody, type ReceivedRequest, writeStatOf } from '../fake-server.ts'
 import { type Outcome, outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
@@ -22,6 +22,7 @@ type Body = (out: ByteWriter) => void
 /** A request, the error code of its lost reply, and the body of that reply. */
 type Kept = readonly [request: ReceivedRequest, code: number, body: Body | null]
 
+const END = BigInt(OUTCOMES_END_ALLOWING_PROBES)
 const NO_OUTCOMES = outcomes([], true)
 
 const FENCE_RESULT: Body = (out) => {
@@ -32,7 +33,7 @@ const FENCE_RESULT: Body = (out) => {
   }
 }
 
-function outcomes(list: readonly Kept[], isComplete: boolean, restAfter = -1n): Body {
+function outcomes(list: readonly Kept[], isComplete: boolean, restAfter = END): Body {
   return (out) => {
     out.writeBoolean(isComplete)
     out.writeLong(restAfter)
@@ -91,7 +92,7 @@ async function stage(options: ClientOptions = {}, first: 'with a body' | 'withou
   }
   const passFence = () => reply(Op.multi, FENCE_RESULT)
   /** Answers the query for outcomes, and returns the zxid in that query. */
-  const answer = async (list: readonly Kept[], { isComplete = true, restAfter = -1n } = {}) => {
+  const answer = async (list: readonly Kept[], { isComplete = true, restAfter = END } = {}) => {
     const since = decodeResumePoint((await newest(Op.setWatches)).body.readLong())
     await reply(Op.setWatches, outcomes(list, isComplete, restAfter))
     return since
@@ -223,11 +224,7 @@ async function loseReply(members: readonly Member[], seed: number, isFirstApache
   const call = outcomeOf(zk.set('/a', ''))
   await world.run(10)
   const first = world.server(zk.server as string).last
-  first.reply(
-    first.request(Op.setWatches),
-    1n,
-    isFirstApache ? undefined : outcomes([], true, BigInt(OUTCOMES_END_ALLOWING_PROBES)),
-  )
+  first.reply(first.request(Op.setWatches), 1n, isFirstApache ? undefined : NO_OUTCOMES)
   await world.settle()
   const kept: Kept = [first.request(Op.setData), 0, version(1)]
   for (const [index, server] of servers.entries())
@@ -333,7 +330,7 @@ test.each([
   ['answers the question without a body', true],
   ['refuses the fence', false],
 ])('if the server %s, writes are unknown and reads are sent again', async (_, isFencePassed) => {
-  const { zk, reconnect, passFence, reply, setAll, paths } = await stage()
+  const { zk, reconnect, passFence, reply, setAll, paths } = await stage({}, 'without a body')
   const { calls } = await setAll('/a')
   outcomeOf(zk.get('/read'))
   await reconnect()
@@ -435,9 +432,9 @@ test('close without a connection rejects lost writes as unknown', async () => {
   const { world, zk, cut, server, setAll } = await stage()
   const { calls } = await setAll('/a')
   server.mode = 'refuse'
+  server.refusal = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' })
   await cut()
-  await zk.close()
-  await world.settle()
+  await Promise.all([zk.close(), world.run(100)])
   expect([results(calls), world.timerCount]).toMatchObject([[UNKNOWN], 0])
 })
 
@@ -455,12 +452,12 @@ test('close on the new connection waits for the lost writes', async () => {
 test.each([false, true])(
   'a write of an expired session is unknown and not sent again (renewSession %s)',
   async (renewSession) => {
-    const { world, server, zk, cut, received, setAll } = await stage({ renewSession })
+    const { world, server, zk, cut, paths, setAll } = await stage({ renewSession })
     const { calls } = await setAll('/a')
     server.isForgetful = true
     await cut()
     await world.run(5_000)
-    expect([results(calls), await received(), zk.state]).toMatchObject([[UNKNOWN], [], renewSession ? 'connected' : 'expired'])
+    expect([results(calls), await paths(), zk.state]).toMatchObject([[UNKNOWN], [], renewSession ? 'connected' : 'expired'])
   },
 )
 
@@ -474,11 +471,11 @@ test('a client that has taken over a session asks only for the outcomes after it
   expect([await answer([]), await paths()]).toEqual([4n, ['/a']])
 })
 
-test('each connection asks once, and not before there is a call to send', async () => {
+test('each connection asks once, and the first not before there is a call to send', async () => {
   const { zk, received, reconnect, answer, reply } = await stage({}, 'not yet')
   const ops = async () => (await received()).map(({ op }) => op)
   for (const since of [0n, 5n]) {
-    expect(await ops()).toEqual([])
+    expect(await ops()).toEqual(since === 0n ? [] : [Op.setWatches])
     outcomeOf(zk.set('/a', ''))
     expect(await answer([])).toBe(since)
     await reply(Op.setData, version(1))
@@ -538,4 +535,79 @@ test('retryWrites refuses a maxReplyBytes that is too small for the outcomes', (
   const client = (maxReplyBytes: number) => new VirtualWorld().client('a:2181', { retryWrites: true, maxReplyBytes })
   expect(() => client(OUTCOMES_BYTES_MAX - 1)).toThrow('options.maxReplyBytes is 262143, but retryWrites needs at least 262144')
   expect(client(OUTCOMES_BYTES_MAX).state).toBe('connecting')
+})
+
+test('a maxReplyBytes that is too small for the outcomes turns the default off', async () => {
+  const { cut, setAll } = await stage({ maxReplyBytes: OUTCOMES_BYTES_MAX - 1 }, 'not yet')
+  const { calls } = await setAll('/a')
+  await cut()
+  expect(results(calls)).toMatchObject([UNKNOWN])
+})
+
+test('a read whose reply exceeds maxReplyBytes is not sent again, but the calls behind it are', async () => {
+  const { world, zk, reply, untilConnected, answer, paths, server, received } = await stage({ maxReplyBytes: OUTCOMES_BYTES_MAX })
+  const calls = [outcomeOf(zk.get('/large')), outcomeOf(zk.get('/small'))]
+  server.last.reply((await received()).at(-2) as ReceivedRequest, 5n, nodeBody('x'.repeat(OUTCOMES_BYTES_MAX)))
+  await world.settle()
+  expect(results(calls)).toMatchObject([
+    { ...NOT_APPLIED, cause: { message: expect.stringContaining('maxReplyBytes') } },
+    'pending',
+  ])
+  await untilConnected()
+  await answer([])
+  expect(await paths()).toEqual(['/small'])
+  await reply(Op.getData, nodeBody('value'))
+  expect(calls[1]?.value?.text()).toBe('value')
+})
+
+test.each([
+  ['was not applied', true, ['/a', '/a']],
+  ['has an unknown outcome', false, []],
+])('if a later write of its node %s, a read is sent again: %s', async (_, hasOutcomes, expected) => {
+  const { zk, reconnect, passFence, reply, setAll, paths } = await stage({}, hasOutcomes ? 'with a body' : 'without a body')
+  const read = outcomeOf(zk.get('/a'))
+  await setAll('/a')
+  await reconnect()
+  await passFence()
+  await reply(Op.setWatches, hasOutcomes ? NO_OUTCOMES : undefined)
+  expect([await paths(), results([read])]).toMatchObject([expected, [hasOutcomes ? 'pending' : NOT_APPLIED]])
+})
+
+test('a read is not sent again after a later reconfig, or after a later write whose caller gave up', async () => {
+  const { world, zk, received, reconnect, passFence, answer, paths } = await stage()
+  const reads = [outcomeOf(zk.getConfig())]
+  outcomeOf(zk.reconfig({ leaving: [3] }))
+  reads.push(outcomeOf(zk.get('/a')))
+  outcomeOf(zk.set('/a', '', { deadlineMs: 1 }))
+  await world.run(5)
+  const write = (await received()).at(-1) as ReceivedRequest
+  await reconnect()
+  await passFence()
+  await answer([[write, 0, version(1)]])
+  expect([results(reads), await paths()]).toMatchObject([[NOT_APPLIED, NOT_APPLIED], []])
+})
+
+test('addAuth overtakes neither the first call of a connection nor a call that is sent again', async () => {
+  const { zk, received, reconnect, passFence, answer } = await stage({}, 'not yet')
+  const ops = async () => (await received()).map(({ op }) => op)
+  outcomeOf(zk.set('/a', ''))
+  outcomeOf(zk.addAuth('digest', 'a:a'))
+  outcomeOf(zk.get('/b'))
+  outcomeOf(zk.addAuth('digest', 'b:b'))
+  await answer([])
+  expect(await ops()).toEqual([Op.setWatches, Op.setData, Op.auth, Op.getData, Op.auth])
+  await reconnect()
+  await passFence()
+  await answer([])
+  expect(await ops()).toEqual([Op.multi, Op.setWatches, Op.setData, Op.auth, Op.getData, Op.auth])
+})
+
+test('no retry policy carries an unapplied call into the next session', async () => {
+  const { world, server, zk, paths } = await stage({ renewSession: true, retry: retries.forever })
+  const calls = [outcomeOf(zk.get('/read')), outcomeOf(zk.set('/unsent', ''))]
+  server.isForgetful = true
+  server.last.breakOff()
+  await world.run(5_000)
+  const expired = { code: 'SESSION_EXPIRED', mayHaveBeenApplied: false }
+  expect([results(calls), await paths(), zk.state]).toMatchObject([[expired, expired], [], 'connected'])
 })

@@ -7,7 +7,7 @@ import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 /** A client whose write is in flight when its server's host goes silent. */
 async function stage({
   hosts = 'a:1,b:1',
-  end = OUTCOMES_END_ALLOWING_PROBES,
+  hasOutcomes = true,
   isDirect = true,
   retryWrites = true,
   world = new VirtualWorld(),
@@ -26,8 +26,9 @@ async function stage({
   const connection = own.last
   for (const query of connection.requests(Op.setWatches))
     connection.reply(query, 1n, (out) => {
+      if (!hasOutcomes) return
       out.writeBoolean(true)
-      out.writeLong(BigInt(end))
+      out.writeLong(BigInt(OUTCOMES_END_ALLOWING_PROBES))
     })
   await world.settle()
   own.mode = 'silent'
@@ -69,7 +70,7 @@ test.each([
   expect(connection.isClosed).toBe(moves)
 })
 
-test.each([{ hosts: 'a:1' }, { end: -1 }, { isDirect: false }, { retryWrites: false }])(
+test.each([{ hosts: 'a:1' }, { hasOutcomes: false }, { isDirect: false }, { retryWrites: false }])(
   'a client never probes with %j',
   async (options) => {
     const { world, connection, probes } = await stage(options)

@@ -1,7 +1,7 @@
 import { Op } from '@tskeeper/protocol'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decodeText, type StateChange, type ZooKeeper } from '../../src/portable.ts'
+import { decodeText, type StateChange, silentLogger, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeServer, nodeBody } from '../fake-server.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
@@ -352,3 +352,41 @@ test('under random events, only allowed state transitions occur and every reques
     { numRuns: 400 },
   )
 }, 60_000)
+
+test.each([
+  [false, 1],
+  [true, 0],
+])('with renewSession %s, an expiry gives %i process warnings', async (renewSession, count) => {
+  const world = new VirtualWorld()
+  const warnings: string[] = []
+  const client = world.client('a:2181', { renewSession, runtime: { ...world.runtime, warn: (text) => warnings.push(text) } })
+  await Promise.all([client.connect(), world.run(10)])
+  world.server('a:2181').isForgetful = true
+  world.server('a:2181').last.breakOff()
+  await world.run(5_000)
+  outcomeOf(client.get('/a'))
+  await world.settle()
+  expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/session 0x1234 has expired.*renewSession: true/)))
+})
+
+test('after an expiry, each call gets an error of its own that names the remedy', async () => {
+  const world = new VirtualWorld()
+  const client = world.client('a:2181', { logger: silentLogger })
+  await Promise.all([client.connect(), world.run(10)])
+  world.server('a:2181').isForgetful = true
+  const callAll = () => [
+    client.get('/a'),
+    client.connect(),
+    client.addAuth('digest', 'a:a'),
+    client.observe('/a')[Symbol.asyncIterator]().next(),
+  ]
+  world.server('a:2181').last.breakOff()
+  const outcomes = [...callAll(), ...callAll()].map((call) => outcomeOf<unknown>(call))
+  await world.run(5_000)
+  outcomes.push(...[...callAll(), ...callAll()].map((call) => outcomeOf<unknown>(call)))
+  await world.settle()
+  const errors = new Set(outcomes.map(({ error }) => error))
+  expect([...errors]).toMatchObject(
+    outcomes.map(() => ({ code: 'SESSION_EXPIRED', message: expect.stringContaining('renewSession: true') })),
+  )
+})

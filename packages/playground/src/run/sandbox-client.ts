@@ -57,6 +57,8 @@ export class SandboxClient {
     const zk = new ZooKeeper(`ensemble:${CLIENT_PORT}`, {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: true,
+      // The lessons show what the servers do with an unanswered write, which a resent one would hide.
+      retryWrites: false,
       runtime: { ...runtime, resolver: { resolve: (_, done) => done(null, lookups++ === 0 ? [serverAddress(homeId)] : all) } },
     })
     this.zk = zk

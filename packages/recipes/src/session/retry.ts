@@ -98,6 +98,9 @@ export function sessionEndError(zk: ZooKeeper): ZooKeeperError {
     case 'auth-failed':
       return new ZooKeeperError('AUTH_FAILED', 'a server refused the credentials of the client')
     default:
-      return new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
+      return new ZooKeeperError(
+        'SESSION_EXPIRED',
+        'the session has expired; create a new client, or connect with { renewSession: true }',
+      )
   }
 }

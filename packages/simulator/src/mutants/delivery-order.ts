@@ -1,5 +1,5 @@
 // Injected bugs that reorder the client's calls, results and events. The client's internal classes are private, so each bug adds a delay of
-// some microtasks in its public API.
+// some microtasks, or a retry, in its public API.
 
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
 import { type Mutant, masked, methodMutant } from './mutant.ts'
@@ -39,6 +39,22 @@ export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
     [/^clients keep the order: .* (before that of get|reads the data of the later set)/],
     'get',
     (options) => options?.linearizable === true,
+  ),
+  masked(
+    [/^clients keep the order: .* before that of get/],
+    methodMutant(
+      'resent-read-sees-later-write',
+      'a client sends a read again although a later write of its session was applied',
+      [/^clients keep the order: .* reads the data of the later set/],
+      ZooKeeper,
+      'get',
+      (original) =>
+        function (this: object, ...call: never[]): unknown {
+          return (original.apply(this, call) as Promise<unknown>).catch((error: Error) =>
+            error.message.includes('a later write') ? original.apply(this, call) : Promise.reject(error),
+          )
+        },
+    ),
   ),
   overtaken(
     'auth-overtaken',

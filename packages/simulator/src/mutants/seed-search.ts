@@ -152,6 +152,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'event-overtakes-result': [7, 'pipelines'],
   'state-after-results': [22, 'pipelines'],
   'read-behind-fence-overtaken': [4, 'pipelines'],
+  'resent-read-sees-later-write': [124, 'pipelines'],
   'auth-overtaken': [116, 'pipelines'],
   'fence-needs-quorum': [362, 'outgrown-disk'],
   'backoff-ignores-new-disk': [6408, 'outgrown-disk'],
