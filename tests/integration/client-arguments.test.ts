@@ -1,6 +1,7 @@
 // Calls from plain JavaScript, and calls written in the style of other clients.
 
 import { deepStrictEqual } from 'node:assert'
+import { on } from 'node:events'
 import { inspect } from 'node:util'
 import * as api from '@tskeeper/client'
 import { startServer } from '@tskeeper/testing'
@@ -53,6 +54,10 @@ describe('a call that would not do what its author meant is refused with the rig
     [() => zk.create('/x', '', null, 1), 'argument 4 is 1'],
     [() => zk.create('/x', { mode: 'ephemeral' }), 'The call is create(path, data, options)'],
     [() => zk.create(Promise.resolve('/x')), 'path is a Promise (is an await missing?)'],
+    [() => zk.put('/x', '', { version: 0 }), 'use set(path, data, { version })'],
+    [() => zk.put('/v', 'lost', { version: 1 }), 'put checks no version'],
+    [() => zk.put('/v', 'lost', { vesion: 1 }), 'put checks no version'],
+    [async () => zk.put('/v', 'lost', await zk.get('/v')), 'put checks no version'],
     [() => zk.put('/v', 'lost', 0), 'options is 0'],
     [() => zk.set('/v', 'lost', 0), 'set /v: options is 0; it must be an object such as { version: 3 }'],
     [() => zk.set('/v', 'lost', { vesion: 0 }), 'write { version: ... }'],
@@ -122,7 +127,6 @@ describe('a call that would not do what its author meant is refused with the rig
     [() => zk.observeTree('/v', { deadlineMs: 500 }), 'AbortSignal.timeout(ms)'],
     [() => zk.multiRead([{ type: 'getChildren', path: '/v' }]), "one of 'get', 'children'"],
     [() => zk.on('connected', noop), "it must be 'state' or 'suspect'"],
-    [() => zk.on('error', noop), 'failed calls reject their promises'],
     [() => loose.retries.bounded({ maxAttempts: 2 }), 'write { attemptsMax: ... }'],
     [() => loose.retries.bounded(2), 'options is 2'],
   ]
@@ -280,7 +284,7 @@ test('loose arguments that give the right result keep working', async () => {
   const stat = await client.set('/loose/a', 'one', -1)
   await client.set('/loose/a', 'two', stat)
   await expect(client.set('/loose/a', 'lost', stat)).rejects.toMatchObject({ code: 'BAD_VERSION' })
-  await expect(client.put('/loose/a', 'lost', { version: 0 })).rejects.toMatchObject({ code: 'BAD_VERSION' })
+  await client.put('/loose/a', 'two', { version: -1 })
   await client.transaction().set('/loose/b', 'three', settings).commit()
   const values: Loose[] = await Promise.all(['/loose/a', '/loose/b'].map(client.get.bind(client)))
   expect(values.map((value) => value.text('utf8'))).toEqual(['two', 'three'])
@@ -336,6 +340,13 @@ test('a harmless unknown key gives one warning, to the logger or else to the pla
     'getOrNull: the unknown key "colour" is ignored; the known keys are watch, signal, deadlineMs, retry, linearizable'
   expect(warn.mock.calls).toEqual([[`client: ${message}`, null]])
   expect(logged.mock.calls).toEqual([[message]])
+})
+
+test("Node's events.on, which also listens for 'error', yields the changes of state", async () => {
+  const client = await connect()
+  const first = on(client, 'state').next()
+  await client.close()
+  expect((await first).value).toMatchObject([{ state: 'closed' }])
 })
 
 test('an invalid call does not affect other calls', async () => {

@@ -62,6 +62,22 @@ test('operators create, change and delete nodes, and the audit log names them', 
   expect(deeds).toEqual(['create /ops/a', 'setData /ops/a', 'delete /ops/a', 'delete /ops'])
 })
 
+test('a container gets its first value together with a pin, or not at all', async () => {
+  await using server = await startWithOps()
+  const visitor = await signInAsOps(server.consoleUrl)
+  const client = await server.connect()
+  const set = (path: string, text: string) => outcome(visitor, 'set-data', { path, data: base64(text), version: -1 })
+  for (const path of ['/valued', '/empty', '/closed']) await client.createContainer(path)
+  await client.setAcl('/closed', [{ perms: 3, scheme: 'world', id: 'anyone' }])
+  expect([await set('/valued', 'a'), await set('/valued', 'b'), await set('/empty', '')]).toEqual([[200], [200], [200]])
+  expect(await set('/closed', 'a')).toEqual([403, expect.stringMatching(/^Nothing is changed: \/closed is a container/)])
+  expect(await Promise.all(['/valued/_tskeeper_pin', '/empty', '/closed'].map((path) => client.exists(path)))).toMatchObject([
+    { ephemeralOwner: 0n },
+    { version: 1, numChildren: 0 },
+    { version: 0, numChildren: 0 },
+  ])
+})
+
 test('a node that another client has changed meanwhile is not overwritten or deleted', async () => {
   await using server = await startWithOps()
   const visitor = await signInAsOps(server.consoleUrl)

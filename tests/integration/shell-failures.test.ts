@@ -35,6 +35,13 @@ test('setAcl -R changes nothing if the top node has another version, and otherwi
   )
 })
 
+test('set pins a container that gets its first value, and warns if the pin is refused', async () => {
+  expect(await errorOf('create -c /a', 'set /a value', 'stat /a/_tskeeper_pin')).toBe('')
+  expect(await errorOf('create -c /a', 'setAcl /a world:anyone:rw', 'set /a value')).toMatch(
+    /^Warning: the servers refuse to pin \/a \(NO_AUTH\).*\n$/,
+  )
+})
+
 test('create -p names the parents that it has created', async () => {
   expect(await errorOf('create -p -t 1000 /a/b/c')).toMatch(/\nBefore that, the command created \/a, \/a\/b\n$/)
 })

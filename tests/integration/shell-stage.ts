@@ -35,6 +35,7 @@ export class ShellStage implements AsyncDisposable {
       client: { sessionTimeoutMs: patienceMs },
       connectionWaitMs: patienceMs,
       onEvent: (event) => this.shell.showEvent(event),
+      onWarning: (message) => this.shell.showWarning(message),
       onChange: () => undefined,
     })
     this.shell = new Shell({

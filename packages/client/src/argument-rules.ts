@@ -360,6 +360,12 @@ const createTable: rules.OptionRules<Omit<Options.CreateOptions, keyof Options.O
   withParents: flag,
   protected: decisiveFlag,
 }
+/** Advice for a version in the options of `put`, which would create a missing node whatever the version. */
+const unconditional = (_: unknown, value: unknown, key: string): null => {
+  if (value === null || rules.isDefaultValue(value, version)) return null
+  throw rules.unknownKeyError(key, 'put checks no version: use set(path, data, { version }), or create')
+}
+
 const create = { path, data: optional(data), options: operation<Options.CreateOptions>(createTable, CREATE_ADVICE) }
 
 // ---- transactions
@@ -456,10 +462,19 @@ const reconfigOptions = operation<Options.ReconfigOptions>(
   },
 )
 
-const eventName = rule(
-  "'state' or 'suspect'; listeners of 'state' get changes such as { state: 'expired' }, and failed calls reject their promises",
+const knownEvent = rule(
+  "'state' or 'suspect'; listeners of 'state' get changes such as { state: 'expired' }",
   (name) => name === 'state' || name === 'suspect',
 )
+
+const eventName: rules.Rule = {
+  check(name, warn) {
+    if (name !== 'error') return knownEvent.check(name, warn)
+    // Node's `events.on` adds an `error` listener to every emitter, and so do many programs.
+    warn("there is no event 'error': failed calls reject their promises, and the event 'state' reports connection changes")
+    return name
+  },
+}
 
 type AsyncMethod =
   | 'connect'
@@ -527,18 +542,20 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   getOrNull: { isUnwrapped: true, rejects: { path, options: watchedRead } },
   exists: { isUnwrapped: true, rejects: { path, options: watchedRead } },
   set: { isUnwrapped: true, rejects: { path, data, options: versioned } },
-  // As in earlier releases, `put` accepts `version` and applies it if the node exists.
   put: {
     rejects: {
       path,
       data,
-      options: operation<Options.CreateOptions & Options.VersionOptions>(
-        { ...createTable, version },
-        {
-          ...CREATE_ADVICE,
-          instead: { ...CREATE_ADVICE.instead, ...VERSION_ADVICE.instead, overwrite: rules.errorWhenOff('use create') },
+      options: operation<Options.CreateOptions>(createTable, {
+        ...CREATE_ADVICE,
+        instead: {
+          ...CREATE_ADVICE.instead,
+          ...sameAdviceFor('version expectedVersion ifVersion withVersion dataVersion', unconditional),
+          stat: (given, stat, key) => unconditional(given, Object(stat).version ?? null, key),
+          overwrite: rules.errorWhenOff('use create'),
         },
-      ),
+        claims: (value) => version.claims?.(value) === true,
+      }),
     },
   },
   delete: {

@@ -1,5 +1,6 @@
 // Calls that only the recipes need. They are not methods of the client, where they could collide with those of a subclass.
 
+import type { Acl } from '@tskeeper/protocol'
 import type { ZooKeeperError } from './errors.ts'
 import type { OperationOptions } from './options.ts'
 import type { Stat } from './stat.ts'
@@ -15,6 +16,8 @@ export interface WriteGuard {
   readonly isTrusted: boolean
   /** Returns the error that fails the write, or null to send it. Must not throw. */
   refusal(found: FoundNode): ZooKeeperError | null
+  /** Like `refusal`, for the node's ACL. The write fails if the node is missing, and is sent if this client may not read the ACL. */
+  aclRefusal?(acl: readonly Acl[]): ZooKeeperError | null
 }
 
 /** Observes how a client removes one of its own ephemeral nodes. Its functions must not throw. */

@@ -6,7 +6,7 @@ import { callerRethrower, expectingErrors } from './caller-stack.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data-encoding.ts'
-import { afterChange, isZooKeeperError } from './errors.ts'
+import { isZooKeeperError } from './errors.ts'
 import { installRecipeHooks } from './install-recipe-hooks.ts'
 import { createChildrenSubject, createDataSubject } from './observe/observed-node.ts'
 import { ObservedTree } from './observe/observed-tree.ts'
@@ -17,8 +17,10 @@ import { commitDeletingPinChildren, deleteIncludingPinChild } from './operations
 import { addCreatedParentsToError, attemptCreate, prepareCreateRequest } from './operations/create.ts'
 import { deleteSubtree } from './operations/delete-tree.ts'
 import { multiRead } from './operations/multi-operations.ts'
+import { pinningSetData } from './operations/pinning-writes.ts'
 import { prepareMultiOps, prepareMultiReadOps } from './operations/prepare-multi.ts'
 import { ProtectedCreate } from './operations/protected-create.ts'
+import { putGuard, setOrCreate } from './operations/put.ts'
 import {
   exists,
   getAcl,
@@ -34,9 +36,9 @@ import {
   whoAmI,
 } from './operations/read-operations.ts'
 import { Requester } from './operations/requester.ts'
-import { EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT, type RetryContext } from './operations/retry-loop.ts'
+import { CallLimits, type RetryContext } from './operations/retry-loop.ts'
 import { addWatch } from './operations/watch-operations.ts'
-import { reconfig, setAcl, setData } from './operations/write-operations.ts'
+import { reconfig, setAcl } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
   ChildrenOptions,
@@ -67,6 +69,7 @@ import type {
 } from './results.ts'
 import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
+import { type RequestOptions, WRITE_GUARD_OPTION } from './session/request.ts'
 import { Session } from './session/session.ts'
 import { EMPTY_CREDENTIALS, resolveSessionSettings } from './session/session-settings.ts'
 import { type ConnectOptions, untilConnected } from './session/until-connected.ts'
@@ -90,14 +93,16 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
  * Requests are sent in the order of the calls, without waiting for each other, and answered in that order. When the connection is
  * lost, calls continue on the next one (see `retryWrites`). A call that cannot continue rejects with `CONNECTION_LOSS`, whose
  * `mayHaveBeenApplied` says whether a write may have taken effect. Every promise rejects with a `ZooKeeperError` and nothing
- * else. Invalid values, and wrong names of options that affect the result, are `BAD_ARGUMENTS`. Other unknown keys cause a warning.
+ * else. Invalid values, and wrong names of options that affect the result, are `BAD_ARGUMENTS`. Other unknown keys cause a
+ * warning.
  *
  * Waiting requests reject at their deadline, when they are aborted, or when the client has found no server for a session
  * timeout.
  *
  * A call gives at most one warning about its arguments, to `logger.warn` or else as a process warning. An option that is
  * `undefined` or `null` has its default. Boolean options also accept strings such as `'yes'` and `'off'`, except `linearizable`.
- * Convert numbers from environment variables with `Number`. Times are durations, so `Date.now() + 200` is refused. Methods that return no promise throw their errors.
+ * Convert numbers from environment variables with `Number`. Times are durations, so `Date.now() + 200` is refused.
+ * Methods that return no promise throw their errors.
  *
  * Results and events can be passed to `JSON.stringify`. A `bigint` becomes a decimal string, and a map an object.
  */
@@ -254,7 +259,7 @@ export class ZooKeeper implements AsyncDisposable {
   on(name: 'suspect', listener: (isSuspect: boolean) => void): () => void
   on(name: 'state' | 'suspect', listener: ((change: StateChange) => void) & ((isSuspect: boolean) => void)): () => void {
     if (name === 'state') return this.#session.stateEmitter.onState(listener)
-    return this.#session.stateEmitter.onSuspect(listener)
+    return name === 'suspect' ? this.#session.stateEmitter.onSuspect(listener) : () => {}
   }
 
   // ---- nodes
@@ -307,14 +312,28 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#requester.read(exists, path, options)
   }
 
-  /** Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `NO_AUTH`. */
+  /**
+   * Replaces a node's data. Rejects with `NO_NODE`, `BAD_VERSION`, `NO_AUTH`.
+   *
+   * If a container without data gets a value, the call also pins it, so that the servers keep the value. It then settles after later
+   * calls. So do `put` and transactions. Apache's servers do not report containers, so there the value vanishes with the last child.
+   */
   set(path: string, data: DataInput, options: VersionOptions = {}): Promise<Stat> {
-    return this.#requester.write(setData, path, options, () => ({ data: dataBytes(data), version: options.version ?? -1 }))
+    return this.#requester.write(pinningSetData, path, options, () => ({
+      data: dataBytes(data),
+      version: options.version ?? -1,
+      session: this.#session,
+      limits: new CallLimits(this.#attempts, options),
+    }))
   }
 
   /**
    * Sets a node's data, or creates the node with `options` if it does not exist. If several clients do so concurrently, the last
    * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `NO_AUTH`, `INVALID_ACL`.
+   *
+   * An existing node keeps its mode and ACL. So `put` rejects with `BAD_ARGUMENTS` if the node's owner contradicts `mode`, as the
+   * ephemeral node of an earlier session does, or if the node gives `world:anyone` more than `acl` does. This check takes one more
+   * round trip. For a write that depends on a version, use `set`.
    */
   async put(path: string, data: DataInput, options: CreateOptions = {}): Promise<Stat> {
     const plan = prepareCreateRequest(path, data, options, this.#chroot)
@@ -325,25 +344,18 @@ export class ZooKeeper implements AsyncDisposable {
       )
     }
     const { mode, ttlMs, acl, withParents, protected: _, ...limits } = options
-    let value = data
-    // Alternate between set and create until one succeeds, because other clients may create and delete the node meanwhile.
-    for (let isThere = true, isInDoubt = false; ; isThere = !isThere) {
-      try {
-        return isThere
-          ? await expectingErrors(() => this.set(path, value, limits))
-          : (await expectingErrors(() => this.#create(path, value, options))).stat
-      } catch (error) {
-        if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
-          throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT) : error
-        isInDoubt ||= error.mayHaveBeenApplied
-        // Retry with the copied data, because the caller may have reused its array by now.
-        value = plan.body.data
-      }
-    }
+    const guard = putGuard(path, options, this.#session)
+    const setOptions: RequestOptions =
+      guard === null ? limits : { ...limits, [WRITE_GUARD_OPTION]: { ...guard, serverPath: plan.serverPath } }
+    // Write the copied data, because the caller may reuse its array before a later attempt.
+    return setOrCreate(
+      () => this.set(path, plan.body.data, setOptions),
+      async () => (await this.#create(path, plan.body.data, options)).stat,
+    )
   }
 
   /**
-   * Deletes a node, and a recipe's pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
+   * Deletes a node, and its pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
    * `recursive`), `NO_AUTH`.
    *
    * Removing the pin needs the delete permission on the node itself, and a second request. So await the call: if you write to the
@@ -367,7 +379,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `NO_AUTH`. */
+  /** The names of a node's children, in no particular order and without a pin. Rejects with `NO_NODE`, `NO_AUTH`. */
   children(path: string, options?: ChildrenOptions): Promise<string[]> {
     return this.#requester.read(options?.withPin === true ? getChildrenWithPin : getChildren, path, options)
   }

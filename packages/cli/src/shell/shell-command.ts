@@ -97,6 +97,7 @@ class ShellRun {
       ...connection,
       connectionWaitMs: parsed.sessionTimeoutMs,
       onEvent: (event) => this.shell.showEvent(event),
+      onWarning: (message) => this.shell.showWarning(message),
       onChange: () => this.terminal.refreshPrompt(),
     })
     const options: TerminalOptions = {

@@ -36,6 +36,8 @@ export interface ShellSessionOptions {
   /** How long a command waits for a connection. */
   readonly connectionWaitMs: number
   readonly onEvent: (event: DisplayedEvent) => void
+  /** Receives the client's warnings about nodes, such as a refused pin. */
+  readonly onWarning: (message: string) => void
   /** Called when the state or the servers change, so that the prompt can be redrawn. */
   readonly onChange: () => void
 }
@@ -203,10 +205,13 @@ export class ShellSession {
     const target = { servers: named, options: this.options.client }
     const { servers, options: client } = (await this.options.settle?.(target)) ?? target
     try {
+      const { logger, runtime } = reportServerFailures(onFailure, client.runtime)
       return new ZooKeeper(servers, {
         ...client,
         auth: [...(client.auth ?? []), ...added],
-        ...reportServerFailures(onFailure, client.runtime),
+        runtime,
+        // Warnings without a path concern the session, whose state the shell reports itself.
+        logger: { ...logger, warn: (message, fields) => fields?.['path'] !== undefined && this.options.onWarning(message) },
         retryWrites: true,
       })
     } catch (error) {

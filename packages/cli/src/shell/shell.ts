@@ -136,6 +136,10 @@ export class Shell implements ShellControl {
     else output.out(text, hasColour ? (displayed) => `\u001b[2m${displayed.slice(0, -1)}\u001b[22m\n` : undefined)
   }
 
+  showWarning(message: string): void {
+    this.options.output.error(`Warning: ${message}\n`)
+  }
+
   private async dispatch(words: readonly string[], isJson: boolean): Promise<number> {
     const [name = '', ...rest] = this.todaysWords(words)
     const builtin = builtins.find((candidate) => candidate.name === name)

@@ -26,6 +26,7 @@ test.each([
     client: { runtime },
     connectionWaitMs: 60_000,
     onEvent: () => undefined,
+    onWarning: () => undefined,
     onChange: () => undefined,
   })
   onTestFinished(() => session.close())

@@ -9,6 +9,8 @@ import {
   KEPT_XID_MIN,
   Op,
   REPLY_HEADER_SIZE,
+  UNKEPT_XID_MAX,
+  UNKEPT_XID_MIN,
   Xid,
 } from '@tskeeper/protocol'
 import { Ring } from '@tskeeper/protocol/basics'
@@ -69,8 +71,9 @@ interface Xids {
   readonly max: number
 }
 
+/** The xid range without `retryWrites`. Servers still recognize the client by it, and ask it for pins. */
 export function defaultXidRange(): Xids {
-  return { last: 0, min: 1, max: 0x7ffffffe }
+  return { last: UNKEPT_XID_MIN, min: UNKEPT_XID_MIN, max: UNKEPT_XID_MAX }
 }
 
 /**

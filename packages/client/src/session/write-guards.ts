@@ -1,4 +1,4 @@
-// Keeps a recipe's write from hitting a successor: another node at the same path. The protocol has no write that depends on a node's owner
+// Keeps a write of a recipe or of `put` from hitting a successor: another node at the same path. The protocol has no write that depends on a node's owner
 // or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
 // wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
 //
@@ -7,7 +7,7 @@
 
 import { Op } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
-import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
+import { exists, getAcl, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
 import { type AnyRequest, type Operation, Request, RequestStatus, type WriteGuardWithServerPath } from './request.ts'
@@ -80,6 +80,19 @@ export class WriteGuards {
     this.pass(request)
     // Sync before reading the node, because the connected server may lag.
     read(sync, () => undefined, refuse)
+    if (guard.aclRefusal !== undefined) {
+      const failed = (error: ZooKeeperError): void => {
+        if (error.code !== 'NO_AUTH') refuse(error)
+      }
+      read(
+        getAcl,
+        ({ acl }) => {
+          const error = guard.aclRefusal?.(acl)
+          if (error) refuse(error)
+        },
+        failed,
+      )
+    }
     read(exists, judge, (error) => {
       if (error.code !== 'NO_AUTH') return finish(error)
       // If the node is unreadable, check its ownership with getEphemerals, which needs no permission.

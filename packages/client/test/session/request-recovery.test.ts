@@ -117,10 +117,10 @@ function results(calls: readonly Outcome<unknown>[]) {
   return calls.map(({ isSettled, value, error }) => (isSettled ? (error ?? value) : 'pending'))
 }
 
-test('only a client with retryWrites uses the reserved xids, and without it a lost write rejects at once', async () => {
+test('only a client with retryWrites uses the kept xids, and without it a lost write rejects at once', async () => {
   const [plain, retrying] = [await stage({ retryWrites: false }), await stage()]
   const [old, kept] = [await plain.setAll('/a'), await retrying.setAll('/a')]
-  expect([old.sent[0].xid, isKeptXid(kept.sent[0].xid)]).toEqual([1, true])
+  expect([isKeptXid(old.sent[0].xid), isKeptXid(kept.sent[0].xid)]).toEqual([false, true])
   await plain.cut()
   await retrying.cut()
   expect(results([...old.calls, ...kept.calls])).toMatchObject([UNKNOWN, 'pending'])

@@ -1,4 +1,4 @@
-import { ErrorCode, Op } from '@tskeeper/protocol'
+import { ErrorCode, Op, UNKEPT_XID_MIN } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { decodeText, retries, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, nodeBody, writeReply, writeStatOf } from '../fake-server.ts'
@@ -22,12 +22,12 @@ test('requests of one tick are sent in one write and answered in order', async (
   await world.settle()
   expect(connection.writeCount - before).toBe(1)
   const requests = connection.requests(Op.getData)
-  expect(requests.map(({ xid }) => xid)).toEqual([1, 2, 3])
+  expect(requests.map(({ xid }) => xid)).toEqual([1, 2, 3].map((count) => UNKEPT_XID_MIN + count))
   connection.send(
     ...requests.map(
       ({ xid }) =>
         (out: Parameters<typeof writeReply>[0]) =>
-          writeReply(out, xid, 9n, 0, nodeBody(`data ${xid}`)),
+          writeReply(out, xid, 9n, 0, nodeBody(`data ${xid - UNKEPT_XID_MIN}`)),
     ),
   )
   await world.settle()

@@ -20,6 +20,8 @@ export class MultiApplier {
   requestedOps: readonly OriginalMultiOp[] | null = null
   /** The first error of the ops so far. */
   code: number = ErrorCode.OK
+  /** The indexes of the ops so far whose container the client must pin; null if there are none. */
+  unpinnedOps: number[] | null = null
   private readonly changes: ChangeApplier
   private readonly reader: ByteReader
   private readonly nodes: NodeTable
@@ -39,6 +41,7 @@ export class MultiApplier {
     this.count = Math.max(this.reader.readCount(8), 0)
     this.next = 0
     this.requestedCount = 0
+    this.unpinnedOps = null
     this.code = ErrorCode.OK
     this.failedOp = mayHaveFailed ? this.findFailedOp() : -1
     return this.count
@@ -78,6 +81,10 @@ export class MultiApplier {
       reader.end = opEnd
       const code = changes.apply(type, zxid, timeMs, opEnd)
       if (this.code === ErrorCode.OK) this.code = code
+      if (type === Op.setData && changes.needsPin) {
+        this.unpinnedOps ??= []
+        this.unpinnedOps.push(i)
+      }
       reader.position = opEnd
       reader.end = outerEnd
       const asked = requestedOps?.[this.requestedCount]

@@ -27,6 +27,8 @@ import type { RecentChanges } from './recent-changes.ts'
 export class TreeMutator {
   /** The node that the last `create`, `setData` or `setAcl` made or changed; 0 if it failed. */
   changed = 0
+  /** Whether the node of the last `setData` had no data before. */
+  wasEmpty = false
   private readonly tree: DataTree
   private readonly watches: WatchTable
   private readonly recent: RecentChanges
@@ -191,7 +193,9 @@ export class TreeMutator {
     if (found === 0) return ErrorCode.NO_NODE
     tree.beforeChange(found)
     const { nodes } = tree
-    const growth = (dataLength < 0 ? 0 : dataLength) - nodes.getInt(found, DATA_LENGTH)
+    const oldLength = nodes.getInt(found, DATA_LENGTH)
+    const growth = (dataLength < 0 ? 0 : dataLength) - oldLength
+    this.wasEmpty = oldLength === 0
     const node = tree.replaceData(found, source, dataStart, dataLength)
     this.changed = node
     nodes.setModified(node, version, zxid, timeMs)

@@ -1,5 +1,5 @@
 import { type Acl, isZooKeeperError, type NodeValue, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { expectingErrors, loggerOf } from '../argument-rules.ts'
+import { checks, expectingErrors, loggerOf } from '../argument-rules.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /**
@@ -165,7 +165,7 @@ export async function pinContainer(zk: ZooKeeper, path: string, acl: readonly Ac
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     // Only warn. A recipe's containers allow creating children, so a node that forbids it is probably not a container.
-    loggerOf(zk).warn('no permission to pin a node; if it is a container, it is deleted together with its last child', { path })
+    checks.warnOfRefusedPin(zk, path, error.code)
   }
 }
 

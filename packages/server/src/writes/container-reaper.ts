@@ -59,6 +59,8 @@ const BATCH_BYTES_MAX = 4 * 1024 * 1024
 const SLEEP_MS_MIN = 5
 /** The shortest time between two counts of the backlog during a pass. */
 const RECOUNT_MS_MIN = 1_000
+/** How long a container with a new value waits for its writer's pin. It exceeds the usual session timeouts, for the writer may have to reconnect. */
+const PIN_WAIT_MS = 60_000
 
 export class ContainerReaper {
   private readonly deps: ContainerReaperDeps
@@ -206,7 +208,9 @@ export class ContainerReaper {
   }
 
   private isContainerDue(node: number, nowMs: number): boolean {
-    const { nodes } = this.deps.database.tree
+    const { tree, awaitedPins } = this.deps.database
+    const { nodes } = tree
+    if (awaitedPins.has(node) && nowMs - nodes.getNumber(node, NodeField.MTIME) < PIN_WAIT_MS) return false
     if (nodes.getInt(node, NodeField.PERSISTED_CVERSION) > 0) return true
     const neverUsedIntervalMs = this.deps.config.containerMaxNeverUsedIntervalMs
     return neverUsedIntervalMs !== 0 && nowMs - nodes.getNumber(node, NodeField.MTIME) > neverUsedIntervalMs

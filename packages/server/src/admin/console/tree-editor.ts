@@ -104,9 +104,31 @@ export class TreeEditor {
   /** `version` is the data version that the operator saw. */
   async setData(editor: EditAuthor, path: string, data: Uint8Array, { version, czxid }: ExpectedNode): Promise<void> {
     this.refuseReplaced(path, czxid)
-    const reply = await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
-    check(reply.code, path)
+    const request = { path, data, version }
+    const pin = data.length > 0 ? this.pinForFirstValue(path) : null
+    if (pin === null) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
+    else await this.setAndPin(editor, path, { op: Op.setData, request }, pin)
     this.logEdit(editor, `changed the data of ${path}`)
+  }
+
+  /** The operation that pins the node, if it is a container without data and without a pin. */
+  private pinForFirstValue(container: string): MultiPart | null {
+    const { acls, tree } = this.deps.database()
+    const node = tree.findPath(container)
+    if (node === 0 || tree.nodes.kind(node) !== NodeField.KIND_CONTAINER) return null
+    const path = childPath(container, PIN_NAME)
+    if (tree.nodes.getInt(node, NodeField.DATA_LENGTH) > 0 || tree.findPath(path) !== 0) return null
+    const acl = withoutTemporaryEntries(acls.list(tree.nodes.getInt(node, NodeField.ACL_ID)))
+    return { op: Op.create, request: { path, data: new Uint8Array(0), acl, flags: CreateMode.persistent } }
+  }
+
+  /** Uses one transaction, so that the servers cannot delete the container between its value and its pin. */
+  private async setAndPin(editor: EditAuthor, path: string, set: MultiPart, pin: MultiPart): Promise<void> {
+    const reply = await this.sendRequest(editor, Op.multi, (out) => writeMultiRequest(out, [set, pin]))
+    check(reply.code, path)
+    const [setCode = ErrorCode.OK, pinCode = ErrorCode.OK] = readMultiResponse(reply.body).map(codeOf)
+    check(setCode, path)
+    check(pinCode, childPath(path, PIN_NAME), `Nothing is changed: ${path} is a container, whose value vanishes without a pin. `)
   }
 
   /** `version` is the ACL version that the operator saw. */

@@ -75,7 +75,8 @@ export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, e
       const past = { path, zxid, data: version.data }
       if (node !== null) {
         await edits.editor.restore(editor, past, node.stat)
-        const needsPin = version.shape?.kind === 'persistent' && (version.data?.length ?? 0) > 0
+        const isFirstValue = version.shape?.kind === 'container' && node.stat.dataLength === 0
+        const needsPin = (version.shape?.kind === 'persistent' || isFirstValue) && (version.data?.length ?? 0) > 0
         return !needsPin || (await edits.editor.pin(editor, path)) ? {} : { warning: NOT_PINNED }
       }
       const shape = restorableShape(version, path)

@@ -1,0 +1,126 @@
+// Pins a container that a `set` or a transaction has given its first value, so that servers do not delete the value with the container.
+//
+// The reply to the write names such containers (see the protocol's `pin-request.ts`). So all other writes cost no further request and
+// settle in order, and a server without the extension causes no pin. The leader keeps the container while it waits for the pin.
+
+import { type Acl, childPath, Op, PIN_NAME, READ_ACL, withoutTemporaryEntries } from '@tskeeper/protocol'
+import { whenAborted } from '../abort-listeners.ts'
+import { afterChange, type ErrorCode, isZooKeeperError, ZooKeeperError } from '../errors.ts'
+import type { TransactionResult } from '../results.ts'
+import { afterDeadline } from '../runtime/deadline.ts'
+import type { Operation } from '../session/request.ts'
+import type { Session } from '../session/session.ts'
+import type { Stat } from '../stat.ts'
+import { warnOfIncident } from '../warning-logger.ts'
+import { type MultiOp, multi } from './multi-operations.ts'
+import { getAcl } from './read-operations.ts'
+import { abortableSleep, type CallLimits } from './retry-loop.ts'
+import { create2, type SetDataBody, setData } from './write-operations.ts'
+
+/** What a write needs to add pins. */
+export interface PinContext {
+  readonly session: Session
+  /** The call's deadline and signal. They end its wait for a pin, but not the attempts to create one. */
+  readonly limits: CallLimits
+}
+
+interface Container {
+  readonly path: string
+  readonly serverPath: string
+}
+
+const RETRY_DELAY_MS = 100
+const NO_DEADLINE = { deadlineMs: Number.POSITIVE_INFINITY }
+const SESSION_END_CODES: readonly ErrorCode[] = ['SESSION_EXPIRED', 'AUTH_FAILED', 'CLOSED']
+
+/** `setData`, whose result waits for the pin if the server asks for one. */
+export const pinningSetData: Operation<SetDataBody & PinContext, Stat> = {
+  ...setData,
+  decode: (input, request) => {
+    const stat = setData.decode(input, request)
+    if (input.remaining() === 0) return stat
+    return afterPins(request.body, [{ path: request.path ?? '', serverPath: request.serverPath }], stat)
+  },
+}
+
+/** `multi`, whose result waits for the pins that the server asks for. */
+export function pinningMulti(context: PinContext): Operation<readonly MultiOp[], TransactionResult[]> {
+  return {
+    ...multi,
+    decode: (input, request) => {
+      const results = multi.decode(input, request)
+      if (input.remaining() === 0) return results
+      const containers = new Map<string, Container>()
+      const indexes = new Set<number>()
+      while (input.remaining() > 0) indexes.add(input.readInt())
+      for (const [index, part] of request.body.entries()) {
+        if (indexes.has(index)) containers.set(part.serverPath, part)
+        else if (part.op === Op.delete) containers.delete(part.serverPath)
+      }
+      return afterPins(context, [...containers.values()], results)
+    },
+  }
+}
+
+/** Returns a promise in place of `result`. The request's own promise adopts it, which spares all other writes a wrapper. */
+function afterPins<T>({ session, limits }: PinContext, containers: readonly Container[], result: T): T {
+  const path = containers[0]?.path ?? null
+  const { signal, deadlineMs } = limits.remaining()
+  return new Promise<T>((resolve, reject) => {
+    const fail = (error: unknown): void => {
+      stop()
+      reject(afterChange(error, `the write was carried out, but the container ${path} may lack the pin that keeps its value`))
+    }
+    const giveUp = (code: 'TIMEOUT' | 'ABORTED'): void =>
+      fail(new ZooKeeperError(code, `the call ended while it waited for a pin (${code})`, { path, cause: signal?.reason }))
+    const timer = afterDeadline(session.settings.runtime, deadlineMs, () => giveUp('TIMEOUT'))
+    const stopListening = whenAborted(signal, () => giveUp('ABORTED'))
+    const stop = (): void => {
+      timer?.cancel()
+      stopListening()
+    }
+    // Start in a microtask, because the connection is still reading the reply.
+    const pinned = Promise.resolve().then(() => Promise.all(containers.map((container) => pin(session, container))))
+    pinned.then(() => {
+      stop()
+      resolve(result)
+    }, fail)
+  }) as T
+}
+
+/** Rejects only if the session has ended, or may have. A refusal is a warning, because the value is written, and a rejection would say the opposite. */
+async function pin(session: Session, { path, serverPath }: Container): Promise<void> {
+  for (;;) {
+    try {
+      const body = { data: new Uint8Array(0), acl: await pinAcl(session, path, serverPath), flags: 0, ttlMs: null }
+      await session.request(create2, childPath(path, PIN_NAME), childPath(serverPath, PIN_NAME), body, null, NO_DEADLINE)
+      return
+    } catch (error) {
+      if (!isZooKeeperError(error) || SESSION_END_CODES.includes(error.code)) throw error
+      if (error.code === 'CONNECTION_LOSS' && session.isSuspect) throw error
+      // NO_NODE means that a client has deleted the container, and its value with it.
+      if (error.code === 'NODE_EXISTS' || error.code === 'NO_NODE') return
+      if (!error.isRetryable) return warnOfRefusedPin(session.settings, path, error.code)
+    }
+    await abortableSleep(session.settings.runtime, RETRY_DELAY_MS)
+  }
+}
+
+/** The container's ACL, as far as this client may see it. The pin has no data, and deleting it needs only its parent's permission. */
+async function pinAcl(session: Session, path: string, serverPath: string): Promise<readonly Acl[]> {
+  try {
+    const { acl } = await session.request(getAcl, path, serverPath, undefined, null, NO_DEADLINE)
+    const isMasked = acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))
+    return isMasked ? READ_ACL : withoutTemporaryEntries(acl)
+  } catch (error) {
+    if (isZooKeeperError(error, 'NO_AUTH')) return READ_ACL
+    throw error
+  }
+}
+
+/** Reports that the servers have refused a pin, so that a value is at risk. */
+export function warnOfRefusedPin(client: Parameters<typeof warnOfIncident>[0], path: string, code: ErrorCode): void {
+  const advice = code === 'NO_AUTH' ? 'allow this client to create children there' : 'make room for one more child'
+  const message = `the servers refuse to pin ${path} (${code}), so they delete it with its value if it is a container without children`
+  warnOfIncident(client, 'refused pin', `${message}: ${advice}`, { path })
+}
