@@ -88,8 +88,9 @@ export interface ClientOptions {
    */
   readonly retryWrites?: boolean
   /**
-   * Without a logger, the client reports errors as warnings of the platform (on Node, of `process`) and drops all other messages.
-   * `silentLogger` drops all messages. If the logger throws, the client passes the entry again with its fields as text.
+   * Without a logger, the client reports errors, mistakes of the program, an expired session, lost claims, invalid configurations and
+   * refused pins as warnings of the platform (on Node, of `process`), and drops all other messages. Of each of the last four it reports at
+   * most five a minute. `silentLogger` drops all messages. If the logger throws, the client passes the entry again with its fields as text.
    */
   readonly logger?: Logger
   /** If present, every connection is encrypted. */
@@ -164,7 +165,7 @@ export interface WatchOptions extends ReadOptions {
 /** Options of `children` and `childrenWithStat`. */
 export interface ChildrenOptions extends WatchOptions {
   /**
-   * Also lists `_tskeeper_pin`, the child with which recipes keep a container that holds a value. For tools that copy trees.
+   * Also lists `_tskeeper_pin`, the child that keeps a container that holds a value. For tools that copy trees.
    *
    * Recursive watches leave the pin out, too. Exports and other libraries show it, and `numChildren` and `getAllChildrenNumber`
    * count it.

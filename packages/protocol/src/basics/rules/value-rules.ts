@@ -205,8 +205,8 @@ export function neverIgnored(inner: Rule, claims: (value: unknown) => boolean = 
 }
 
 /**
- * Ignores an invalid value with a warning, for cleanup calls: a refused `close` or `release` would keep locks. `name` is for that
- * warning.
+ * Ignores an invalid value with a warning, for cleanup calls: a refused `close` or `release` would keep locks, and a refused `stop` a
+ * server. `name` is for that warning.
  */
 export function lenient(name: string, { claims: _, ...inner }: Rule): Rule {
   return {
