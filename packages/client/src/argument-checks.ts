@@ -11,10 +11,9 @@ export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
 export { asError, callAndLogFailure, inspected, messageOf } from './callback-errors.ts'
 export { expectingErrors, withCallerFrames } from './caller-stack.ts'
-export { warnOfRefusedPin } from './operations/pinning-writes.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
 export { copyForTestSnapshot, withJson } from './to-json.ts'
-export { loggerOf, warnOfIncident } from './warning-logger.ts'
+export { loggerOf, warnOfIncident, warnOfRefusedPin } from './warning-logger.ts'
 export { rules, type WarningTarget, warn }
 
 function error(message: string, path: string | null): Error {

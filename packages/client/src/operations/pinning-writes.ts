@@ -11,7 +11,7 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
-import { warnOfIncident } from '../warning-logger.ts'
+import { warnOfRefusedPin } from '../warning-logger.ts'
 import { type MultiOp, multi } from './multi-operations.ts'
 import { getAcl } from './read-operations.ts'
 import { abortableSleep, type CallLimits } from './retry-loop.ts'
@@ -116,11 +116,4 @@ async function pinAcl(session: Session, path: string, serverPath: string): Promi
     if (isZooKeeperError(error, 'NO_AUTH')) return READ_ACL
     throw error
   }
-}
-
-/** Reports that the servers have refused a pin, so that a value is at risk. */
-export function warnOfRefusedPin(client: Parameters<typeof warnOfIncident>[0], path: string, code: ErrorCode): void {
-  const advice = code === 'NO_AUTH' ? 'allow this client to create children there' : 'make room for one more child'
-  const message = `the servers refuse to pin ${path} (${code}), so they delete it with its value if it is a container without children`
-  warnOfIncident(client, 'refused pin', `${message}: ${advice}`, { path })
 }
