@@ -212,7 +212,6 @@ export class ShellSession {
         runtime,
         // Warnings without a path concern the session, whose state the shell reports itself.
         logger: { ...logger, warn: (message, fields) => fields?.['path'] !== undefined && this.options.onWarning(message) },
-        retryWrites: true,
       })
     } catch (error) {
       throw new ShellError(messageOf(error), { code: 'BAD_ARGUMENTS', cause: error })

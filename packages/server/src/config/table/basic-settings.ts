@@ -129,7 +129,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'history.resumeSizeInKb',
       'integer',
-      'Size of the buffer of recent changes, from which [watches continue](../using/history.md#for-programs) and [writes get their results](../using/guarantees.md#writes-across-a-lost-connection) after a lost connection; 0 turns both off.',
+      'Size of the buffer of recent changes, from which [watches continue](../using/history.md#for-programs) after a lost connection. Another half of it keeps [the results of writes](../using/guarantees.md#writes-across-a-lost-connection). 0 turns both off.',
       { default: '8192', unit: KIB, min: 0, max: 262144 },
     ),
     setting(
