@@ -12,7 +12,8 @@ import {
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinContainer, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
-import { createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
+import { createAtMostOnce } from '../nodes/lost-write.ts'
+import { createPersistentAtMostOnce, hasNeverHadData } from '../nodes/persistent.ts'
 import { Cancellation, unlessAborted, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { isSessionExpiredError, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -26,10 +27,10 @@ import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
  *
  * **Failure modes.** `wait` continues after a lost connection, and in the next session if there is one. Another client may close
  * the gate again before a waiter has returned. The gate stays closed until a client opens it, so use a deadline.
- * After a lost reply, `open` leaves a gate alone that was shut again meanwhile, provided that the client may read the gate.
- * Without `retryWrites`, `shut` may close a gate again that another client has opened since the lost reply.
+ * After a lost reply, `shut` and `open` never undo a later call of another client. If they cannot rule that out, they reject with
+ * `mayHaveBeenApplied`.
  *
- * `open` first reads the gate, which takes one round trip that the client's later requests wait for. If another client opens and
+ * Both first read the gate, which takes one round trip that the client's later requests wait for. If another client opens and
  * shuts the gate before that read is answered, for example during an outage, `open` opens the new gate.
  *
  * **Layout**, that of Curator's DistributedBarrier: the gate is closed while the persistent node `<path>` exists. If `<path>`
@@ -76,17 +77,25 @@ export class Barrier {
 
   async #shut(data: DataInput, changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
-    while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
+    const { path } = this
+    const acl = this.#acl
+    const createPin = (pin: string): Promise<unknown> =>
+      createAtMostOnce(zk, pin, signal, (once) => changes.track(zk.create(pin, '', { ...once, acl })))
+    for (;;) {
+      const created = await createPersistentAtMostOnce(zk, { path, data, acl, changes, readsFirst: true }, signal)
+      if (created === true) return
       try {
-        const stat = await retryAcrossSessions(zk, signal, () => zk.exists(this.path))
-        if (stat === null) continue
-        if (!((await isContainer(zk, this.path, signal)) ?? (hasNeverHadData(stat) && stat.cversion !== 0))) return
-        return await unlessAborted(signal, changes.track(pinContainer(zk, this.path, this.#acl)))
+        const stat = await retryAcrossSessions(zk, signal, () => zk.exists(path))
+        if (stat !== null) {
+          const needsPin = (await isContainer(zk, path, signal)) ?? (hasNeverHadData(stat) && stat.cversion !== 0)
+          return needsPin ? await pinContainer(zk, path, acl, createPin) : undefined
+        }
       } catch (error) {
         // Without read permission we cannot tell whether the barrier node is a container, so do not add the child that keeps it alive.
         if (isZooKeeperError(error, 'NO_AUTH')) return
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }
+      if (created !== false) throw created.error()
     }
   }
 

@@ -4,7 +4,6 @@ import {
   type NodeValue,
   type Observation,
   type OperationOptions,
-  retries,
   type Stat,
   type TimerHandle,
   type ZooKeeper,
@@ -30,7 +29,8 @@ import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from '../c
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { isContainer, pinContainer, readNode, validateRecipePath } from '../nodes/directory.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
-import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
+import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
+import { ContainerPinner, createPersistentAtMostOnce, hasNeverHadData } from '../nodes/persistent.ts'
 import {
   Cancellation,
   type CleanupOptions,
@@ -39,10 +39,10 @@ import {
   withDefaultDeadline,
   withRecipeTimeout,
 } from '../session/cancellation.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
+import { backOffUntilConnected, retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
-import { type Codec, encodeAndLogIfUndecodable } from '../value/codec.ts'
+import { type Codec, encodeAndLogIfUndecodable, equalBytes } from '../value/codec.ts'
 
 /** A configuration as a subscriber sees it. */
 export interface ConfigurationState<T> {
@@ -92,16 +92,16 @@ const NO_LISTENER = rules.rule(
  * Publishing with a version succeeds only if the node has that version.
  *
  * **Failure modes.** While disconnected, subscribers keep the last good value. Values published in quick succession may be
- * skipped, but never the last one. Without a version, `publish` retries a write whose reply was lost, and so may overwrite
- * another object's later value. With a version it never does, but rejects with `BAD_VERSION` and `mayHaveBeenApplied` if the
- * write succeeded and its reply was lost. Read the value to find out. A cancelled call may still write if its error says
- * `mayHaveBeenApplied`. With the client's option `retryWrites`, a lost reply has these effects only if the server cannot repeat it.
+ * skipped, but never the last one. After a lost reply, `publish` never overwrites a later write. If the servers cannot
+ * report the outcome, as Apache's cannot, it repeats the write only if the node is unchanged. Otherwise it resolves if the node has its
+ * value, and rejects with `mayHaveBeenApplied` if not. With a version, it rejects with `BAD_VERSION` and `mayHaveBeenApplied` in both
+ * cases. A cancelled call may still write if its error says `mayHaveBeenApplied`.
  *
  * With a version, `publish` first reads the node to learn its `czxid`, so that it never repeats its write on a successor. That
  * takes one round trip, and the client's later requests wait for it. Concurrent calls share the round trip, unless an earlier one
  * creates or deletes the same node, and none is needed if the client's previous request has read that version. If another client
  * replaces the node before that read is answered, for example during an outage, `publish` treats the new node as its own, and the
- * version may match by chance. A client that may not read the node repeats its write unchecked.
+ * version may match by chance.
  *
  * **Layout**: the encoded value as data of `<path>`, persistent. If `<path>` is a container, it gets the
  * persistent child `_tskeeper_pin`, because servers would delete it with its last child.
@@ -124,7 +124,7 @@ export class Configuration<T> {
   #callCount = 0
   /** The call number and resulting version of the latest successful unversioned `publish`. */
   #newest = { call: 0, version: 0 }
-  /** The unversioned writes in flight, each with its call number. */
+  /** The unversioned writes that are in flight or whose outcome is being checked, each with its call number. */
   readonly #unanswered = new Map<Promise<unknown>, number>()
   /** The number of the latest call that has sent an unversioned write. */
   #sentCall = 0
@@ -174,10 +174,13 @@ export class Configuration<T> {
         } catch (error) {
           if (version !== -1 || !isZooKeeperError(error, 'NO_NODE')) throw error
         }
+        const created = await createPersistentAtMostOnce(this.#zk, { path: this.path, data, acl: this.#acl, changes }, signal)
         // If another client has just created the node, loop and overwrite its value.
-        if (!(await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl, changes }, signal))) continue
-        if (call > this.#newest.call) this.#newest = { call, version: 0 }
-        return 0
+        if (created === false) continue
+        const written = created === true ? 0 : await this.#confirmCreate(call, created, data, signal)
+        if (written === null) continue
+        if (call > this.#newest.call) this.#newest = { call, version: written }
+        return written
       }
     })
   }
@@ -197,10 +200,14 @@ export class Configuration<T> {
     const { signal } = cancellation
     const call = ++this.#callCount
     return await WriteOutcomeTracker.reported(path, async (changes) => {
-      for (;;) {
+      for (let lost: LostWrite | null = null; ; ) {
         const node = await readNode(zk, path, signal)
         if (node === null) {
-          if (await createPersistent(zk, { path, data, acl: this.#acl, changes }, signal)) return true
+          // This call may have written the value that another client has deleted.
+          if (lost !== null) throw lost.error()
+          const created = await createPersistentAtMostOnce(zk, { path, data, acl: this.#acl, changes }, signal)
+          if (created === true) return true
+          lost = created === false ? lost : created
           continue
         }
         try {
@@ -208,7 +215,8 @@ export class Configuration<T> {
           await this.#replace(call, data, 0, changes, signal, node.stat.czxid)
           return true
         } catch (error) {
-          if (!isZooKeeperError(error, 'BAD_VERSION') && !isZooKeeperError(error, 'NO_NODE')) throw error
+          const isDeleted = isZooKeeperError(error, 'NO_NODE') && changes.count === 0
+          if (!isZooKeeperError(error, 'BAD_VERSION') && !isDeleted) throw error
         }
       }
     })
@@ -241,11 +249,13 @@ export class Configuration<T> {
     const seen = checks.hooksOf(zk)?.justRead(this.path)
     const czxid = readCzxid ?? (seen?.version === version ? seen.czxid : undefined)
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
-    const write = (options?: OperationOptions): Promise<Stat> => changes.track(zk.set(this.path, data, { ...options, version }))
-    const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
+    const write = (options: OperationOptions & { readonly version?: number }): Promise<Stat> =>
+      changes.track(zk.set(this.path, data, { version, ...options }))
     // Guard a versioned write: versions restart when a node is recreated, so a retry could match the new node by chance.
     const writing =
-      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeUnlessNodeReplaced(zk, this.path, signal, write, czxid)
+      version === -1
+        ? this.#track(call, this.#overwrite(call, data, write, signal))
+        : writeUnlessNodeReplaced(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
@@ -267,21 +277,71 @@ export class Configuration<T> {
     return (stat ?? this.#newest).version
   }
 
-  /** Skips `write` and returns null if a later `publish` has succeeded, so that a retry cannot overwrite the newer value. */
-  async #unlessOvertaken(call: number, signal: AbortSignal, write: () => Promise<Stat>): Promise<Stat | null> {
-    while (call < this.#sentCall) {
+  /** Makes an unversioned write. Skips it and returns null if a later `publish` has succeeded, whose value a retry would overwrite. */
+  async #overwrite(
+    call: number,
+    data: Uint8Array,
+    write: (options: OperationOptions & { readonly version: number }) => Promise<Stat>,
+    signal: AbortSignal,
+  ): Promise<Stat | null> {
+    let lost: LostWrite | null = null
+    let version = -1
+    const send = async (once: OperationOptions): Promise<Stat | null> => {
+      if (call < this.#sentCall) await this.#untilLaterWritesSettle(call)
+      if (call < this.#newest.call) return null
+      signal.throwIfAborted()
+      this.#sentCall = Math.max(this.#sentCall, call)
+      return await this.#track(call, write({ ...once, version }))
+    }
+    for (let failures = 1; ; failures += 1) {
+      try {
+        const outcome = await writeAtMostOnce(this.#zk, this.path, signal, send)
+        if (!(outcome instanceof LostWrite)) return outcome
+        lost ??= outcome
+      } catch (error) {
+        if (lost === null || !(isZooKeeperError(error, 'BAD_VERSION') || isZooKeeperError(error, 'NO_NODE'))) throw error
+      }
+      await backOffUntilConnected(this.#zk, signal, failures)
+      await unlessAborted(signal, this.#untilLaterWritesSettle(call))
+      if (call < this.#newest.call) return null
+      const node = await lost.read(signal)
+      if (node === null) {
+        if (!(await lost.isDirectoryUnchanged(signal))) throw lost.error()
+        throw new ZooKeeperError('NO_NODE', `${this.path} does not exist`, { path: this.path })
+      }
+      if (node.stat.mzxid > lost.afterZxid) {
+        if (!equalBytes(node.data, data)) throw lost.error()
+        return node.stat
+      }
+      // Check the version, because the lost write may still be in flight.
+      version = node.stat.version
+    }
+  }
+
+  /** Returns the version that holds the value after a create whose reply was lost, or null if the value must be written to a directory. */
+  async #confirmCreate(call: number, lost: LostWrite, data: Uint8Array, signal: AbortSignal): Promise<number | null> {
+    const node = await lost.read(signal)
+    if (node !== null && hasNeverHadData(node.stat) && (await isContainer(this.#zk, this.path, signal)) === true) return null
+    if (node !== null && equalBytes(node.data, data)) return node.stat.version
+    await unlessAborted(signal, this.#untilLaterWritesSettle(call))
+    if (call < this.#newest.call) return this.#newest.version
+    throw lost.error()
+  }
+
+  async #untilLaterWritesSettle(call: number): Promise<void> {
+    for (;;) {
       const [later] = [...this.#unanswered].find(([, other]) => other > call) ?? []
-      if (later === undefined) break
+      if (later === undefined) return
       await Promise.allSettled([later])
     }
-    if (call < this.#newest.call) return null
-    signal.throwIfAborted()
-    const writing = write()
-    this.#sentCall = Math.max(this.#sentCall, call)
+  }
+
+  /** Makes the retries of earlier calls wait for an unversioned write, and records its success. */
+  async #track<S extends Stat | null>(call: number, writing: Promise<S>): Promise<S> {
     this.#unanswered.set(writing, call)
     try {
       const stat = await writing
-      this.#newest = { call, version: stat.version }
+      if (stat !== null && call >= this.#newest.call) this.#newest = { call, version: stat.version }
       return stat
     } finally {
       this.#unanswered.delete(writing)

@@ -29,6 +29,7 @@ import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { markMaybeApplied } from '../session/write-outcome-tracker.ts'
 import { LatestValue } from '../state/latest-value.ts'
+import { equalBytes } from '../value/codec.ts'
 
 /**
  * The maintained nodes of each client, by path on the server. Two objects for one path in one session would overwrite each
@@ -400,10 +401,6 @@ function asBytes(data: DataInput): Uint8Array {
   if (data === null) return new Uint8Array(0)
   // Copy with the constructor, because `slice` does not copy a Buffer.
   return typeof data === 'string' ? encodeText(data) : new Uint8Array(data)
-}
-
-function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, index) => byte === right[index])
 }
 
 function nodesOf(zk: ZooKeeper): Map<string, MaintainedNode> {

@@ -159,9 +159,14 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
  * Adds a persistent child to a node that may be a container, so that servers do not delete it. Not cancellable, because the node's value
  * may already be written. Rejects with `NO_NODE` if the node is gone.
  */
-export async function pinContainer(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+export async function pinContainer(
+  zk: ZooKeeper,
+  path: string,
+  acl: readonly Acl[],
+  create = (pin: string): Promise<unknown> => retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, pin, acl)),
+): Promise<void> {
   try {
-    await retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, childPath(path, CONTAINER_PIN_NAME), acl))
+    await create(childPath(path, CONTAINER_PIN_NAME))
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     // Only warn. A recipe's containers allow creating children, so a node that forbids it is probably not a container.

@@ -1,12 +1,10 @@
 // Writes that must not reach a successor: a node that was created at the same path while this client had no connection. The
 // client reads the node before it sends such a write (see its `write-guards.ts`), and this file checks the result.
 
-import { type OperationOptions, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../argument-rules.ts'
-import { retryAcrossSessions } from '../session/retry.ts'
-
-/** Sends one write. It must pass `options` to its request, because they carry the guard. */
-type Write<T> = (options: OperationOptions) => Promise<T>
+import { backOffUntilConnected } from '../session/retry.ts'
+import { LostWrite, type Write, writeAtMostOnce } from './lost-write.ts'
 
 /** Identifies one ephemeral node among all that ever have its path. */
 export interface EphemeralNodeIdentity {
@@ -41,7 +39,7 @@ export class GuardedEphemeralWrite {
       isSame = this.#matches(found)
       return isSame ? null : deleted(path)
     }
-    await write(guarded(zk, { path, isTrusted, refusal })).catch((error: unknown) => {
+    await write({ retry: retries.none, ...checks.hooksOf(zk)?.guard({ path, isTrusted, refusal }) }).catch((error: unknown) => {
       if (isSame) throw error
     })
     return isSame
@@ -55,11 +53,11 @@ export class GuardedEphemeralWrite {
 }
 
 /**
- * Writes to the node at `path`, and retries after lost connections as long as it is still the same node. A retry rejects with `NO_NODE` if
- * the node is gone, and with `BAD_VERSION` if it was replaced. An unreadable node is written without that check. Passing `knownCzxid`
- * avoids the read before the first attempt.
+ * Deletes the node at `path` or makes a versioned write to it, and retries after lost connections as long as it is still the same node. A
+ * retry rejects with `NO_NODE` if the node is gone, and with `BAD_VERSION` if it was replaced. If the node is unreadable, a write whose
+ * outcome is unknown is repeated only if the directory is unchanged. Passing `knownCzxid` avoids the read before the first attempt.
  */
-export function writeUnlessNodeReplaced<T>(
+export async function writeUnlessNodeReplaced<T>(
   zk: ZooKeeper,
   path: string,
   signal: AbortSignal,
@@ -76,17 +74,17 @@ export function writeUnlessNodeReplaced<T>(
       return new ZooKeeperError('BAD_VERSION', `${path} was replaced by another node, so the write is not repeated`, { path })
     return null
   }
-  let isTrusted = knownCzxid !== undefined
-  return retryAcrossSessions(zk, signal, () => {
-    const options = guarded(zk, { path, isTrusted, refusal })
-    isTrusted = false
-    // Pass the signal, so that an abort cancels a write that is still waiting for the guard's read.
-    return write({ ...options, signal })
-  })
-}
-
-function guarded(zk: ZooKeeper, guard: checks.WriteGuard): OperationOptions {
-  return { retry: retries.none, ...checks.hooksOf(zk)?.guard(guard) }
+  let attempts = 0
+  const guard = () => ({ isTrusted: attempts++ === 0 && knownCzxid !== undefined, refusal })
+  for (let failures = 1; ; failures += 1) {
+    const outcome = await writeAtMostOnce(zk, path, signal, write, guard)
+    if (!(outcome instanceof LostWrite)) return outcome
+    await backOffUntilConnected(zk, signal, failures)
+    if (await outcome.isDirectoryUnchanged(signal)) continue
+    const found = await outcome.find(signal)
+    if (found === null) throw deleted(path)
+    if (found === 'unreadable' || czxid === undefined) throw outcome.error()
+  }
 }
 
 function deleted(path: string): ZooKeeperError {

@@ -4,33 +4,36 @@
 // written to a container: a configuration at `/a` after a lock at `/a/lock`. The type of a node cannot be changed, so such a node gets a
 // persistent child, the pin (see `directory.ts`). Where the server cannot tell the type, each recipe guesses it from the node's Stat.
 
-import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { expectingErrors } from '../argument-rules.ts'
+import {
+  type Acl,
+  type DataInput,
+  isZooKeeperError,
+  type OperationOptions,
+  retries,
+  type Stat,
+  type ZooKeeper,
+} from '@tskeeper/client'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import type { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { createInDirectory, isContainer, parentPathOf, pinContainer } from './directory.ts'
+import { createAtMostOnce, type LostWrite } from './lost-write.ts'
 
 /** A persistent node to create. */
 export interface PersistentNodeSpec {
   readonly path: string
   readonly data: DataInput
   readonly acl: readonly Acl[]
-  /** Records the create, if the caller's error must report it. */
-  readonly changes?: WriteOutcomeTracker
 }
 
 /**
- * Creates a persistent node, and its directory if needed. Returns false if the node exists, which includes the case that an
+ * Creates a persistent node that a recipe needs, and its directory. Returns false if the node exists, which includes the case that an
  * earlier attempt created it and the reply was lost.
  */
 export async function createPersistent(zk: ZooKeeper, create: PersistentNodeSpec, signal: AbortSignal | null): Promise<boolean> {
-  const { path, data, acl, changes } = create
-  const attempt = (): Promise<string> => {
-    // Disable the client's retries. They would ignore the signal, and could create the node after the caller has deleted it.
-    const creating = expectingErrors(() => zk.create(path, data, { acl, retry: retries.none }))
-    return changes?.track(creating) ?? creating
-  }
+  const { path, data, acl } = create
+  // Disable the client's retries. They would ignore the signal, and could create the node after the caller has deleted it.
+  const attempt = (): Promise<string> => zk.create(path, data, { acl, retry: retries.none })
   try {
     await createInDirectory(zk, parentPathOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
     return true
@@ -38,6 +41,17 @@ export async function createPersistent(zk: ZooKeeper, create: PersistentNodeSpec
     if (isZooKeeperError(error, 'NODE_EXISTS')) return false
     throw error
   }
+}
+
+/** Like `createPersistent`, for a node that other clients may change or delete on purpose. See `createAtMostOnce` for the result. */
+export function createPersistentAtMostOnce(
+  zk: ZooKeeper,
+  spec: PersistentNodeSpec & { readonly changes: WriteOutcomeTracker; readonly readsFirst?: boolean },
+  signal: AbortSignal,
+): Promise<boolean | LostWrite> {
+  const { path, data, acl, changes, readsFirst } = spec
+  const create = (once: OperationOptions): Promise<string> => changes.track(zk.create(path, data, { ...once, acl }))
+  return createInDirectory(zk, parentPathOf(path), acl, signal, () => createAtMostOnce(zk, path, signal, create, readsFirst))
 }
 
 /** Pins a value's node if the server reports that it is a container. The result is cached until `forget` is called. */

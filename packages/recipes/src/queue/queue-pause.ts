@@ -3,12 +3,13 @@
 // A client reads that node before its first claim, and watches it. It checks the result after it has listed the queue. Servers send
 // events before later replies, so the result is as new as that listing, without a request for each job.
 
-import { type Acl, isZooKeeperError, OPEN_ACL, READ_ACL, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, expectingErrors, layouts } from '../argument-rules.ts'
+import { type Acl, isZooKeeperError, OPEN_ACL, READ_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, layouts } from '../argument-rules.ts'
 import { rootClientOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
 import { writeUnlessNodeReplaced } from '../nodes/guarded-write.ts'
-import { createPersistent } from '../nodes/persistent.ts'
+import { createAtMostOnce } from '../nodes/lost-write.ts'
+import { createPersistentAtMostOnce } from '../nodes/persistent.ts'
 import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { backOffUntilConnected, retryAcrossSessions } from '../session/retry.ts'
@@ -119,13 +120,12 @@ export class QueuePause {
   async #create(changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
     const [zk, path] = [this.#zk, this.#path]
     const acl = this.#acl === OPEN_ACL ? await this.#copyAcl(signal) : this.#acl
-    if (acl !== null) return void (await createPersistent(zk, { path, data: '', acl, changes }, signal))
+    if (acl !== null)
+      return void (await createPersistentAtMostOnce(zk, { path, data: '', acl, changes, readsFirst: true }, signal))
     try {
       // Every consumer can read this node and nobody can change it. The ACL of the queue's node still decides who may delete it.
-      const create = () => expectingErrors(() => zk.create(path, '', { acl: READ_ACL, retry: retries.none }))
-      await retryAcrossSessions(zk, signal, () => changes.track(create()))
+      await createAtMostOnce(zk, path, signal, (once) => changes.track(zk.create(path, '', { ...once, acl: READ_ACL })))
     } catch (error) {
-      if (isZooKeeperError(error, 'NODE_EXISTS')) return
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
       const message = `${this.#queue} does not exist, and copying its parent's ACL needs the permission admin: give the queue the option acl`
       throw new ZooKeeperError('NO_AUTH', message, { path: this.#queue })

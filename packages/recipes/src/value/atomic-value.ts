@@ -326,6 +326,8 @@ export class AtomicValue<T> implements AsyncDisposable {
           return ambiguousWriteSession !== 0n && (await this.#hasMarked(number, ambiguousWriteSession, signal))
         if (isZooKeeperError(error) && error.mayHaveBeenApplied) ambiguousWriteSession ||= this.#markerSession ?? 0n
         if (isSessionExpiredError(error) && ambiguousWriteSession !== 0n) throw unknownOutcome(this.path, error)
+        // Creating the node again would undo another client's delete.
+        if (ambiguousWriteSession !== 0n && isNodeMissing(error)) throw replaced(this.path)
         await this.#prepareNextAttempt(error, signal, failures)
       }
     }
@@ -333,7 +335,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   async #prepareNextAttempt(error: unknown, signal: AbortSignal, failures: number): Promise<void> {
     if (isZooKeeperError(error, 'NO_NODE') && error instanceof TransactionError) {
-      if (error.failedIndex === 0) await this.#createNode(signal)
+      if (isNodeMissing(error)) await this.#createNode(signal)
       else this.#markerSession = null
     } else if (isTransientError(error)) {
       await backOffUntilConnected(this.#zk, signal, failures)
@@ -413,6 +415,11 @@ function asynchronousChange(path: string, result: PromiseLike<unknown>): ZooKeep
   result.then(undefined, () => undefined)
   const message = `AtomicValue.update ${path}: change returned a promise; it must return the new value, as in update((value) => value + 1)`
   return new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+}
+
+/** Whether a write's transaction failed because the value's node does not exist. */
+function isNodeMissing(error: unknown): boolean {
+  return error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex === 0
 }
 
 function replaced(path: string): ZooKeeperError {

@@ -61,7 +61,8 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 export function encodeAndLogIfUndecodable<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
   const encoded = codec.encode(value)
   // Copy the bytes, because the write may be sent much later and the codec may reuse its buffer.
-  const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded
+  // A codec that is written in JavaScript may return a string.
+  const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : typeof encoded === 'string' ? encodeText(encoded) : encoded
   const report = (error: unknown): void =>
     loggerOf(zk).error(
       `a value for ${path} fails the check of its codec, so readers will refuse it; schemaCodec would not write it`,
@@ -75,6 +76,10 @@ export function encodeAndLogIfUndecodable<T>(zk: ZooKeeper, path: string, codec:
     report(error)
   }
   return data
+}
+
+export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
+  return left.length === right.length && left.every((byte, index) => byte === right[index])
 }
 
 /** A [Standard Schema](https://standardschema.dev) for values of type `T`, such as a schema of zod, Valibot or ArkType. */
