@@ -30,7 +30,7 @@ type Project = keyof typeof PROJECTS
 const typedProgram = (client: string, recipes: string): string => `
 import { connect, decodeText, type ZooKeeper, ZooKeeperError } from '${client}'
 import { connect as portable } from '${client}/portable'
-import { Lock } from '${recipes}'
+import { type Codec, FifoQueue, Lock } from '${recipes}'
 
 export const lockOf = (zk: ZooKeeper): Lock => new Lock(zk, '/lock')
 
@@ -49,6 +49,13 @@ export async function read(): Promise<string> {
 export const wrong: number = portable
 // @ts-expect-error
 export const noClient = new Lock({}, '/lock')
+
+export const queueOf = <T>(zk: ZooKeeper, codec: Codec<T>): FifoQueue<T> => new FifoQueue(zk, '/jobs', { codec })
+export const producerOf = (zk: ZooKeeper): { put(job: string): Promise<unknown> } => new FifoQueue(zk, '/jobs')
+// @ts-expect-error
+export const noCodec = (zk: ZooKeeper) => new FifoQueue<{ to: string }>(zk, '/jobs')
+// @ts-expect-error
+export const inferredWithoutCodec = (zk: ZooKeeper): FifoQueue<{ to: string }> => new FifoQueue(zk, '/jobs')
 `
 
 const TYPED_KIT = `

@@ -1,8 +1,8 @@
 // Validation rules for the arguments that several recipes share. Each recipe declares its own options.
 //
-// Rules convert loosely typed values that worked in earlier releases, such as a number as a member's id.
+// Rules convert values whose meaning is certain, such as a number as a member's id.
 
-import { internalChecks as checks, type ZooKeeper } from '@tskeeper/client'
+import { internalChecks as checks, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
 import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
@@ -149,7 +149,7 @@ export const BLOCKING_OPTION_HINTS: UnknownOptionHints = {
 }
 
 /** Whether a value in place of the options is meant as a time limit. Other libraries write "no limit" as -1 or Infinity. */
-function isTimeLimit(value: unknown): boolean {
+export function isTimeLimit(value: unknown): boolean {
   return typeof value === 'number' && value >= 0 && Number.isFinite(value)
 }
 
@@ -178,11 +178,43 @@ export const ACQUIRE_OPTIONS_RULE: Rule = acquireOptionsRule({})
 /** `tryAcquire(100)` is meant to wait for the lock, and would not. */
 export const TRY_ACQUIRE_OPTIONS_RULE: Rule = waitOptionsRule({}, {}, (value) => typeof value === 'number' && value > 0)
 export const WAIT_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
+/** `wait(100)` is meant to give up, and would wait for ever. */
+export const BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit)
 export const NON_BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({})
 
 /** Hints for calls that accept a signal but no deadline. */
 export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = {
   instead: { abortSignal: 'signal', ...rules.sameAdviceFor('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
+}
+
+/** Whether a value is a finite amount above 0, and so would change the result if it were taken as a limit or a delay. */
+export function isPositive(value: unknown): boolean {
+  return rules.isNumeric(value) && Number(value) > 0 && Number.isFinite(Number(value))
+}
+
+const MISPLACED_KEY = Symbol('misplaced key')
+
+/**
+ * For a method whose callers may pass it a limit that belongs to the constructor, under one of `keys`. That is harmless if the constructor
+ * got the limit too, as from a shared settings object. Only the method knows that, so it calls `refuseMisplacedLimit`.
+ */
+export function notingMisplacedLimit(keys: string, inner: Rule): Rule {
+  const names = keys.split(' ')
+  return {
+    ...inner,
+    check(value, warn) {
+      const checked = inner.check(value, warn)
+      const key = checked === value ? undefined : names.find((name) => isPositive(Object(value)[name]))
+      return key === undefined ? checked : { ...Object(checked), [MISPLACED_KEY]: key }
+    },
+  }
+}
+
+/** Throws if a call got a limit that its recipe lacks. See `notingMisplacedLimit`. */
+export function refuseMisplacedLimit(path: string, options: object | undefined, advice: string): void {
+  const key: unknown = Object(options)[MISPLACED_KEY]
+  if (key !== undefined)
+    throw new ZooKeeperError('BAD_ARGUMENTS', `${path}: this call has no option "${key}"; ${advice}`, { path })
 }
 
 // ---- methods
@@ -191,7 +223,7 @@ type Rejecting = { readonly rejects: Signature; readonly isUnwrapped?: boolean }
 type Throwing = { readonly throws: Signature }
 
 /** The signature of a method that takes only `WaitOptions` and waits for other clients. */
-export const BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: WAIT_OPTIONS_RULE } }
+export const BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: BLOCKING_OPTIONS_RULE } }
 /** The signature of a method that waits only for the servers, not for other clients. */
 export const NON_BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: NON_BLOCKING_OPTIONS_RULE } }
 

@@ -39,7 +39,7 @@ export { Partitioner, type PartitionerOptions, type ShardWork } from './partitio
 export { type Progress, ProgressBoard, ProgressReporter, type WorkerProgress } from './progress/progress.ts'
 export type { JobSelector } from './queue/cancel-jobs.ts'
 export { GiveBackError, type JobContext, type JobHandler, type ProcessOptions } from './queue/consumer.ts'
-export type { Job, PutOptions, QueueOptions } from './queue/entry-queue.ts'
+export type { IfBytes, Job, NoCodec, PutOptions, QueueArguments, QueueOptionFields, QueueOptions } from './queue/entry-queue.ts'
 export type { Failure } from './queue/failure-reasons.ts'
 export type { FailedJob, JobCounts, TypedFailedJob } from './queue/job-inspection.ts'
 export { type JobListOptions, type JobState, type JobWorker, jobIdOf, type ListedJob } from './queue/job-listing.ts'

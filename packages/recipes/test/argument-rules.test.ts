@@ -26,6 +26,9 @@ function fresh(): ZooKeeper {
   return root.at(`/root-${roots++}`)
 }
 
+const queueOf = (zk: ZooKeeper, options?: unknown) => new R.FifoQueue(zk, '/a', options)
+const NO_LIMIT = typed.jsonCodec((value) => (typeof Object(value).limit === 'number' ? value : expect.unreachable('no limit')))
+
 /** A part of the message, and the call. */
 const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['is an await missing?', (zk) => new R.Lock(Promise.resolve(zk), '/a')],
@@ -89,6 +92,59 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['{ payload: (payload) => payload }', (zk) => new R.ServiceRegistry(zk, '/a').provider('billing')],
   ['balancers.roundRobin()', () => R.balancers.sticky(R.balancers.random)],
   ['payloadOf is undefined', () => R.decodeInstance(new Uint8Array(0))],
+  ['subscription.states()', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).subscribe(() => undefined)],
+  ['no limit', (zk) => new R.Configuration(zk, '/a', NO_LIMIT).publish({ limit: Number.NaN })],
+  ['no limit', (zk) => new R.Configuration(zk, '/a', NO_LIMIT).publishIfAbsent({})],
+  ['no limit', (zk) => new R.AtomicValue(zk, '/a', { codec: NO_LIMIT, initial: {} }).get()],
+  ['no limit', (zk) => queueOf(zk, { codec: NO_LIMIT }).put({})],
+  ['returned a promise', (zk) => queueOf(zk, { codec: R.jsonCodec(() => Promise.reject(new Error('late'))) }).put({})],
+  ['initial is missing', (zk) => new R.AtomicValue(zk, '/a', { codec: R.textCodec })],
+  ['write { initial: ... }', (zk) => new R.AtomicCounter(zk, '/a', { start: 100n })],
+  ['{ initial, acl }', (zk) => new R.AtomicCounter(zk, '/a', 100n)],
+  ['a bigint such as 1n', (zk) => new R.AtomicCounter(zk, '/a', { initial: '5' })],
+  ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay: 86_400_000 })],
+  ['write { delayMs: ... }', (zk) => new R.PriorityQueue(zk, '/a').put('job', { priority: 1, delaySeconds: 60 })],
+  ['write { deduplicationKey: ... }', (zk) => queueOf(zk).put('job', { dedupKey: 'ann' })],
+  ['write { deduplicationKey: ... }', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, jobId: 'ann' })],
+  ['options is 60000', (zk) => queueOf(zk).put('job', 60_000)],
+  ['delayMs is the string "10m"', (zk) => queueOf(zk).put('job', { delayMs: '10m' })],
+  ['delayMs is NaN', (zk) => queueOf(zk).put('job', { delayMs: Number.NaN })],
+  ['a point in time', (zk) => queueOf(zk).put('job', { delayMs: Date.now() + 1000 })],
+  ['a point in time', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: Date.now() + 1000 })],
+  ['a point in time', (zk) => queueOf(zk).process(() => undefined, { backoff: Date.now() })],
+  ['a point in time', (zk) => queueOf(zk).process(() => undefined, { timeoutMs: Date.now() + 1000 })],
+  ['a point in time', (zk) => new R.ScheduledJob(zk, '/a', { schedule: Date.now() + 1000 })],
+  ['use put(job, { delayMs })', (zk) => new R.DelayQueue(zk, '/a').putAt('job', { dueMs: 60_000 })],
+  ['milliseconds since 1970', (zk) => new R.DelayQueue(zk, '/a').putAt('job', { dueMs: Date.now() / 1000 + 60 })],
+  ['add it to dueMs', (zk) => new R.DelayQueue(zk, '/a').putAt('job', { dueMs: Date.now(), delayMs: 1000 })],
+  ['only DelayQueue.putAt has it', (zk) => queueOf(zk).put('job', { dueMs: Date.now() + 1000 })],
+  ['only a PriorityQueue has it', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, priority: 1 })],
+  ['write { attemptsMax: ... }', (zk) => queueOf(zk, { maxAttempts: 3 })],
+  ['write { attemptsMax: ... }', (zk) => queueOf(zk, { retries: 3 })],
+  ['above 0', (zk) => queueOf(zk, { attemptsMax: 0 })],
+  ['above 0', (zk) => queueOf(zk, { attemptsMax: '3 times' })],
+  ['write { codec: ... }', (zk) => queueOf(zk, R.textCodec)],
+  ["the consumer's queue", (zk) => queueOf(zk).poll({ attemptsMax: 3 })],
+  ["the consumer's queue", (zk) => queueOf(zk).take({ maxAttempts: 3 })],
+  ["the consumer's queue", (zk) => queueOf(zk).put('job', { attempts: 3 })],
+  ["the consumer's queue", (zk) => queueOf(zk).process(() => undefined, { attemptsMax: 3 })],
+  ['write { timeoutMs: ... }', (zk) => queueOf(zk).process(() => undefined, { timeout: 500 })],
+  ['options is 4', (zk) => queueOf(zk).process(() => undefined, 4)],
+  ['{ signal, deadlineMs }', (zk) => queueOf(zk).take(500)],
+  ['{ signal, deadlineMs }', (zk) => queueOf(zk).poll(500)],
+  ['{ signal, deadlineMs }', (zk) => new R.Barrier(zk, '/a').wait(500)],
+  ['{ signal, deadlineMs }', (zk) => new R.Group(zk, '/a').join('me', '', 500)],
+  ['{ limit, after, signal }', (zk) => queueOf(zk).jobs('waiting', 50)],
+  ['timeoutMs is the string "5m"', (zk) => new R.ScheduledJob(zk, '/a', { schedule: 1, timeoutMs: '5m' })],
+  ["the job's constructor", (zk) => new R.ScheduledJob(zk, '/a', { schedule: 1 }).run(() => undefined, { timeoutMs: 5 })],
+  ["'stop', 'restart'", (zk) => new R.Partitioner(zk, '/a', ['b'], { onError: 'retry' })],
+  ['a finite number', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: Number.NaN })],
+  ['write { done: ... }', (zk) => new R.ProgressReporter(zk, '/a', 'me', { current: 3 })],
+  ['come after the progress', (zk) => new R.ProgressReporter(zk, '/a', 'me', { acl: [] })],
+  ['a number such as 8080', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { ...HERE, port: '8080' })],
+  ['call update(', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { ...HERE, enabled: false })],
+  ['write { payload: ... }', (zk) => new R.ServiceRegistry(zk, '/a').register('b', { address: 'a', port: 1, metadata: {} })],
+  ['write { balancer: ... }', (zk) => new R.ServiceRegistry(zk, '/a').provider('b', { payload: String, strategy: 'random' })],
   ['kind is undefined', () => R.parseSequence('lock-0000000001')],
   ['a number from parseSequence', () => R.compareSequence('lock-1', 'lock-2')],
 ]
@@ -99,22 +155,29 @@ test.each(MISTAKES)('an invalid call changes nothing, and its error says: %s', a
   expect(await zk.exists('/')).toBe(null)
 })
 
-/** Mistakes that an earlier release accepted, and that lose no data. */
+/** Mistakes that do not change the result. */
 const WARNED: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['is ignored', (zk) => new R.Lock(zk, '/a', 'host-7')],
-  ['subscription.states()', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).subscribe(() => undefined).close()],
-  ['only a DelayQueue has it', (zk) => new R.FifoQueue(zk, '/a').put('job', { dueMs: 100 })],
-  ['delayMs is ignored', (zk) => new R.FifoQueue(zk, '/a').put('job', { delayMs: -1 })],
-  ['only a PriorityQueue has it', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, priority: 1 })],
-  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { maxAttempts: 3 })],
-  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { retries: 3 })],
-  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').poll({ attemptsMax: 3 })],
-  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').put('job', { attempts: 3 })],
-  ['above 0', (zk) => new R.FifoQueue(zk, '/a', { attemptsMax: 0 })],
-  ['a finite number', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: Number.NaN }).close()],
+  ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay: 0 })],
+  ['write { delayMs: ... }', (zk) => queueOf(zk).put('job', { delay_ms: '10m', delayMs: 600_000 })],
+  ['"tenant" is ignored', (zk) => queueOf(zk).put('job', { tenant: 'acme' })],
+  ['"priority" is ignored', (zk) => queueOf(zk).put('job', { priority: 0 })],
+  ["the consumer's queue", (zk) => queueOf(zk, { attemptsMax: 3 }).poll({ maxAttempts: 3 })],
+  [
+    "the consumer's queue",
+    (zk) => queueOf(zk, { attemptsMax: 3 }).process(() => undefined, { attempts: 3, signal: AbortSignal.abort() }),
+  ],
+  [
+    "the job's constructor",
+    (zk) =>
+      new R.ScheduledJob(zk, '/a', { schedule: 1, timeoutMs: 5 }).run(() => undefined, {
+        timeout: 5,
+        signal: AbortSignal.abort(),
+      }),
+  ],
 ]
 
-test.each(WARNED)('a call that an earlier release accepted works, and its warning says: %s', async (part, call) => {
+test.each(WARNED)('a harmless mistake works, and its warning says: %s', async (part, call) => {
   warnings.length = 0
   await call(fresh())
   expect(warnings).toEqual([expect.stringContaining(part)])
@@ -143,7 +206,9 @@ test('a bad value fails only its own call', async () => {
     '+-+--+',
   )
   const entry = await queue.take()
-  expect(await outcomes([entry.retry(), entry.retry({ delayMs: -1 }), entry.acknowledge()])).toBe('--+')
+  expect(
+    await outcomes([entry.retry(), entry.retry({ delayMs: -1 }), entry.retry({ delayMs: Date.now() }), entry.acknowledge()]),
+  ).toBe('---+')
   const counter = new R.AtomicCounter(zk, '/counter')
   expect(await outcomes([5n, '1', 0.5, 1].map((difference) => counter.add(difference)))).toBe('+--+')
   expect(await counter.get()).toBe(6n)
@@ -155,26 +220,36 @@ test('a bad value fails only its own call', async () => {
   expect(await outcomes(['second', new Uint8Array(2_000_000)].map((data) => node.update(data)))).toBe('+-')
   expect([(await zk.get('/node')).text(), node.state.type]).toEqual(['second', 'present'])
   const registration = await new R.ServiceRegistry(zk, '/services').register('billing', HERE)
-  expect(await outcomes([registration.update({ payload: 1n }), registration.update({ isEnabled: false })])).toBe('-+')
+  expect(
+    await outcomes([
+      registration.update({ payload: 1n }),
+      registration.update({ enabled: false }),
+      registration.update(false),
+      registration.update({ isEnabled: false }),
+    ]),
+  ).toBe('---+')
 })
 
 test('loosely typed values are converted as intended', async () => {
   const zk = fresh()
-  const counter = new R.AtomicCounter(zk, '/counter', { initial: '5' })
-  expect([await counter.compareAndSet(5, '7'), await counter.get(null)]).toEqual([true, 7n])
-  expect((await new R.AtomicValue(zk, '/text', { codec: R.textCodec }).get()).value).toBe('')
+  const counter = new R.AtomicCounter(zk, '/counter', { initial: 5 })
+  expect([await counter.compareAndSet(5, 7), await counter.get(null)]).toEqual([true, 7n])
   await new R.Group(zk, '/group').join(7)
   expect(await new R.Group(zk, '/group').members()).toEqual(['7'])
   const registry = new R.ServiceRegistry(zk, '/services')
-  await registry.register('billing', { ...HERE, port: '8080', id: 7 })
+  await registry.register('billing', { ...HERE, id: 7 })
   await using provider = registry.provider('billing', { payload: () => null })
   expect(await provider.instance()).toMatchObject({ port: 8080, id: '7' })
   const queue = new R.DelayQueue(zk, '/queue')
-  expect(await queue.putAt('job', { dueMs: new Date(1234) })).toContain('entry-000000000001234-')
+  expect(await queue.putAt('job', { dueMs: new Date(1e12) })).toContain('entry-001000000000000-')
+  await queue.putAt('now', { dueMs: 0 })
+  await queue.put('late', { delayMs: -5 })
+  await new R.FifoQueue(zk, '/queue').put('late', { delayMs: -5 })
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 4, delayed: 0 })
   await new R.LeaderSelector(zk, '/election').run(() => undefined, { deadlineMs: 10 })
 })
 
-test('calls that gave the right result in earlier releases work, with at most one warning', async () => {
+test('calls that do what was meant work, with at most one warning', async () => {
   const zk = fresh()
   const counter = new R.AtomicCounter(zk, '/counter', 0n)
   const lock = new R.Lock(zk, '/lock', OPEN_ACL)
@@ -197,14 +272,14 @@ test('calls that gave the right result in earlier releases work, with at most on
     () => release(lock.acquire({ deadlineMs: 60_000, wait: true })),
     () => release(Promise.resolve('done').then(lock.acquire.bind(lock))),
     () => release(new R.Semaphore(zk, '/semaphore', { permitsMax: 2 }).acquire(1)),
-    () => digits.update((old: bigint) => String(old + 46n)),
+    () => digits.update((old: bigint) => Number(old) + 46),
   ]
   for (const call of calls) {
     warnings.length = 0
     await call()
     expect(warnings.length, String(call)).toBeLessThanOrEqual(1)
   }
-  await expect(digits.update((old: string) => `${old}1`)).rejects.toThrow('old + BigInt(text)')
+  await expect(digits.update((old: string) => `${old}1`)).rejects.toThrow('a bigint such as 1n')
   expect([await counter.get(), (await digits.get()).value, await queue.size()]).toEqual([3n, 51n, 1])
 })
 

@@ -93,11 +93,13 @@ test('test snapshots show the fields of a result, not its JSON form', async () =
         "path": "/a",
       },
       TakenEntry {
+        "attempt": 1,
         "data": Uint8Array [
           106,
           111,
           98,
         ],
+        "failure": null,
         "path": "/queue/entry",
       },
     ]

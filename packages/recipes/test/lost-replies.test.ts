@@ -104,13 +104,13 @@ const shutAgain: Row['later'] = { shut: [(zk) => barrier(zk).shut(), true], 'unr
 
 const ROWS: Readonly<Record<string, Row>> = {
   'Configuration.publish': valueRow(Opcode.setData, after(createOld, publish)),
-  'Configuration.publish of a first value': valueRow(Opcode.create, after(null, publish)),
+  'Configuration.publish of a first value': valueRow(Opcode.create2, after(null, publish)),
   'Configuration.publish into a directory': valueRow(Opcode.setData, after(makeContainer, publish)),
   'Configuration.publish with a version': valueRow(
     Opcode.setData,
     after(createOld, (zk) => configuration(zk).publish('mine', { version: 0 })),
   ),
-  'Configuration.publishIfAbsent': valueRow(Opcode.create, after(null, publishIfAbsent)),
+  'Configuration.publishIfAbsent': valueRow(Opcode.create2, after(null, publishIfAbsent)),
   'Configuration.publishIfAbsent into a directory': valueRow(Opcode.setData, after(makeContainer, publishIfAbsent)),
   'AtomicValue.update': valueRow(
     Opcode.multi,
@@ -143,7 +143,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
   'Barrier.shut': {
     prepare: after(null, (zk) => barrier(zk).shut()),
-    opcode: Opcode.create,
+    opcode: Opcode.create2,
     state: exists,
     written: true,
     later: opened,
@@ -153,7 +153,7 @@ const ROWS: Readonly<Record<string, Row>> = {
       await makeContainer(other)
       return () => barrier(zk).shut()
     },
-    opcode: Opcode.create,
+    opcode: Opcode.create2,
     state: exists,
     written: true,
     later: { delete: [remove, false] },
@@ -174,7 +174,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
   'FifoQueue.pause': {
     prepare: after(putJob, (zk) => queue(zk).pause()),
-    opcode: Opcode.create,
+    opcode: Opcode.create2,
     state: (zk) => queue(zk).isPaused(),
     written: true,
     later: { resume: [(zk) => queue(zk).resume(), false] },
@@ -302,7 +302,7 @@ describe.each(CLIENTS)('with %s', (_, options) => {
 test('a publish whose reply is lost writes once, and returns its version', async () => {
   await using world = await World.start()
   const zk = await world.proxied({ retryWrites: false })
-  for (const [version, opcode] of [Opcode.create, Opcode.setData].entries()) {
+  for (const [version, opcode] of [Opcode.create2, Opcode.setData].entries()) {
     await zk.put('/app', '')
     const [, result] = await Promise.all([world.proxy.loseReplyTo(opcode), configuration(zk).publish(`value ${version}`)])
     expect([result, (await zk.get(PATH)).stat.version]).toEqual([version, version])

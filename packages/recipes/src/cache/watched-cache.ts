@@ -20,7 +20,10 @@ export interface FollowOptions {
   readonly waitForPermission?: boolean
 }
 
-const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, NO_DEADLINE_OPTION_HINTS)
+const OPTIONS = rules.options<FollowOptions>(
+  { signal: checks.signal, waitForPermission: rules.neverIgnored(rules.flag) },
+  NO_DEADLINE_OPTION_HINTS,
+)
 
 /** Iterators also accept an `AbortSignal` in place of the options object. Ignoring it would make the caller's loop run forever. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }

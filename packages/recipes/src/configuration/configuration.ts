@@ -42,7 +42,7 @@ import {
 import { backOffUntilConnected, retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
-import { type Codec, encodeAndLogIfUndecodable, equalBytes } from '../value/codec.ts'
+import { type Codec, encodeForWrite, equalBytes } from '../value/codec.ts'
 
 /** A configuration as a subscriber sees it. */
 export interface ConfigurationState<T> {
@@ -137,7 +137,7 @@ export class Configuration<T> {
         publish: { rejects: { value: notPromiseRule, options: PUBLISH } },
         publishIfAbsent: { rejects: { value: notPromiseRule, options: WAIT_OPTIONS_RULE } },
         read: NON_BLOCKING_METHOD_SIGNATURE,
-        subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
+        subscribe: { throws: { listener: NO_LISTENER } },
       },
       (self) => self.#zk,
     )
@@ -163,7 +163,7 @@ export class Configuration<T> {
    */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
-    const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, value)
+    const data = encodeForWrite(this.#codec, value)
     using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
@@ -195,7 +195,7 @@ export class Configuration<T> {
   async publishIfAbsent(value: T, options?: WaitOptions): Promise<boolean> {
     const zk = this.#zk
     const { path } = this
-    const data = encodeAndLogIfUndecodable(zk, path, this.#codec, value)
+    const data = encodeForWrite(this.#codec, value)
     using cancellation = new Cancellation(zk, `publishing ${path}`, withDefaultDeadline(zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
@@ -248,7 +248,8 @@ export class Configuration<T> {
     if (version === -1) await pinner.pin(signal)
     const seen = checks.hooksOf(zk)?.justRead(this.path)
     const czxid = readCzxid ?? (seen?.version === version ? seen.czxid : undefined)
-    const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
+    // This read is pipelined with the write. It may fail, because a publisher needs no read permission.
+    const reading = pinner.isTypeKnown ? null : zk.exists(this.path).catch(() => null)
     const write = (options: OperationOptions & { readonly version?: number }): Promise<Stat> =>
       changes.track(zk.set(this.path, data, { version, ...options }))
     // Guard a versioned write: versions restart when a node is recreated, so a retry could match the new node by chance.
@@ -348,20 +349,6 @@ export class Configuration<T> {
     }
   }
 
-  /**
-   * A read that is pipelined with the next write. Returns null if it fails, because a publisher needs no read permission. Also
-   * returns null after a lost connection, because a read that the client sends again may show that write.
-   */
-  async #statBeforeWrite(): Promise<Stat | null> {
-    let isInterrupted = false
-    const stopListening = this.#zk.on('state', ({ state }) => {
-      isInterrupted ||= state === 'suspended'
-    })
-    const stat = await this.#zk.exists(this.path).catch(() => null)
-    stopListening()
-    return isInterrupted ? null : stat
-  }
-
   /** Returns the current value, or null if the node does not exist. Rejects with the codec's errors. */
   async read(options?: WaitOptions): Promise<Versioned<T> | null> {
     const node = await withRecipeTimeout(this.#zk, `reading ${this.path}`, options, (signal) =>
@@ -452,12 +439,14 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     this.#deletion = null
     if (value === null && good !== null) {
       this.#deletion = new ZooKeeperError('NO_NODE', `${path} was deleted, so its subscription keeps the last value`, { path })
-      loggerOf(this.#zk).warn(this.#deletion.message)
+      checks.warnOfIncident(this.#zk, 'deleted configuration', this.#deletion.message)
     }
     try {
       return { good: value === null ? good : versioned(codec.decode(value.data), value.stat.version), problem: null, gap }
     } catch (error) {
-      loggerOf(this.#zk).warn(`${path} has an invalid value, which its subscription ignores`, { error })
+      checks.warnOfIncident(this.#zk, 'invalid configuration', `${path} has an invalid value, which its subscription ignores`, {
+        error,
+      })
       return { good, problem: error ?? new Error(`the codec of ${path} threw ${String(error)}`), gap }
     }
   }

@@ -1,12 +1,12 @@
 import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   BLOCKING_METHOD_SIGNATURE,
+  BLOCKING_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   type Rule,
   rules,
-  WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
@@ -22,12 +22,14 @@ export const PROVIDER_OPTIONS_RULE: Rule = rules.options(
     payload: rules.required(
       rules.rule('a function that checks a payload, such as (payload) => payload', (value) => typeof value === 'function'),
     ),
-    balancer: balancerRule,
+    balancer: rules.neverIgnored(balancerRule),
   },
   { example: '{ payload: (payload) => payload }', instead: { strategy: 'balancer', loadBalancer: 'balancer' } },
 )
 const INSTANCE = rules.rule('an instance, as choose() gives it', (value) => typeof Reflect.get(Object(value), 'id') === 'string')
-const MARK_DOWN = rules.options({ durationMs: rules.numeric(rules.number('a number of milliseconds')) })
+const MARK_DOWN = rules.options({
+  durationMs: rules.neverIgnored(rules.duration(rules.number('a number of milliseconds, 0 or more', 0)), rules.isNumeric),
+})
 
 /** Tracks the instances of one service and chooses one for each call. See `ServiceRegistry` for the guarantees. */
 export class ServiceProvider<P> implements AsyncDisposable {
@@ -51,7 +53,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
         markDown: { throws: { instance: INSTANCE, options: MARK_DOWN } },
         choose: null,
         instance: BLOCKING_METHOD_SIGNATURE,
-        use: { rejects: { call: rules.callback, options: WAIT_OPTIONS_RULE } },
+        use: { rejects: { call: rules.callback, options: BLOCKING_OPTIONS_RULE } },
         changes: CACHE_ITERATOR_SIGNATURE,
         close: CLEANUP_METHOD_SIGNATURE,
       },
@@ -88,9 +90,6 @@ export class ServiceProvider<P> implements AsyncDisposable {
    */
   markDown(instance: ServiceInstance<P>, options: { readonly durationMs?: number } = {}): void {
     const { durationMs = DOWN_MS } = options
-    if (!(durationMs >= 0)) {
-      throw new ZooKeeperError('BAD_ARGUMENTS', `durationMs is ${durationMs}; it must be a number of milliseconds, 0 or more`)
-    }
     const nowMs = this.#zk.runtime.clock.monotonicMs()
     // Drop expired marks, so that the map does not grow as instances come and go.
     for (const [id, untilMs] of this.#downUntilMs) if (untilMs <= nowMs) this.#downUntilMs.delete(id)

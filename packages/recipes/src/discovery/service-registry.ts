@@ -1,11 +1,13 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
+  BLOCKING_OPTIONS_RULE,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
   childNameRule,
   NON_BLOCKING_METHOD_SIGNATURE,
+  type Rule,
   rules,
   stringLikeRule,
   WAIT_OPTIONS_RULE,
@@ -54,12 +56,26 @@ const DESCRIPTION = rules.options<InstanceDescription<unknown>>(
     port: rules.required(INSTANCE_FIELD_RULES.port),
     id: childNameRule,
   },
-  { example: "{ address: '10.0.0.7', port: 8080, payload: null }", instead: { metadata: 'payload' } },
+  {
+    example: "{ address: '10.0.0.7', port: 8080, payload: null }",
+    instead: {
+      metadata: 'payload',
+      isEnabled: rules.errorWhenOff('a new instance is enabled: call update({ isEnabled: false })'),
+    },
+  },
 )
-const CHANGE = rules.options(
-  { ...INSTANCE_FIELD_RULES, isEnabled: rules.withDefault(true, rules.flag) },
-  { example: '{ payload, isEnabled }' },
+const CHANGE_FORM = '{ payload, isEnabled }'
+const CHANGE_FIELDS = rules.options(
+  { ...INSTANCE_FIELD_RULES, isEnabled: rules.neverIgnored(rules.withDefault(true, rules.flag)) },
+  { example: CHANGE_FORM, instead: { metadata: 'payload' } },
 )
+/** `update(false)` is meant to disable the instance, so it must not count as missing options. */
+const CHANGE: Rule = {
+  check(value, warn) {
+    if (!rules.isOptionsObject(value)) throw rules.mustBe(`an object such as ${CHANGE_FORM}`, value)
+    return CHANGE_FIELDS.check(value, warn)
+  },
+}
 
 /**
  * Registers the instances of services with their addresses, and finds them.
@@ -91,7 +107,7 @@ export class ServiceRegistry {
       ServiceRegistry.prototype,
       'ServiceRegistry.',
       {
-        register: { rejects: { name: stringLikeRule, description: DESCRIPTION, options: WAIT_OPTIONS_RULE } },
+        register: { rejects: { name: stringLikeRule, description: DESCRIPTION, options: BLOCKING_OPTIONS_RULE } },
         provider: { throws: { name: stringLikeRule, options: PROVIDER_OPTIONS_RULE } },
         services: NON_BLOCKING_METHOD_SIGNATURE,
       },

@@ -1,12 +1,12 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
+  BLOCKING_OPTIONS_RULE,
   checkRecipeArguments,
   checks,
   childNameRule,
   NON_BLOCKING_METHOD_SIGNATURE,
   rules,
-  WAIT_OPTIONS_RULE,
 } from '../argument-rules.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
@@ -56,7 +56,7 @@ export class Group {
       Group.prototype,
       'Group.',
       {
-        join: { rejects: { id: childNameRule, data: rules.optional(checks.data), options: WAIT_OPTIONS_RULE } },
+        join: { rejects: { id: childNameRule, data: rules.optional(checks.data), options: BLOCKING_OPTIONS_RULE } },
         members: NON_BLOCKING_METHOD_SIGNATURE,
         changes: CACHE_ITERATOR_SIGNATURE,
       },

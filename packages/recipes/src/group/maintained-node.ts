@@ -130,8 +130,8 @@ export class MaintainedNode implements AsyncDisposable {
   }
 
   /**
-   * Starts creating the node. `ready` waits until it exists. Throws `BAD_ARGUMENTS` if the client already maintains a node at this path.
-   * Only warns if that node has the same data and belongs to another chrooted view (`zk.at`) of the client.
+   * Starts creating the node. `ready` waits until it exists. Throws `BAD_ARGUMENTS` if the client already maintains a node at this path,
+   * also through another view (`zk.at`).
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
     ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS_RULE }, [
@@ -146,15 +146,12 @@ export class MaintainedNode implements AsyncDisposable {
     this.#content = contentOf(data, 0, null)
     this.#serverPath = zk.chroot + path
     const other = nodesOf(zk).get(this.#serverPath) ?? null
-    const isInUse = other !== null && !other.#closeController.signal.aborted
-    if (isInUse) {
-      const message = `this client maintains ${path} already`
-      // Only warn about a duplicate in another `zk.at` view with the same data: that works, and earlier releases accepted it.
-      if (other.#zk === zk || !equalBytes(other.#content.data, this.#content.data))
-        throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
-      checks.warn(`${message}; use one object, because two overwrite each other's updates`, zk)
-    } else nodesOf(zk).set(this.#serverPath, this)
-    this.#loop = this.#run(isInUse ? null : other)
+    if (other !== null && !other.#closeController.signal.aborted) {
+      const message = `this client maintains ${path} already; use one object, because two overwrite each other's updates`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+    }
+    nodesOf(zk).set(this.#serverPath, this)
+    this.#loop = this.#run(other)
   }
 
   get state(): MaintainedState {

@@ -1,6 +1,7 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
+  BLOCKING_OPTIONS_RULE,
   checkRecipeArguments,
   checks,
   NON_BLOCKING_METHOD_SIGNATURE,
@@ -39,7 +40,7 @@ export class NameRegistry {
       NameRegistry.prototype,
       'NameRegistry.',
       {
-        bind: { rejects: { name: stringLikeRule, target: checks.data, options: WAIT_OPTIONS_RULE } },
+        bind: { rejects: { name: stringLikeRule, target: checks.data, options: BLOCKING_OPTIONS_RULE } },
         resolve: { rejects: { name: stringLikeRule, options: WAIT_OPTIONS_RULE } },
         names: NON_BLOCKING_METHOD_SIGNATURE,
       },

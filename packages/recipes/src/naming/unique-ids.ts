@@ -1,4 +1,4 @@
-import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
   checkRecipeArguments,
@@ -96,7 +96,9 @@ export class UniqueIds {
     })
     signal.throwIfAborted()
     // Write without a version check, because a check would make concurrent calls fail and lose their order.
-    if (stat === null || stat.dataLength === 0) return (await expectingErrors(() => zk.set(this.path, ''))).mzxid
+    // Each retry must read the node again, because another client may have stored a value.
+    if (stat === null || stat.dataLength === 0)
+      return (await expectingErrors(() => zk.set(this.path, '', { retry: retries.none }))).mzxid
     const scratch = childPath(this.path, SCRATCH)
     try {
       const [, written] = await zk.transaction().create(scratch, '').set(scratch, '').delete(scratch).commit()

@@ -52,7 +52,7 @@ const DISPLAYED_SHARDS_MAX = 10
 const SHARDS = rules.list("an array of names such as ['inbox-1', 'inbox-2']", rules.text)
 const OPTIONS = rules.options<PartitionerOptions>({
   id: childNameRule,
-  onError: rules.lenient('onError', rules.oneOf('stop', 'restart')),
+  onError: rules.neverIgnored(rules.withDefault('stop', rules.oneOf('stop', 'restart')), (value) => value === 'restart'),
   ...ACL_OPTION_RULES,
 })
 
@@ -70,9 +70,8 @@ const OPTIONS = rules.options<PartitionerOptions>({
  * unless the aborted signal caused it or `onError` is `'restart'`. It also rejects if the servers refuse a shard's lock or the
  * list of members. If they refuse to recreate the member's node, the member logs that, and has no shards until a retry succeeds.
  *
- * A member stores no list of its shards if it runs a release before 0.6.0, or if the list exceeds 256 KiB or 0.5 % of a hard
- * quota's free bytes. With such a member, all must name the same shards: otherwise one may have no owner, and the members
- * warn about it.
+ * A member stores no list of its shards if the list exceeds 256 KiB or 0.5 % of a hard quota's free bytes. With such a member, all
+ * must name the same shards: otherwise one may have no owner, and the members warn about it.
  *
  * **Layout**: a group at `<path>/members`, whose nodes hold JSON `{"shards":[...]}`, and a lock for each shard at
  * `<path>/shards/<shard>`.
@@ -206,7 +205,7 @@ export class Partitioner {
     const displayed =
       [...orphans].slice(0, DISPLAYED_SHARDS_MAX).join(', ') + (orphans.size > DISPLAYED_SHARDS_MAX ? ' and more' : '')
     checks.warn(
-      `there is no owner for ${orphans.size} of the shards of ${this.path}: ${displayed}. All members must name the same shards while one of them stores no list, as releases before 0.6.0 do`,
+      `there is no owner for ${orphans.size} of the shards of ${this.path}: ${displayed}. All members must name the same shards while one of them stores no list, because of its size or a quota`,
       this.#zk,
     )
   }

@@ -6,6 +6,7 @@ import {
   checkRecipeArguments,
   checks,
   childNameRule,
+  isPositive,
   NON_BLOCKING_METHOD_SIGNATURE,
   rules,
   stringLikeRule,
@@ -36,11 +37,17 @@ export interface WorkerProgress extends Progress {
 /** Validated here, because `ProgressBoard` ignores a report whose `done` is not a number. */
 const PROGRESS = rules.options<Progress>(
   {
-    done: rules.lenient('done', rules.numeric(rules.rule('a finite number', Number.isFinite))),
-    total: rules.lenient('total', rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
-    message: rules.lenient('message', stringLikeRule),
+    done: rules.neverIgnored(rules.withDefault(0, rules.rule('a finite number', Number.isFinite)), isPositive),
+    total: rules.neverIgnored(rules.rule('a number or null', (value) => typeof value === 'number')),
+    message: rules.neverIgnored(stringLikeRule, (value) => typeof value === 'string'),
   },
-  { instead: { current: 'done', completed: 'done', acl: 'the options of the reporter come after the progress' } },
+  {
+    instead: {
+      current: 'done',
+      completed: 'done',
+      acl: rules.errorWhenSet('the options of the reporter come after the progress'),
+    },
+  },
 )
 
 /**

@@ -14,6 +14,10 @@ import { retryInSession } from '../session/retry.ts'
 /** The name of the temporary child that counts a claim. */
 export const ATTEMPT_NODE_NAME = '_tskeeper_attempt'
 
+/** The names under which programs pass `attemptsMax`, and the advice for a method that gets it. */
+export const ATTEMPTS_KEYS = 'attemptsMax maxAttempts attempts maxRetries retries retryLimit maxTries'
+export const ATTEMPTS_ADVICE = "pass { attemptsMax } to the constructor of the consumer's queue"
+
 /** The most entries that a client counts in memory. Beyond that, it forgets the least recently claimed. */
 const REMEMBERED_MAX = 1_000
 

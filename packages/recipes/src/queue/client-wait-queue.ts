@@ -1,6 +1,6 @@
 // The wait queue in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
 //
-// It uses the node layout of `Lock`, as in earlier releases, but is only an optimisation that saves requests: claims and version checks
+// It uses the node layout of `Lock`, but is only an optimisation that saves requests: claims and version checks
 // keep the queue correct in any order. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
 // stays pending for too long, the waiter permanently skips all waiters that are queued at that moment.
 

@@ -5,7 +5,7 @@
 // applied, and the next handler starts only after the acknowledgement's reply.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, loggerOf, type Rule, rules } from '../argument-rules.ts'
+import { checks, failureReasonText, isPositive, loggerOf, notingMisplacedLimit, type Rule, rules } from '../argument-rules.ts'
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
@@ -13,6 +13,7 @@ import { Cancellation, pause, unlessAborted, untilAborted } from '../session/can
 import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
+import { ATTEMPTS_ADVICE, ATTEMPTS_KEYS } from './attempts.ts'
 import { settlesWithin } from './client-wait-queue.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { RANK_MAX } from './entry-name.ts'
@@ -114,28 +115,34 @@ const RECHECK_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100
 
-const isDelay = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= RANK_MAX
+const DELAY = rules.duration(
+  rules.number('a number of milliseconds, or a function such as (attempt) => 1000 * attempt', 0, RANK_MAX),
+)
+const isDelay = (value: unknown): value is number => checks.inspected(() => DELAY.check(value, () => undefined) === value, false)
 
-export const CONSUMER_OPTIONS_RULE: Rule = rules.options<ProcessOptions>(
-  {
-    concurrency: rules.numeric(rules.integer(1)),
-    backoff: rules.rule(
-      'a number of milliseconds, or a function such as (attempt) => 1000 * attempt',
-      (value) => isDelay(value) || typeof value === 'function',
-    ),
-    timeoutMs: TIME_LIMIT_RULE,
-    signal: checks.signal,
-  },
-  {
-    instead: {
-      abortSignal: 'signal',
-      ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
-      ...rules.sameAdviceFor('attemptsMax maxAttempts attempts retries', "pass { attemptsMax } to the queue's constructor"),
+export const CONSUMER_OPTIONS_RULE: Rule = notingMisplacedLimit(
+  ATTEMPTS_KEYS,
+  rules.options<ProcessOptions>(
+    {
+      concurrency: rules.neverIgnored(
+        rules.withDefault(1, rules.integer(1)),
+        (value) => isPositive(value) && Number(value) !== 1,
+      ),
+      backoff: rules.neverIgnored({ check: (value, warn) => (typeof value === 'function' ? value : DELAY.check(value, warn)) }),
+      timeoutMs: TIME_LIMIT_RULE,
+      signal: checks.signal,
     },
-  },
+    {
+      instead: {
+        abortSignal: 'signal',
+        ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
+        ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE),
+      },
+    },
+  ),
 )
 
-/** `signal` is an own property with a setter, because programs may spread the context or replace its signal. */
+/** `signal` is an own property, because programs may spread the context. */
 function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => AbortSignal): JobContext {
   return {
     path,
@@ -143,9 +150,6 @@ function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => 
     fencingToken,
     get signal() {
       return signalOf()
-    },
-    set signal(value) {
-      Object.defineProperty(this, 'signal', { value, writable: true })
     },
   }
 }
@@ -324,7 +328,12 @@ export class Consumer<T> implements ConsumerSlots {
     } catch (error) {
       await using _ = entry
       if (!isSessionExpiredError(error)) throw error
-      loggerOf(this.#zk).warn(`the job ${entry.path} is done, but its claim was lost, so it may run again`, { path: entry.path })
+      checks.warnOfIncident(
+        this.#zk,
+        'lost claim',
+        `the job ${entry.path} is done, but its claim was lost, so it may run again`,
+        { path: entry.path },
+      )
     }
   }
 

@@ -1,7 +1,7 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, copiedDataRule, layouts } from '../argument-rules.ts'
+import { checks, copiedDataRule, layouts, refuseMisplacedLimit } from '../argument-rules.ts'
 import { untilDoneOrAborted } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { ensureDirectory, makeContainerCollectable, validateRecipePath } from '../nodes/directory.ts'
@@ -17,7 +17,8 @@ import {
   untilConnected,
 } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { type Codec, encodeAndLogIfUndecodable } from '../value/codec.ts'
+import { type Codec, encodeForWrite } from '../value/codec.ts'
+import { ATTEMPTS_ADVICE } from './attempts.ts'
 import { readBacklog, retainQueueView, watchBacklog } from './backlog-cache.ts'
 import { cancelJobs, type JobSelector } from './cancel-jobs.ts'
 import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
@@ -49,13 +50,28 @@ type Batch = readonly TakenEntry[]
 /** The result of one attempt to claim entries: the claimed batch, the next entry's due time, a pause, or null to try again. */
 type Outcome = Batch | number | 'paused' | null
 
-/** Options of a queue. */
-export interface QueueOptions<T = never> extends AccessOptions {
+/** The options that a queue can have. */
+export interface QueueOptionFields<T = NoCodec> extends AccessOptions {
   /** The maximum number of attempts per entry, after which it is moved to the dead-letter queue `failed`. No limit by default. */
   readonly attemptsMax?: number
   /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
   readonly codec?: Codec<T>
 }
+
+/** Options of a queue. Jobs of a type other than bytes require `codec`. */
+export type QueueOptions<T = NoCodec> = QueueOptionFields<T> & IfBytes<T, unknown, { readonly codec: Codec<T> }>
+
+/** The last argument of a queue's constructor. Only a queue of bytes can leave it out, because the others need their codec. */
+export type QueueArguments<T> = [options?: QueueOptionFields<T> | undefined] & IfBytes<T, unknown, [options: QueueOptions<T>]>
+
+/** `Yes` if `T` describes the jobs of a queue without a codec, which are bytes. Otherwise `No`. */
+export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
+  ? Yes
+  : unknown extends T
+    ? Yes
+    : [T, Uint8Array] extends [DataInput, T]
+      ? Yes
+      : No
 
 /** Options of `put`. */
 export interface PutOptions extends WaitOptions {
@@ -65,17 +81,21 @@ export interface PutOptions extends WaitOptions {
    */
   readonly deduplicationKey?: string
   /**
-   * Delays the entry by this many milliseconds, measured by the consumers' clocks. Later entries may overtake it. kazoo and releases before
-   * 0.3.0 ignore the delay.
+   * Delays the entry by this many milliseconds, measured by the consumers' clocks. Later entries may overtake it. kazoo ignores the delay.
    */
   readonly delayMs?: number
 }
 
-/** The type of a queue's jobs: that of its codec, or `Plain` without one. */
-export type Job<T, Plain> = [T] extends [never] ? Plain : T
+/** The type of a queue's jobs: that of its codec, or `Plain` without one. `infer` keeps the compiler from deriving `T` from a use. */
+export type Job<T, Plain> = [T] extends [infer U] ? (unknown extends U ? U : [U] extends [NoCodec] ? Plain : U) : never
+
+/** The type argument of a queue without a codec. Unlike `never`, it keeps such a queue from being passed as a queue of another type. */
+export interface NoCodec extends Uint8Array {
+  readonly hasCodec: false
+}
 
 /** A directory of entries, the claims on them, and a wait queue. */
-export class EntryQueue<T = never> {
+export class EntryQueue<T = NoCodec> {
   readonly path: string
   readonly zk: ZooKeeper
   /** The key for sharing reads. It is equal for all queue objects that read the same entries in the same order. */
@@ -95,7 +115,7 @@ export class EntryQueue<T = never> {
   #batchMax = BATCH_MAX
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptionFields<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
@@ -117,8 +137,9 @@ export class EntryQueue<T = never> {
 
   /** Adds an entry via `EntryWriter`. Validates `job` here, because its type depends on the codec. `call` names the method in errors. */
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
+    this.#checkOptions(options)
     const key = options?.deduplicationKey
-    const encoded = this.#codec === undefined ? job : encodeAndLogIfUndecodable(this.zk, this.path, this.#codec, job as T)
+    const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
     const entry = {
       dueMs,
@@ -143,6 +164,7 @@ export class EntryQueue<T = never> {
 
   /** Runs a handler for each entry: see `Consumer`. */
   async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
+    this.#checkOptions(options)
     const source = {
       path: this.path,
       acl: this.#acl,
@@ -157,9 +179,10 @@ export class EntryQueue<T = never> {
   }
 
   /** The first entry that may be taken; null if there is none. */
-  poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
+  async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
+    this.#checkOptions(options)
     const what = `asking ${this.path} for an entry`
-    return withRecipeTimeout(this.zk, what, options, async (signal) => {
+    return await withRecipeTimeout(this.zk, what, options, async (signal) => {
       for (;;) {
         const outcome = await this.#tryNow(ONE_SLOT, signal)
         if (outcome !== null) return typeof outcome === 'object' ? (outcome[0] as TakenEntry) : null
@@ -167,9 +190,10 @@ export class EntryQueue<T = never> {
     })
   }
 
-  take(options: WaitOptions | undefined): Promise<TakenEntry> {
+  async take(options: WaitOptions | undefined): Promise<TakenEntry> {
+    this.#checkOptions(options)
     const what = `waiting for an entry of ${this.path}`
-    return withCancellation(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
+    return await withCancellation(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
   }
 
   /** Takes one particular entry. Returns null if another client has it, or it is gone. */
@@ -197,6 +221,10 @@ export class EntryQueue<T = never> {
   /** The time from which consumers may take an entry. */
   dueMs(entry: EntryName): number {
     return this.#picker.dueMs(entry)
+  }
+
+  #checkOptions(options: object | undefined): void {
+    if (!Number.isFinite(this.#attemptsMax)) refuseMisplacedLimit(this.path, options, ATTEMPTS_ADVICE)
   }
 
   #listAhead(signal: AbortSignal): Promise<QueueListing> | null {

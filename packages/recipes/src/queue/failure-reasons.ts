@@ -1,5 +1,5 @@
 // Stores why queue entries failed, in nodes `<queue>/failed/reasons/<name before the failure>`. The entry cannot hold the reason: its data
-// belongs to the application, and a child node would keep earlier releases and kazoo from deleting it.
+// belongs to the application, and a child node would keep kazoo from deleting it.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { layouts, loggerOf } from '../argument-rules.ts'
@@ -46,7 +46,7 @@ export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string
   if (reasons > entries) await sweepFailureReasons(zk, failedPath)
 }
 
-/** Deletes the reasons whose entries are gone: earlier releases and kazoo leave them behind. Never rejects. */
+/** Deletes the reasons whose entries are gone: kazoo leaves them behind. Never rejects. */
 export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   try {
     // A reason is created together with its entry. So the entries must be listed second.

@@ -110,9 +110,7 @@ async function readJobs<T>(
   signal: AbortSignal,
 ): Promise<FailedJobOf<T>[]> {
   const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readJob(failed, name))))
-  return jobs
-    .filter((job) => job !== null)
-    .map((job) => Object.defineProperty(job, 'decode', { value: () => queue.decode(job.data) }) as FailedJobOf<T>)
+  return jobs.filter((job) => job !== null).map((job) => ({ ...job, decode: () => queue.decode(job.data) }))
 }
 
 async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
@@ -131,8 +129,11 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
         return true
       })
   const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
-  const job = { path, data: node.data, ...failure, requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })) }
-  // Not enumerable, so that test snapshots written with earlier releases still match.
-  const discard = { value: ending('discarding', (entry, signal) => entry.acknowledge({ signal })) }
-  return Object.defineProperty(job, 'discard', discard) as FailedJob
+  return {
+    path,
+    data: node.data,
+    ...failure,
+    requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })),
+    discard: ending('discarding', (entry, signal) => entry.acknowledge({ signal })),
+  }
 }

@@ -43,7 +43,7 @@ export interface ListedJob<T = Uint8Array> {
 
 /** The client that has claimed a job. */
 export interface JobWorker {
-  /** The client's option `name`. Empty without one, at a full quota or memory, and for kazoo and releases up to 0.8.0. */
+  /** The client's option `name`. Empty without one, at a full quota or memory, and for kazoo. */
   readonly name: string
   /** The session id in hex, such as `0x100004f2a6b0001`. */
   readonly session: string

@@ -5,19 +5,32 @@ import {
   checkRecipeArguments,
   checks,
   countRule,
+  isPositive,
+  isTimeLimit,
   NO_DEADLINE_OPTION_HINTS,
   NON_BLOCKING_METHOD_SIGNATURE,
+  notingMisplacedLimit,
   OPTIONS_ITERATOR_SIGNATURE,
+  type OptionRuleTable,
   type Rule,
   rules,
+  type UnknownOptionHints,
   waitOptionsRule,
 } from '../argument-rules.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
+import { ATTEMPTS_ADVICE, ATTEMPTS_KEYS } from './attempts.ts'
 import { type JobSelector } from './cancel-jobs.ts'
 import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
+import {
+  EntryQueue,
+  type Job,
+  type NoCodec,
+  type PutOptions,
+  type QueueArguments,
+  type QueueOptionFields,
+} from './entry-queue.ts'
 import { allFailures, countJobs, type JobCounts, readOldestFailedJobs, type TypedFailedJob } from './job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -41,32 +54,44 @@ export interface TakeSide {
   size(options?: PollOptions): Promise<number>
 }
 
-const ATTEMPTS = 'maxAttempts attempts maxRetries retries retryLimit maxTries'
 const COUNT_MAX = rules.rule(
   'a whole number above 0',
   (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
 )
 
-const OPTIONS = rules.options<QueueOptions>(
+// Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
+const CODEC = rules.rule(
+  'a codec such as textCodec or schemaCodec(schema)',
+  (value) => ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
+)
+const OPTIONS = rules.options<QueueOptionFields>(
   {
-    attemptsMax: rules.lenient('attemptsMax', rules.numeric(COUNT_MAX)),
-    // Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
-    codec: rules.rule(
-      'a codec such as textCodec or schemaCodec(schema)',
-      (value) =>
-        ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
+    attemptsMax: rules.neverIgnored(
+      rules.withDefault((value: unknown) => !isPositive(value), COUNT_MAX),
+      isPositive,
     ),
+    codec: rules.neverIgnored(CODEC, (value) => typeof value === 'function'),
     ...ACL_OPTION_RULES,
   },
-  { instead: rules.sameAdviceFor(ATTEMPTS, 'attemptsMax') },
+  // The keys `encode` and `decode` show a codec in place of the options.
+  { instead: { ...rules.sameAdviceFor(ATTEMPTS_KEYS, 'attemptsMax'), ...rules.sameAdviceFor('encode decode', 'codec') } },
 )
-const NO_ATTEMPTS = rules.sameAdviceFor('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
+
+/** The options of `put`, `take` and `poll`. */
+function callOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints, claims?: (value: unknown) => boolean): Rule {
+  const hints = { ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE), ...instead }
+  return notingMisplacedLimit(ATTEMPTS_KEYS, waitOptionsRule(table, hints, claims))
+}
+
 /** Deduplication keys are limited in length, because they are part of the entries' names, which consumers keep in memory. */
 const KEY_LENGTH_MAX = 200
 const KEY = {
-  deduplicationKey: rules.rule(
-    `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
-    (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
+  deduplicationKey: rules.neverIgnored(
+    rules.rule(
+      `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
+      (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
+    ),
+    (value) => typeof value === 'string',
   ),
 }
 const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
@@ -82,13 +107,13 @@ const STATE = rules.rule("'waiting', 'delayed' or 'running'; allFailures lists t
   ['waiting', 'delayed', 'running'].includes(value as string),
 )
 const LIST_OPTIONS = rules.options<JobListOptions>(
-  { limit: rules.numeric(COUNT_MAX), after: rules.text, signal: checks.signal },
+  { limit: rules.neverIgnored(COUNT_MAX, isPositive), after: rules.neverIgnored(rules.text), signal: checks.signal },
   NO_DEADLINE_OPTION_HINTS,
 )
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
-  take: { rejects: { options: waitOptionsRule({}, { ...NO_ATTEMPTS, ...BLOCKING_OPTION_HINTS }) } },
-  poll: { rejects: { options: waitOptionsRule({}, NO_ATTEMPTS) } },
+  take: { rejects: { options: callOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit) } },
+  poll: { rejects: { options: callOptionsRule({}, {}, isPositive) } },
   size: NON_BLOCKING_METHOD_SIGNATURE,
   process: { rejects: { handler: rules.callback, options: CONSUMER_OPTIONS_RULE } },
   failures: NON_BLOCKING_METHOD_SIGNATURE,
@@ -100,29 +125,32 @@ const TAKE_METHODS = {
   isPaused: NON_BLOCKING_METHOD_SIGNATURE,
 }
 
-/** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
-function needs(queue: string, key: string): Record<string, (options: Readonly<Record<string, unknown>>) => string | null> {
-  return { [key]: (options) => (options[key] === 0 ? null : `only a ${queue} has it`) }
-}
-
-const NO_PRIORITY = needs('PriorityQueue', 'priority')
-const NO_DUE_TIME = needs('DelayQueue', 'dueMs')
-const TIME = rules.numeric(rules.rule('a number of milliseconds', (value) => typeof value === 'number'))
+const NO_PRIORITY = { priority: rules.errorWhenSet('only a PriorityQueue has it') }
+const NO_DUE_TIME = { dueMs: rules.errorWhenSet('only DelayQueue.putAt has it: write { delayMs: dueMs - Date.now() }') }
+const TIME = rules.number('a Date, or a number of milliseconds since 1970')
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-const DELAY = {
-  delayMs: rules.lenient('delayMs', rules.numeric(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX))),
-}
-const PUT_ADVICE = {
-  ...NO_ATTEMPTS,
-  ...rules.sameAdviceFor('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
-}
-const PUT = waitOptionsRule({ ...KEY, ...DELAY }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...PUT_ADVICE })
-const PUT_WITH_PRIORITY = waitOptionsRule(
-  { priority: rules.required(countRule), ...KEY, ...DELAY },
-  { ...NO_DUE_TIME, ...PUT_ADVICE },
+/** A delay may be negative, as `time - Date.now()` is for a time that has passed. */
+const DELAY_MS = rules.neverIgnored(
+  rules.withDefault(0, rules.duration(rules.number('a number of milliseconds, such as 600_000', -RANK_MAX, RANK_MAX))),
+  (value) => isPositive(value) || rules.kindOf(value) === 'Date',
 )
-const PUT_WITH_DELAY = waitOptionsRule({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
-const PUT_AT = waitOptionsRule({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
+const KEY_ADVICE = rules.sameAdviceFor('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey')
+const PUT = callOptionsRule({ ...KEY, delayMs: DELAY_MS }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...KEY_ADVICE })
+const PUT_WITH_PRIORITY = callOptionsRule(
+  { priority: rules.required(countRule), ...KEY, delayMs: DELAY_MS },
+  { ...NO_DUE_TIME, ...KEY_ADVICE },
+)
+const PUT_WITH_DELAY = callOptionsRule(
+  { delayMs: rules.required(DELAY_MS), ...KEY },
+  { ...NO_PRIORITY, ...NO_DUE_TIME, ...KEY_ADVICE },
+)
+const PUT_AT = callOptionsRule(
+  { dueMs: rules.required(DUE), ...KEY },
+  { ...NO_PRIORITY, delayMs: rules.errorWhenSet('add it to dueMs, or use put'), ...KEY_ADVICE },
+)
+
+/** A due time below this share of the current time is in the early 1970s, so it is a duration or a time in seconds. */
+const DUE_SHARE_MIN = 0.1
 
 /** Accesses a queue's private `#entries`. A protected member could collide with a name in an application's subclass. */
 let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
@@ -137,7 +165,11 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /** @internal */
-  constructor(name: string, given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T>], isRankTime = false) {
+  constructor(
+    name: string,
+    given: readonly [zk: ZooKeeper, path: string, options?: QueueOptionFields<T> | undefined],
+    isRankTime = false,
+  ) {
     const [zk, path] = given
     const [options = {}] = checkRecipeArguments(name, { options: OPTIONS }, given)
     this.#entries = new EntryQueue(zk, path, options, isRankTime)
@@ -147,12 +179,6 @@ abstract class Queue<T> implements TakeSide {
   /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
   get failed(): FifoQueue {
     return new FifoQueue(...this.#entries.failed)
-  }
-
-  /** @internal */
-  set failed(value: unknown) {
-    // Allow the assignment, because a subclass written for an earlier release may have its own `failed` property.
-    Object.defineProperty(this, 'failed', { value, writable: true, enumerable: true, configurable: true })
   }
 
   /**
@@ -221,7 +247,7 @@ abstract class Queue<T> implements TakeSide {
    *
    * The pause is the node `<path>/_tskeeper_paused`, so the call needs the permission `create` on `<path>`. The node gets the option `acl`, or else
    * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
-   * not read the node warns and continues. kazoo and releases up to 0.8.0 ignore it.
+   * not read the node warns and continues. kazoo ignores it.
    *
    * At a hard count quota, it uses a node that producers leave free. If there is none for about a second, it rejects with `QUOTA_EXCEEDED`.
    */
@@ -295,7 +321,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * The last nodes can be gone if producers race, you lower the quota, or other programs write below it. Then:
  *
  * 1. Consumers delete empty directories and the producers' receipts. A `put` whose reply is lost just then may reject with
- *    `mayHaveBeenApplied`. Consumers of earlier releases and kazoo cannot free quota.
+ *    `mayHaveBeenApplied`. kazoo's consumers cannot free quota.
  * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
@@ -323,7 +349,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * await queue.process((data) => print(data), { concurrency: 4, signal: shutdown })
  * ```
  */
-export class FifoQueue<T = never> extends Queue<T> {
+export class FifoQueue<T = NoCodec> extends Queue<T> {
   static {
     checks.checkMethods(
       FifoQueue.prototype,
@@ -333,8 +359,8 @@ export class FifoQueue<T = never> extends Queue<T> {
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    super('FifoQueue', [zk, path, options])
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+    super('FifoQueue', [zk, path, options[0]])
   }
 
   /**
@@ -358,7 +384,7 @@ export class FifoQueue<T = never> extends Queue<T> {
  * await new PriorityQueue(zk, '/jobs').put('restart', { priority: 1 })
  * ```
  */
-export class PriorityQueue<T = never> extends Queue<T> {
+export class PriorityQueue<T = NoCodec> extends Queue<T> {
   static {
     checks.checkMethods(
       PriorityQueue.prototype,
@@ -368,8 +394,8 @@ export class PriorityQueue<T = never> extends Queue<T> {
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    super('PriorityQueue', [zk, path, options])
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+    super('PriorityQueue', [zk, path, options[0]])
   }
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
@@ -395,7 +421,7 @@ export class PriorityQueue<T = never> extends Queue<T> {
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })
  * ```
  */
-export class DelayQueue<T = never> extends Queue<T> {
+export class DelayQueue<T = NoCodec> extends Queue<T> {
   static {
     checks.checkMethods(
       DelayQueue.prototype,
@@ -409,8 +435,8 @@ export class DelayQueue<T = never> extends Queue<T> {
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    super('DelayQueue', [zk, path, options], true)
+  constructor(zk: ZooKeeper, path: string, ...options: QueueArguments<T>) {
+    super('DelayQueue', [zk, path, options[0]], true)
   }
 
   /** Adds an entry that is due after `delayMs` milliseconds. */
@@ -419,10 +445,15 @@ export class DelayQueue<T = never> extends Queue<T> {
     return this.putAt(data, { ...wait, dueMs: clientOf(this).runtime.clock.nowMs() + delayMs })
   }
 
-  /** Adds an entry that is due at `dueMs`, in milliseconds since 1970. */
+  /** Adds an entry that is due at `dueMs`, in milliseconds since 1970, or at once for 0. Refuses a value that can only be a duration, or seconds. */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
     const rank = checkRank(Math.ceil(options.dueMs), 'dueMs')
-    return entriesOf(this).put('DelayQueue.put', data, rank, rank > clientOf(this).runtime.clock.nowMs() ? rank : 0, options)
+    const nowMs = clientOf(this).runtime.clock.nowMs()
+    if (rank > 0 && rank < nowMs * DUE_SHARE_MIN) {
+      const message = `DelayQueue.putAt: dueMs is ${rank}, which is decades ago; it must be milliseconds since 1970, such as Date.now() + 60_000. For a duration, use put(job, { delayMs })`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
+    }
+    return entriesOf(this).put('DelayQueue.put', data, rank, rank > nowMs ? rank : 0, options)
   }
 }
 

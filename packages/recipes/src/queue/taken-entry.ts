@@ -56,7 +56,7 @@ interface Successor {
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
-const FAIL_OPTIONS = waitOptionsRule({ reason: rules.anything }, { error: 'reason' })
+const FAIL_OPTIONS = waitOptionsRule({ reason: rules.neverIgnored(rules.anything) }, { error: 'reason' })
 /** `fail(error)` means `fail({ reason: error })`. */
 const FAIL: Rule = {
   check: (value, warn) =>
@@ -64,7 +64,7 @@ const FAIL: Rule = {
 }
 const RETRY = waitOptionsRule({
   reason: rules.anything,
-  delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)),
+  delayMs: rules.required(rules.duration(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX))),
 })
 const NO_DELAY: Rule = rules.lenient(
   'the argument',
@@ -100,10 +100,10 @@ export class TakenEntry implements AsyncDisposable {
   readonly data: Uint8Array
   /** The entry's node: the same for every client that takes this entry, until a `retry` or a queue with `attemptsMax` renames it. */
   readonly path: string
-  /** How often consumers have taken the entry, including this time: 1 at first. Attempts of earlier releases and of kazoo do not count. */
-  declare readonly attempt: number
+  /** How often consumers have taken the entry, including this time: 1 at first. kazoo's attempts do not count. */
+  readonly attempt: number
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
-  declare readonly failure: Failure | null
+  readonly failure: Failure | null
   readonly #zk: ZooKeeper
   readonly #claim: NodeLease
   readonly #queue: SourceQueue
@@ -139,9 +139,8 @@ export class TakenEntry implements AsyncDisposable {
     this.#zk = zk
     this.path = entry.path
     this.data = entry.data
-    // Not enumerable, so that test snapshots written with earlier releases still match.
-    Object.defineProperty(this, 'attempt', { value: entry.attempt, writable: true, configurable: true })
-    Object.defineProperty(this, 'failure', { value: entry.failure, writable: true, configurable: true })
+    this.attempt = entry.attempt
+    this.failure = entry.failure
     this.#name = entry.name
     this.#undoAttempt = entry.undo
     this.#queue = queue

@@ -6,6 +6,8 @@ import {
   expectingErrors,
   loggerOf,
   NO_DEADLINE_OPTION_HINTS,
+  notingMisplacedLimit,
+  refuseMisplacedLimit,
   rules,
 } from '../argument-rules.ts'
 import type { Lease } from '../lock/lease.ts'
@@ -77,20 +79,23 @@ const DRAWS_MAX = 256
 const OPTIONS = rules.options<ScheduledJobOptions>(
   {
     schedule: rules.required(
-      rules.rule(
-        'a whole number of milliseconds above 0, or a function such as (after) => cron.nextRun(after)',
-        (value) => typeof value === 'function' || (isTime(value) && value > 0),
+      rules.duration(
+        rules.rule(
+          'a whole number of milliseconds above 0, or a function such as (after) => cron.nextRun(after)',
+          (value) => typeof value === 'function' || (isTime(value) && value > 0),
+        ),
       ),
     ),
     missed: rules.neverIgnored(rules.oneOf('skip', 'make-up')),
-    timeoutMs: rules.lenient('timeoutMs', TIME_LIMIT_RULE),
+    timeoutMs: TIME_LIMIT_RULE,
     ...ACL_OPTION_RULES,
   },
   { example: '{ schedule: 60_000 }', instead: rules.sameAdviceFor('makeUp catchUp', "missed: 'make-up'") },
 )
-const RUN = rules.options(
-  { signal: checks.signal },
-  { instead: { ...NO_DEADLINE_OPTION_HINTS.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
+const TIME_LIMIT_ADVICE = "pass { timeoutMs } to the job's constructor"
+const RUN = notingMisplacedLimit(
+  'timeoutMs timeout',
+  rules.options({ signal: checks.signal }, { instead: { ...NO_DEADLINE_OPTION_HINTS.instead, timeoutMs: TIME_LIMIT_ADVICE } }),
 )
 
 /**
@@ -145,6 +150,7 @@ export class ScheduledJob {
    * servers refuse a request, and with `SESSION_EXPIRED` if the client lacks `renewSession`.
    */
   async run(handler: (period: Period) => unknown, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    if (this.#timeoutMs === undefined) refuseMisplacedLimit(this.path, options, TIME_LIMIT_ADVICE)
     using shutdown = new Cancellation(this.#zk, `running ${this.path}`, options)
     const lock = new Lock(this.#zk, `${this.path}/lock`, { acl: this.#acl })
     await repeatAcrossSessions(this.#zk, shutdown.signal, async () => {

@@ -13,10 +13,13 @@ import {
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
-import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'
+import { integerCodec, integerRule } from './codec.ts'
 
 const OPTIONS = rules.options(
-  { initial: rules.withDefault(0n, integerOrDigitsRule), ...ACL_OPTION_RULES },
+  {
+    initial: rules.neverIgnored(rules.withDefault(0n, integerRule), (value) => rules.isNumeric(value) && Number(value) !== 0),
+    ...ACL_OPTION_RULES,
+  },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
 /** Detects a step other than 1 passed to `increment` or `decrement`. It is rejected, because ignoring it would lose counts. */
@@ -57,7 +60,7 @@ export class AtomicCounter implements AsyncDisposable {
         add: { rejects: { difference: integerRule, options: WAIT_OPTIONS_RULE } },
         increment: { rejects: { options: BY_ONE } },
         decrement: { rejects: { options: BY_ONE } },
-        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT_OPTIONS_RULE } },
+        compareAndSet: { rejects: { expected: integerRule, value: integerRule, options: WAIT_OPTIONS_RULE } },
         close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,

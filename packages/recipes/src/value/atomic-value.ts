@@ -44,7 +44,7 @@ import {
 } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { type Codec, encodeAndLogIfUndecodable, textCodec } from './codec.ts'
+import { type Codec, encodeForWrite } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
 /** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
@@ -97,20 +97,6 @@ export function versioned<T>(value: T, version: number): Versioned<T> {
   return checks.withJson({ value, version })
 }
 
-/**
- * Throws if `change` concatenates a string to a bigint by mistake. The result alone cannot show that: '51' is both `5n + '1'` and
- * the valid `String(5n + 46n)`. So call `change(0n)`, for which only concatenation yields a leading zero.
- */
-function refuseConcatenation<T>(path: string, change: (value: T) => T, suffix: string): void {
-  try {
-    if (suffix === '' || change(0n as T) !== `0${suffix}`) return
-  } catch {
-    return
-  }
-  const message = `AtomicValue.update ${path}: the change appends a string to the number; add a bigint: old + BigInt(text)`
-  throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
-}
-
 /** Options of an atomic value. */
 export interface AtomicValueOptions<T> extends AccessOptions {
   readonly codec: Codec<T>
@@ -119,7 +105,7 @@ export interface AtomicValueOptions<T> extends AccessOptions {
 }
 
 const OPTIONS = rules.options<AtomicValueOptions<unknown>>(
-  { codec: rules.required(codecRule), initial: notPromiseRule, ...ACL_OPTION_RULES },
+  { codec: rules.required(codecRule), initial: rules.neverIgnored(notPromiseRule), ...ACL_OPTION_RULES },
   { example: "{ codec: textCodec, initial: '' }", instead: { initialValue: 'initial', default: 'initial' } },
 )
 
@@ -183,9 +169,13 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#codec = options.codec
-    // JavaScript callers may omit `initial`. With `textCodec`, that means an empty string, as in earlier releases.
-    this.#initial = options.initial ?? (Object.is(options.codec, textCodec) ? ('' as T) : options.initial)
-    this.#initialData = checks.inspected(() => copyOf(options.codec.encode(this.#initial)), null)
+    if (!('initial' in options)) {
+      const message =
+        "new AtomicValue: options.initial is missing; it is the value of a new node, as in { codec: textCodec, initial: '' }"
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+    }
+    this.#initial = options.initial
+    this.#initialData = checks.inspected(() => encodeForWrite(this.#codec, this.#initial), null)
     this.#acl = aclFromOptions(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
     this.#marker = childPath(path, `${MARKER_PREFIX}${makeUuid(zk.runtime.random)}`)
@@ -207,7 +197,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** Writes the value if the node has this version. Returns the new value and version, or null if the version differs. */
   async compareAndSet(version: number, value: T, options?: WaitOptions): Promise<Versioned<T> | null> {
-    const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, value)
+    const data = encodeForWrite(this.#codec, value)
     return await this.#enqueue(options, (signal, changes) => this.#write(version, value, data, signal, changes))
   }
 
@@ -219,13 +209,9 @@ export class AtomicValue<T> implements AsyncDisposable {
     return this.#enqueue(options, async (signal, changes) => {
       for (let failures = 1; ; failures += 1) {
         const { value, version } = await this.get({ signal })
-        let changed = change(value)
-        if (typeof value === 'bigint' && typeof changed === 'string' && changed.startsWith(String(value))) {
-          refuseConcatenation(this.path, change, changed.slice(String(value).length))
-          changed = change(value)
-        }
+        const changed = change(value)
         if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
-        const data = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, changed)
+        const data = encodeForWrite(this.#codec, changed)
         const written = await this.#write(version, changed, data, signal, changes)
         if (written !== null) return written
         await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
@@ -394,20 +380,12 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   #encodeInitial(): Uint8Array {
-    return copyOf(this.#initialData ?? this.#codec.encode(this.#initial))
+    return this.#initialData?.slice() ?? encodeForWrite(this.#codec, this.#initial)
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {
-    // Encode even if `#initialData` is set, to report an initial value that the codec cannot encode or decode.
-    const encoded = encodeAndLogIfUndecodable(this.#zk, this.path, this.#codec, this.#initial)
-    const data = this.#initialData ?? encoded
-    await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)
+    await createPersistent(this.#zk, { path: this.path, data: this.#encodeInitial(), acl: this.#acl }, signal)
   }
-}
-
-/** Copies encoded bytes. A string, which a codec written in JavaScript may return, is passed through. */
-function copyOf(data: Uint8Array): Uint8Array {
-  return rules.isBytes(data) ? new Uint8Array(data) : data
 }
 
 /** The error for an async `change`. Awaiting it would block this object's other updates. */

@@ -1,5 +1,5 @@
-import { decodeJson, decodeText, encodeJson, encodeText, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, loggerOf, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
+import { decodeJson, decodeText, encodeJson, encodeText, ZooKeeperError } from '@tskeeper/client'
+import { checks, failureReasonText, type Rule, rules, stringLikeRule } from '../argument-rules.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -17,15 +17,6 @@ export const integerRule: Rule = {
   },
 }
 
-/**
- * Also accepts a string of digits, as earlier releases did. Use this only for values that are stored, not for operands of an
- * addition.
- */
-export const integerOrDigitsRule: Rule = {
-  check: (value, warn) =>
-    integerRule.check(typeof value === 'string' && /^\s*[-+]?\d+\s*$/.test(value) ? BigInt(value) : value, warn),
-}
-
 /** Text as UTF-8. */
 export const textCodec: Codec<string> = { encode: (value) => encodeText(value), decode: decodeText }
 
@@ -41,41 +32,39 @@ export const integerCodec: Codec<bigint> = {
 
 // Validate values before encoding, because undecodable data would break all other clients of the node.
 checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: stringLikeRule } }, decode: null })
-checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: integerOrDigitsRule } }, decode: null })
-
-/** The codecs of `jsonCodec`, which encode values that they cannot decode. */
-const lenientCodecs = new WeakSet<object>()
+checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: integerRule } }, decode: null })
 
 /**
  * JSON in UTF-8. `check` gets the parsed value and gives it back as a `T`, or throws: other programs can write to the node, too.
- * A recipe that writes a value which fails the check only logs an error. `schemaCodec` refuses such a value.
+ * `encode` checks the value as readers will parse it, and throws `BAD_ARGUMENTS` if they would refuse it, so nothing is written.
  */
 export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
   ;[check = (value) => value as T] = checks.checkArguments('jsonCodec', { check: rules.optional(rules.callback) }, [check])
-  const codec: Codec<T> = { encode: encodeJson, decode: (data) => check(decodeJson(data)) }
-  lenientCodecs.add(codec)
-  return codec
+  const decode = (data: Uint8Array): T => check(decodeJson(data))
+  return {
+    encode(value) {
+      const data = encodeJson(value)
+      let readBack: unknown
+      try {
+        readBack = decode(data)
+      } catch (cause) {
+        const message = `the value fails the check of its jsonCodec, so readers would refuse it: ${failureReasonText(cause)}`
+        throw new ZooKeeperError('BAD_ARGUMENTS', message, { cause })
+      }
+      if (!rules.isPromise(readBack)) return data
+      readBack.then(undefined, () => undefined)
+      throw refusal('the check of a jsonCodec returned a promise; it must return the value, or throw')
+    },
+    decode,
+  }
 }
 
-/** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
-export function encodeAndLogIfUndecodable<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
+/** Encodes a value for a write. Copies the bytes, because the write may be sent much later and the codec may reuse its buffer. */
+export function encodeForWrite<T>(codec: Codec<T>, value: T): Uint8Array {
   const encoded = codec.encode(value)
-  // Copy the bytes, because the write may be sent much later and the codec may reuse its buffer.
   // A codec that is written in JavaScript may return a string.
-  const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : typeof encoded === 'string' ? encodeText(encoded) : encoded
-  const report = (error: unknown): void =>
-    loggerOf(zk).error(
-      `a value for ${path} fails the check of its codec, so readers will refuse it; schemaCodec would not write it`,
-      {
-        error,
-      },
-    )
-  try {
-    if (lenientCodecs.has(codec)) Promise.resolve(codec.decode(data)).catch(report)
-  } catch (error) {
-    report(error)
-  }
-  return data
+  if (typeof encoded === 'string') return encodeText(encoded)
+  return rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded
 }
 
 export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {

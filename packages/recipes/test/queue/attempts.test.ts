@@ -65,7 +65,7 @@ test('an entry that waits for its retry does not block others, and then returns 
 test('a waiting consumer wakes for a retry that is due before the first entry', async () => {
   await using world = await World.start()
   const queue = new DelayQueue(await world.client(), PATH)
-  for (const [index, text] of ['late', 'soon'].entries()) await queue.putAt(text, { dueMs: index })
+  for (const [index, text] of ['late', 'soon'].entries()) await queue.putAt(text, { dueMs: 1e12 + index })
   const [late, soon] = [await queue.take(), await queue.take()]
   const waiting = queue.take({ deadlineMs: 30_000 })
   await late.retry({ delayMs: HOUR_MS })
@@ -258,11 +258,13 @@ test('an entry that is too large to move stays, and does not block the queue', a
   expect(error).toHaveBeenCalledWith(expect.stringContaining('could not be moved'), expect.anything())
 })
 
-test('a subclass may have its own property "failed"', async () => {
+test('a copy of a failed job or of an entry has all its fields', async () => {
   await using world = await World.start()
-  const zk = await world.client()
-  for (const Queue of [FifoQueue, PriorityQueue, DelayQueue]) {
-    expect(Object.assign(new Queue(zk, PATH), { failed: 3 }).failed).toBe(3)
-    expect(new Queue(zk, PATH).failed.path).toBe(`${PATH}/failed`)
-  }
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.put('job')
+  const entry = await queue.take()
+  expect({ ...entry }).toMatchObject({ attempt: 1, failure: null })
+  await entry.fail()
+  const [copy] = (await queue.failures()).map((job) => ({ ...job }))
+  expect([copy?.decode(), await copy?.discard(), await queue.failed.size()]).toEqual([entry.data, true, 0])
 })

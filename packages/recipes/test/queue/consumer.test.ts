@@ -40,16 +40,15 @@ test('no more jobs run at once than concurrency allows, and a shutdown finishes 
   expect([[...started.keys()], await queue.size(), (await queue.take()).attempt]).toEqual([['a', 'b', 'c'], 3, 1])
 })
 
-test('a handler can copy its context, replace the signal, or first read it after the job', async () => {
+test('a handler can copy its context, or first read the signal after the job', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(), PATH, TEXT)
-  for (const job of ['copy', 'replace', 'keep']) await queue.put(job)
+  for (const job of ['copy', 'keep']) await queue.put(job)
   const contexts: JobContext[] = []
   await drain(queue, (job, context) => {
-    if (job === 'replace') Object.assign(context, { signal: new AbortController().signal })
     contexts.push(job === 'copy' ? { ...context } : context)
   })
-  expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, false, true])
+  expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true])
 })
 
 test('a cancelled take does not disturb one that began with it', async () => {

@@ -18,13 +18,14 @@ test('two clients from at cannot both bind a name', async () => {
   expect(await names.resolve('billing')).toBe('next')
 })
 
-test('two clients from at may maintain one node with the same data, as in earlier releases', async () => {
+test('two clients from at cannot maintain one node at once', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const join = () => new Group(zk.at('/app'), '/workers').join('host-7', 'idle')
-  const [first, second] = [await join(), await join()]
+  const first = await join()
+  await expect(join()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS', message: expect.stringContaining('use one object') })
   await first.close()
-  await until(async () => (await zk.exists('/app/workers/host-7')) !== null)
+  const second = await join()
   await second.close()
   expect(await zk.exists('/app/workers/host-7')).toBeNull()
 })

@@ -27,17 +27,19 @@ test('schemaCodec checks a value as readers will get it', () => {
   expect(() => schemaCodec(later).encode(1)).toThrow('asynchronous')
 })
 
-test('jsonCodec writes an invalid value but logs an error, and ready() names that value when it gives up', async () => {
+test('jsonCodec writes no invalid value, and ready() names that of another program when it gives up', async () => {
   await using world = await World.start()
   const errors: string[] = []
   const zk = await world.client({ logger: { ...silentLogger, error: (message) => errors.push(message) } })
   const codec = jsonCodec((value) => POOL.parse(value))
   const pool = new Configuration(zk, '/pool', codec)
   await pool.publish({ workers: 4 })
-  await pool.publish({ workers: -1 })
-  await new AtomicValue(zk, '/value', { codec, initial: { workers: 1 } }).update(() => ({ workers: -1 }))
-  await new FifoQueue(zk, '/queue', { codec }).put({ workers: -1 })
-  expect(errors).toEqual(['/pool', '/value', '/queue'].map((path) => expect.stringContaining(`${path} fails the check`)))
+  const refusal = { code: 'BAD_ARGUMENTS', mayHaveBeenApplied: false, cause: expect.any(z.ZodError) }
+  await expect(pool.publish({ workers: -1 })).rejects.toMatchObject(refusal)
+  const value = new AtomicValue(zk, '/pool', { codec, initial: { workers: 1 } })
+  await expect(value.update(() => ({ workers: Number.NaN }))).rejects.toMatchObject(refusal)
+  expect(await value.get()).toEqual({ value: { workers: 4 }, version: 0 })
+  await zk.set('/pool', '{"workers":-1}')
   await using subscription = pool.subscribe()
   await until(() => subscription.state.problem !== null)
   const message = expect.stringMatching(/The value of \/pool is invalid: .*workers/s)
