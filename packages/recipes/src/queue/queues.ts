@@ -249,6 +249,8 @@ abstract class Queue<T> implements TakeSide {
    * the ACL of `<path>` or its nearest ancestor. If this client cannot copy that ACL, the node is read-only for everyone. A consumer that may
    * not read the node warns and continues. kazoo ignores it.
    *
+   * After a lost reply, it rejects with `mayHaveBeenApplied` if another client may have resumed the queue since.
+   *
    * At a hard count quota, it uses a node that producers leave free. If there is none for about a second, it rejects with `QUOTA_EXCEEDED`.
    */
   pause(options?: PollOptions): Promise<void> {
