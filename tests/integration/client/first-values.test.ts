@@ -1,6 +1,7 @@
 // A container that gets its first value from our client keeps it. The sweeps run all the time, and tests wait for them, not for a time.
 
-import { type ClientOptions, CREATOR_ALL_ACL, Perm, retries, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { type ClientOptions, CREATOR_ALL_ACL, connect, Perm, retries, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { startEnsemble } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
 import { Opcode, until, World } from '../../../packages/recipes/test/support/world.ts'
 
@@ -60,6 +61,16 @@ test.each(Object.entries(WRITES).flatMap(([name, write]) => [true, false].map((f
     await zk.delete('/first')
   },
 )
+
+test('each member of an ensemble asks for the pin', async () => {
+  await using ensemble = await startEnsemble(2, { observers: 1, properties: SWEEPING })
+  for (const [index, server] of ensemble.servers.entries()) {
+    await using zk = await connect(server.connectString)
+    await directory(zk, `/${index}`)
+    await zk.set(`/${index}`, 'value')
+    expect(await zk.exists(`/${index}/${PIN}`)).not.toBeNull()
+  }
+})
 
 test('a sweep between the value and its pin spares the container', async () => {
   await using stage = await World.start(SWEEPING)
