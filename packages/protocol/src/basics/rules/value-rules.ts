@@ -143,14 +143,6 @@ export function integer(min: number, max: number = Number.MAX_SAFE_INTEGER): Rul
   return rule(form, (value) => Number.isInteger(value) && (value as number) >= min && (value as number) <= max)
 }
 
-/** Also takes the number as a string, for options where that worked in earlier releases. */
-export function numeric(inner: Rule): Rule {
-  return {
-    ...inner,
-    check: (value, warn) => inner.check(typeof value === 'string' && isNumeric(value) ? Number(value) : value, warn),
-  }
-}
-
 /** A bigint, or its string form as in JSON. */
 export const long: Rule = {
   check(value) {
