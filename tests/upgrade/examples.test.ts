@@ -82,7 +82,8 @@ function combine(release: string): string {
 function findingsOf(subject: string, message: string): string[] {
   console.log(`${subject}\n${message}`)
   const blocks = [...message.matchAll(/([\w.-]+\.md-\d+)\.ts\(\d+,\d+\): error (TS\d+)/g)]
-  if (blocks.length === 0) return [`${subject}: ${message.split('\n')[0]}`]
+  // Process ids, and the paths in the stack of a quoted output, differ between runs.
+  if (blocks.length === 0) return [`${subject}: ${message.split(/\n|\\n/)[0]?.replaceAll(/\(node:\d+\) /g, '')}`]
   return [...new Set(blocks.map(([, block, code]) => `${block} does not compile: ${code}`))]
 }
 

@@ -208,18 +208,22 @@ async function startSide(checkout: string): Promise<Side> {
   return { libraries: librariesOf(checkout), port: server.port }
 }
 
-/** Returns the differences. It does not wait for a `known` one to pass. */
+/** Returns the differences. It waits for a `known` one to appear, and for any other to pass. */
 async function differences(older: string, newer: string, known: readonly string[]): Promise<string[]> {
   const sides = await Promise.all([older, newer].map(startSide))
   const found: string[] = []
   const run = async (name: string, pair: readonly Deployment[], mishap: (trial: Trial) => Promise<void>): Promise<void> => {
     const both: Trial['both'] = (step) => Promise.all(pair.map(step))
     const compare: Trial['compare'] = async (outcome, read) => {
+      const subject = `${name}, ${outcome}: `
+      const isKnown = known.some((line) => line.startsWith(subject))
       for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(50)) {
         const [before, after] = pair.map(read)
-        const difference = `${name}, ${outcome}: ${before}, now ${after}`
-        if (before === after) return
-        if (known.includes(difference) || performance.now() > endMs) return void found.push(difference)
+        const difference = `${subject}${before}, now ${after}`
+        const isSettled = isKnown ? known.includes(difference) : before === after
+        if (!isSettled && performance.now() <= endMs) continue
+        if (before !== after) found.push(difference)
+        return
       }
     }
     try {
