@@ -212,7 +212,7 @@ export function notingMisplacedLimit(keys: string, inner: Rule): Rule {
 
 /** Throws if a call got a limit that its recipe lacks. See `notingMisplacedLimit`. */
 export function refuseMisplacedLimit(path: string, options: object | undefined, advice: string): void {
-  const key: unknown = Object(options)[MISPLACED_KEY]
+  const key: string | undefined = Object(options)[MISPLACED_KEY]
   if (key !== undefined)
     throw new ZooKeeperError('BAD_ARGUMENTS', `${path}: this call has no option "${key}"; ${advice}`, { path })
 }

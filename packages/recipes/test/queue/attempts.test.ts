@@ -263,7 +263,7 @@ test('a copy of a failed job or of an entry has all its fields', async () => {
   const queue = new FifoQueue(await world.client(), PATH)
   await queue.put('job')
   const entry = await queue.take()
-  expect({ ...entry }).toMatchObject({ attempt: 1, failure: null })
+  expect(Object.fromEntries(Object.entries(entry))).toMatchObject({ attempt: 1, failure: null })
   await entry.fail()
   const [copy] = (await queue.failures()).map((job) => ({ ...job }))
   expect([copy?.decode(), await copy?.discard(), await queue.failed.size()]).toEqual([entry.data, true, 0])
