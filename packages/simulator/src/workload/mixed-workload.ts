@@ -168,9 +168,8 @@ export class MixedWorkload {
   }
 
   private async publish({ zk, deadlineMs }: MixedWorkloadSession, path: string): Promise<string> {
-    // Use a value that is not unique. The recipe may repeat its write, and the checks report a unique value that is written
-    // twice.
-    await this.recipes.publish(zk, path, 'setting', deadlineMs)
+    // The checks report a unique value that is written twice.
+    await this.recipes.publish(zk, path, this.host.newValue(), deadlineMs)
     this.deps.nodes.keep(path)
     return path
   }
