@@ -107,8 +107,10 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
     RecipeFactory,
     'publish',
     () =>
-      (...[zk, path, value]: Parameters<RecipeFactory['publish']>) =>
-        zk.put(path, value),
+      async (...[zk, path, value]: Parameters<RecipeFactory['publish']>) => {
+        await zk.put(path, value)
+        await zk.delete(`${path}/_tskeeper_pin`, { missingOk: true })
+      },
   ),
   methodMutant(
     'queue-without-claims',
