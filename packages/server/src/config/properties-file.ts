@@ -2,7 +2,7 @@
 // continuation lines and backslash escapes. If a key is repeated, the last line wins.
 
 import { ConfigError } from '@tskeeper/core'
-import { decodeFile, markedEncoding, readText, TextError } from '@tskeeper/storage/disk/text-file'
+import { decodeFile, markedEncoding, readText } from '@tskeeper/storage/disk/text-file'
 import { Properties } from 'properties-file/parser'
 
 export interface Property {
@@ -15,25 +15,20 @@ export function parseProperties(bytes: Uint8Array, name = 'the file'): Map<strin
   return lastValueByKey(readPropertyLines(decodeProperties(bytes, name).text, name))
 }
 
-/** Matches the comment lines. A line that continues another is none. */
-const COMMENTS = /(?<![^\n])(?<!\\\n)[ \t\f]*[#!][^\n]*/g
+/** Matches consecutive comment lines. A line that continues a setting is none. */
+const COMMENTS = /(?<![^\n])(?<!\\\n)(?:[ \t\f]*[#!][^\n]*\n?)+/g
 
 /**
  * Decodes a properties file, and names the encoding in which a rewrite keeps the bytes of its values. Java defines these files as
  * ISO-8859-1, so a file is read that way if its settings cannot be UTF-8. Throws `TextError`.
  */
 export function decodeProperties(bytes: Uint8Array, name: string): { text: string; encoding: 'utf8' | 'latin1' } {
-  const marked = markedEncoding(bytes)
   const settings = decodeFile(bytes).replace(COMMENTS, '')
   // Comments do not count, and a file with settings in both encodings is refused. Either could change `dataDir=/srv/grün`.
   const hasUtf8 = /[\x80-\ufffc]/.test(settings) || Buffer.from(bytes).includes('\uFFFD')
-  if (marked === null && settings.includes('\uFFFD') && !hasUtf8)
+  if (markedEncoding(bytes) === null && settings.includes('\uFFFD') && !hasUtf8)
     return { text: readText(Buffer.from(Buffer.from(bytes).toString('latin1')), name, COMMENTS), encoding: 'latin1' }
-  const text = readText(bytes, name, COMMENTS)
-  // Text that `echo >>` has appended to UTF-16 is valid too, as a key of Chinese characters. Ignoring it could turn off TLS.
-  const garbled = marked?.startsWith('utf-16') ? settings.split('\n').findIndex((line) => /^[\u2000-\uffff]{3}/.test(line)) : -1
-  if (garbled >= 0) throw new TextError(name, garbled + 1, 'the file starts in UTF-16 and continues in another encoding')
-  return { text, encoding: 'utf8' }
+  return { text: readText(bytes, name, COMMENTS), encoding: 'utf8' }
 }
 
 /** Builds a map in which the last line of each key wins. */

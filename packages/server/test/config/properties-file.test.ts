@@ -58,19 +58,23 @@ test('whatever the encoding of each line, a file gives the settings that were ty
   const typed = ['# geändert', ...Object.entries(settings).map(([key, value]) => `${key}=${value}`)]
   const encodingOfEach = fc.array(fc.constantFrom(...encodings), { minLength: typed.length, maxLength: typed.length })
   const shuffled = fc.shuffledSubarray(typed, { minLength: typed.length })
+  // A program that appends may put the line end before its text.
+  const ends = fc.constantFrom(['', '\n'], ['', '\r\n'], ['\n', ''], ['\n', '\n'])
   fc.assert(
-    fc.property(shuffled, encodingOfEach, fc.boolean(), fc.constantFrom('\n', '\r\n'), (lines, drawn, hasMark, end) => {
+    fc.property(shuffled, encodingOfEach, fc.boolean(), ends, (lines, drawn, hasMark, [before, after]) => {
       // Programs append to a file in their own encoding, so it changes at most once.
       const change = drawn.findIndex((encoding) => encoding !== drawn[0])
       const used = drawn.map((_, index) => drawn[index < change ? 0 : Math.max(change, 0)] ?? 'utf8')
       const mark = hasMark && used[0] !== 'latin1' ? '\uFEFF' : ''
-      const bytes = Buffer.concat(lines.map((line, index) => Buffer.from((index === 0 ? mark : '') + line + end, used[index])))
+      const bytes = Buffer.concat(
+        lines.map((line, index) => Buffer.from((index === 0 ? mark : '') + before + line + after, used[index])),
+      )
       const isClean = change < 0 && (used[0] !== 'utf16le' || hasMark)
       let outcome: unknown
       try {
         outcome = Object.fromEntries(parseProperties(bytes, 'zoo.cfg'))
       } catch (error) {
-        if (!isClean && /^TextError: zoo.cfg, line \d: /.test(String(error))) return
+        if (!isClean && /^TextError: zoo.cfg, line \d+: /.test(String(error))) return
         outcome = error
       }
       expect(outcome).toEqual(settings)
@@ -80,7 +84,7 @@ test('whatever the encoding of each line, a file gives the settings that were ty
 })
 
 test('a comment in another encoding does not change a setting', () => {
-  const bytes = Buffer.concat([Buffer.from('dataDir=/srv/grün\n'), Buffer.from('# geändert\r\n  ! \xe4\n', 'latin1')])
+  const bytes = Buffer.concat([Buffer.from('dataDir=/srv/grün\n'), Buffer.from('# C:\\zk\\\n# geändert\r\n  ! \xe4\n', 'latin1')])
   expect(parseProperties(bytes).get('dataDir')).toBe('/srv/grün')
 })
 

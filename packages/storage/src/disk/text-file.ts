@@ -28,13 +28,15 @@ const INVALID_BYTES = 'it has an invalid character, so the file is corrupt or in
 const LINE_END = /\r\n?|\n/
 /** Concatenated files may have a byte-order mark on any line. */
 const MARK = /^\uFEFF/
+/** The bytes of a line or a key that `echo >>` has appended. In a UTF-16 file they are valid too, as Chinese characters. */
+const APPENDED_ASCII = /[\t\n\r -~]{5}\n$|[a-z_.]{8} ?=/i
 
 /** For `readText`, if only the first line of the file counts. */
 export const LATER_LINES: RegExp = /\n.*/gs
 /** For `readText`, if only the ASCII in the file counts, as in PEM. */
 export const NON_ASCII: RegExp = /[\x80-\uffff]/g
-/** For `readText`: the comments of a shell script. */
-export const SHELL_COMMENTS: RegExp = /(?<!\S)#[^\n]*/g
+/** For `readText`: the comments of a shell script. A `#` before a quote may be inside a string. */
+export const SHELL_COMMENTS: RegExp = /^[ \t]*#.*|(?<!\S)#[^\n"']*$/gm
 
 /** Decodes a whole file, with LF for each line ending and U+FFFD for invalid bytes. */
 export function decodeFile(bytes: Uint8Array): string {
@@ -50,6 +52,8 @@ export function decodeFile(bytes: Uint8Array): string {
  */
 export function readText(bytes: Uint8Array, name: string, ignored?: RegExp): string {
   const text = decodeFile(bytes)
+  if (getBOMEncoding(bytes)?.startsWith('utf-16') && APPENDED_ASCII.test(Buffer.from(bytes).toString('latin1')))
+    throw new TextError(name, text.split('\n').length, 'the file starts in UTF-16 and continues in another encoding')
   const checked = ignored === undefined ? text : text.replace(ignored, (part) => part.replace(/[^\n]/g, ''))
   for (const [index, line] of checked.split('\n').entries()) checkLine({ line, number: index + 1 }, name, true)
   return text

@@ -62,10 +62,22 @@ test.each([
 
 test.each([
   [SHELL_COMMENTS, '# ge\xe4ndert\nA=1 # \xe4\n', 'B=a#\xe4'],
+  [SHELL_COMMENTS, "# it's \xe4\n\n", 'B="a #\xe4"'],
   [NON_ASCII, 'friendlyName: J\xf6rg\n\n', 'a\0'],
 ])('the parts that match %s may be in any encoding', (ignored, accepted, refused) => {
   expect(readText(Buffer.from(accepted, 'latin1'), 'a file', ignored)).toBe(accepted.replace(/[\xe4\xf6]/g, '\uFFFD'))
   expect(() => readText(Buffer.from(accepted + refused, 'latin1'), 'a file', ignored)).toThrow('a file, line 3: ')
+})
+
+test.each([wide, (text: string) => wide(text).swap16()])('UTF-8 that was appended to a UTF-16 file is refused', (encode) => {
+  for (const saved of ['a=1', 'a=1\r\n', '# a comment', '# a comment\n'])
+    for (const appended of ['secret\n', 'secret1\n', '\nclient.secure=true', '\r\n# more\r\nA=1\r\n', '-----END KEY-----\n'])
+      for (const ignored of [SHELL_COMMENTS, NON_ASCII])
+        expect(() => readText(Buffer.concat([encode(saved), Buffer.from(appended)]), 'a file', ignored)).toThrow(
+          /^a file, line \d: the file starts in UTF-16/,
+        )
+  const chinese = '# 服务器的数据目录和日志\n名=值'
+  expect(readText(encode(chinese), 'a file')).toBe(chinese)
 })
 
 test('a file of which only the first line counts may end with the zero of a C string', () => {

@@ -42,7 +42,8 @@ const CREDENTIAL_OPTION = /^(?:user_|username$|password$)/
 
 /** Decodes a login file, whose comments may be in any encoding. Throws `TextError`. */
 export function readLoginText(bytes: Uint8Array, path: string): string {
-  return readText(bytes, path, /(?<![^\s;{}"])(?:\/\/[^\n]*|\/\*[^]*?\*\/)/g)
+  // A `//` before a quote may be inside a password.
+  return readText(bytes, path, /^[ \t]*\/\/.*|\/\/[^\n"]*$|(?<!\S)\/\*[^]*?\*\//gm)
 }
 
 /** Parses the text of a login file. `properties` come from `loginFileProperties`. Throws `LoginFileError`. */

@@ -151,5 +151,6 @@ test('the comments of a login file may be in any encoding, but its passwords may
       'jaas.conf',
     )
   expect(parseLoginFile(read('a'), 'jaas.conf').sections.get('Server')?.[0]?.options.get('user_a')).toBe('a')
-  expect(() => read('a//\xe4')).toThrow('jaas.conf, line 3: it has an invalid character')
+  for (const password of ['a//\xe4', '//\xe4', 'a // \xe4'])
+    expect(() => read(password)).toThrow('jaas.conf, line 3: it has an invalid character')
 })
