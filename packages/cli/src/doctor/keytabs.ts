@@ -14,6 +14,7 @@ import {
   readLoginText,
 } from '@tskeeper/server/internal/security/sasl/logins'
 import { KERBEROS_MISSING } from '@tskeeper/server/internal/tools'
+import { TextError } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { loadKerberos } from '../connect/kerberos-package.ts'
 import type { Finding } from './finding.ts'
@@ -46,7 +47,7 @@ interface KerberosUse {
 export async function examineKeytabs(config: ServerConfig, environment: Environment): Promise<readonly Finding[] | null> {
   const use = kerberosUse(config)
   if (use === null) return null
-  if (use instanceof LoginFileError)
+  if (use instanceof Error)
     return [
       { severity: 'error', problem: use.message, meaning: 'The server will not start again.', remedy: 'Correct the login file.' },
     ]
@@ -76,7 +77,7 @@ export async function examineKeytabs(config: ServerConfig, environment: Environm
   }
 }
 
-function kerberosUse({ sasl, isDistributed }: ServerConfig): KerberosUse | LoginFileError | null {
+function kerberosUse({ sasl, isDistributed }: ServerConfig): KerberosUse | Error | null {
   try {
     if (sasl.loginFile === null) return null
     const { loginFile, serverSection, quorum } = sasl
@@ -99,7 +100,7 @@ function kerberosUse({ sasl, isDistributed }: ServerConfig): KerberosUse | Login
     })
     return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys, isForClients }
   } catch (error) {
-    if (error instanceof LoginFileError) return error
+    if (error instanceof LoginFileError || error instanceof TextError) return error
     // Without a readable login file, nothing shows that the server uses Kerberos.
     return null
   }

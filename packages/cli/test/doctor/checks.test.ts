@@ -155,6 +155,8 @@ test('different releases are a note', () => {
   expect(told(checkVersions(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
     'note: The members run different releases: tskeeper 0.10.0 (server 1); tskeeper 0.9.0 (server 2).',
   ])
+  const skipped = exampleMember(2, {}, { version: version.replace('0.9.0', '0.8.0') })
+  expect(checkVersions(exampleEnsembleInfo([exampleMember(1), skipped]))).toMatchObject([{ severity: 'warning' }])
 })
 
 test('a failed background task is a warning with its cause', () => {

@@ -15,6 +15,7 @@ test.each([
   [`Server { ${MODULE} principal="zk/one@HOME"; };`, '', 'it needs useKeyTab=true'],
   [`Server { ${MODULE} useKeyTab=true; };`, '', 'the section Server has no principal'],
   [SERVER.slice(0, -1), '', 'jaas.conf:1: the file ends where ; should be'],
+  [SERVER.replace('one', '\xe9'), '', 'jaas.conf, line 1: it has an invalid character'],
   [SERVER, 'sasl.serverconfig=Other', 'there is no section Other'],
   [SERVER, 'java.security.krb5.conf=missing.conf', 'missing.conf does not exist'],
 ])('a login that would stop the server is an error: %s %s', async (logins, setting, problem) => {
@@ -22,7 +23,7 @@ test.each([
   onTestFinished(() => rmSync(workingDirectory, { recursive: true }))
   const path = join(workingDirectory, 'zoo.cfg')
   writeFileSync(path, `dataDir=${workingDirectory}\nclientPort=2181\njava.security.auth.login.config=jaas.conf\n${setting}\n`)
-  writeFileSync(join(workingDirectory, 'jaas.conf'), logins)
+  writeFileSync(join(workingDirectory, 'jaas.conf'), logins, 'latin1')
   const config = loadConfig(path, { disk: new NodeDisk(), logger: silentLogger, workingDirectory, properties: new Map() })
   expect(await examineKeytabs(config, { variables: {}, workingDirectory } as Environment)).toMatchObject([
     { severity: 'error', problem: expect.stringContaining(problem) },

@@ -232,7 +232,7 @@ export class NeighbourGuard {
 
   /**
    * Why a learner must leave the leader that has sent this LEADERINFO, or null. `elected` is the outcome of its election, if any.
-   * Apache's leaders send no identity. A bare `historyId` can still expose another ensemble, whose data would replace this server's.
+   * Apache's leaders send no identity. Those of 0.6.0 to 0.8.0 send only a `historyId`: such a neighbour's data must not replace this server's.
    */
   whyLeaderRefused(
     leader: { readonly identity?: ClusterIdentity; readonly historyId?: number } | null,

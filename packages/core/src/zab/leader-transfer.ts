@@ -258,7 +258,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     if (lastSeen.version > committed.version) return 'a reconfiguration is in progress'
     // A voter that does not support leader transfer would start an election, and the successor may need it for its quorum.
     const others = this.votersAmong(links.filter((link) => !this.effects.knowsLeaderTransfer(link)))
-    if (others.length > 0) return `all voters must run this release of tskeeper, unlike ${serverNames(others)}`
+    if (others.length > 0) return `all voters must support a leader transfer, unlike ${serverNames(others)}`
     const followers = this.votersAmong(links)
     if (targetId === null) return followers.length === 0 ? 'the leader has no follower that could take over' : null
     if (!committed.voters.has(targetId))

@@ -204,7 +204,7 @@ test.for<[string, Ensemble, ...Step[]]>([
 
 test.for<[string, Ensemble, string[]]>([
   ['a reconfiguration is in progress', { isReconfiguring: true }, ['move']],
-  ['all voters must run this release of tskeeper, unlike server 3', { apache: 3 }, ['move 2']],
+  ['all voters must support a leader transfer, unlike server 3', { apache: 3 }, ['move 2']],
   ['the leader has no follower that could take over', {}, ['leave 2 3', 'move']],
   ['server 4 is not a voter; the voters are 1, 2, 3', {}, ['move 4']],
   ['server 2 has the weight 0, so it must not lead', { weightless: 2 }, ['move 2']],

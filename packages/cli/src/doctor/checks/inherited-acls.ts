@@ -1,6 +1,7 @@
 // The checks of `acl.inherit`, and the search for open nodes below protected ones.
 
 import { shownText } from '@tskeeper/protocol/basics'
+import { isSupportedRelease } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../../command/command-error.ts'
 import { type AdminConnector, sendAdminCommand } from '../../connect/admin-client.ts'
 import {
@@ -46,7 +47,7 @@ function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
   if (diagnosis !== null) return shownText(diagnosis.acl_inherit) || 'not set'
   const software = softwareVersionOf(member)
-  if (software === null || software.startsWith('tskeeper')) return null
+  if (software === null || isSupportedRelease(software)) return null
   return `not supported by ${software}`
 }
 

@@ -92,7 +92,7 @@ export class LeaderUpstream implements RequestSender, LeaderSessionApi, LeaseGra
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
     const link = this.openLink()
     this.refuseMove = refuse
-    if (!this.knowsHandover) refuse('the leader does not run this release of tskeeper, or this server has an observer master')
+    if (!this.knowsHandover) refuse('the leader does not support a leader transfer, or this server has an observer master')
     else if (link !== null) sendTransferRequest(link, targetId)
   }
 
