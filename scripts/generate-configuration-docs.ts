@@ -22,7 +22,7 @@ autopurge.purgeInterval=1
 - Each line is \`key=value\`, \`key : value\` or \`key value\`, as in Java's properties files. Keys are case-sensitive. Spaces around keys and values have no effect.
 - \`#\` or \`!\` at the start of a line starts a comment. After a value they are part of the value. Quotes are part of the value, too, and variables are not expanded. The server warns if a path seems to contain a comment, quotes or a variable.
 - A backslash at the end continues a line. \`\\t\`, \`\\n\`, \`\\uXXXX\` and \`\\\\\` are escapes, so double the backslashes of a Windows path.
-- The encoding is UTF-8, or UTF-16 with a byte-order mark, and lines end with LF, CRLF or CR. This also holds for \`myid\`, the oracle's file, password, JAAS and PEM files, \`java.env\` and \`zookeeper-env.sh\`. Properties files, such as this one, may also be in Java's ISO-8859-1. Outside comments, any other encoding or a mix is an error that names the file and the line.
+- The encoding is UTF-8, or UTF-16 with a byte-order mark, and lines end with LF, CRLF or CR. This also holds for \`myid\`, the oracle's file, and password, JAAS and PEM files. Properties files, such as this one, may also be in Java's ISO-8859-1. Outside comments, any other encoding or a mix is an error that names the file and the line. The launchers convert \`java.env\` and \`zookeeper-env.sh\` by these rules if they have CRLF or a byte-order mark.
 - If a key appears several times, the last line counts, and the server logs a warning.
 - Whole numbers are decimal digits with an optional sign. In settings with a property, \`0x\` starts a hexadecimal and \`0\` an octal number. Boolean values are \`true\` and \`false\`.
 - Relative paths start at the server's working directory.

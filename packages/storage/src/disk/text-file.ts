@@ -29,7 +29,7 @@ const LINE_END = /\r\n?|\n/
 /** Concatenated files may have a byte-order mark on any line. */
 const MARK = /^\uFEFF/
 /** The bytes of a line or a key that `echo >>` has appended. In a UTF-16 file they are valid too, as Chinese characters. */
-const APPENDED_ASCII = /[\t\n\r -~]{5}\n$|[a-z_.]{8} ?=/i
+const APPENDED_ASCII = /[^\0]{5}\n$|[\w.]{6} ?=[^\0]/
 
 /** For `readText`, if only the first line of the file counts. */
 export const LATER_LINES: RegExp = /\n.*/gs

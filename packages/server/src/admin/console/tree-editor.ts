@@ -207,7 +207,7 @@ export class TreeEditor {
       throw new Refused(
         'conflict',
         `Nothing is changed: ${path} needs a higher sequence counter. Raising it requires the create, delete and admin permissions, ` +
-          'and the leader must run this release of tskeeper. Use: tskeeper revert',
+          'and the leader must run tskeeper. Use: tskeeper revert',
       )
   }
 
