@@ -28,8 +28,8 @@ const INVALID_BYTES = 'it has an invalid character, so the file is corrupt or in
 const LINE_END = /\r\n?|\n/
 /** Concatenated files may have a byte-order mark on any line. */
 const MARK = /^\uFEFF/
-/** The bytes of a line or a key that `echo >>` has appended. In a UTF-16 file they are valid too, as Chinese characters. */
-const APPENDED_ASCII = /[^\0]{5}\n$|[\w.]{6} ?=[^\0]/
+/** The bytes of a line, a key or a comment that `echo >>` has appended. In a UTF-16 file they are valid too, as Chinese characters. */
+const APPENDED_ASCII = /[^\0]{5}\n$|[\w.]{6} ?=[^\0]|\n#[^\0]/
 
 /** For `readText`, if only the first line of the file counts. */
 export const LATER_LINES: RegExp = /\n.*/gs
