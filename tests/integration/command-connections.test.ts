@@ -1,6 +1,6 @@
 // Runs every command that reaches a server against each way of giving it servers, a login, TLS and limits.
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@tskeeper/client'
@@ -91,9 +91,7 @@ const COMMANDS: Record<string, Row> = {
 
 async function run(name: string, words: readonly string[], { options = [], variables = {} }: Way = {}) {
   const environment = new FakeEnvironment({ ZOOCFGDIR: directory, ...variables }, directory)
-  // For `restore`, --server names an admin port, and a client port is an operand.
-  const args = name === 'restore' ? [...words, ...options.filter((word) => word !== '--server')] : [...options, ...words]
-  const code = await runCommand([name, ...args], environment)
+  const code = await runCommand([name, ...options, ...words], environment)
   return { name, code, out: environment.stdout, error: environment.stderr }
 }
 
@@ -139,6 +137,7 @@ async function start() {
   return {
     zk,
     plain,
+    adminPort: new URL(server.adminUrl).port,
     secure: `127.0.0.1:${server.securePort}`,
     data: join(server.directory, 'data'),
     [Symbol.asyncDispose]: stop,
@@ -168,13 +167,44 @@ test('the table has every command that takes --server', () => {
   expect(Object.keys(COMMANDS)).toEqual(expect.arrayContaining(names))
 })
 
-const WAYS: Record<string, (address: string) => Way> = {
+/** The variable that leads to a zoo.cfg with these ports. */
+function configOf(securePort: string, adminPort: string): { ZOOCFGDIR: string } {
+  const name = crypto.randomUUID()
+  mkdirSync(join(directory, name))
+  const stores = ['ssl', 'ssl.quorum'].flatMap((key) => [
+    `${key}.keyStore.location=${golden('server.pem')}`,
+    `${key}.trustStore.location=${CA}`,
+  ])
+  const ports = [`secureClientPort=${securePort}`, `admin.serverPort=${adminPort}`, 'admin.forceHttps=true']
+  const addresses = ['secureClientPortAddress=127.0.0.1', 'admin.serverAddress=127.0.0.1']
+  write(`${name}/zoo.cfg`, `dataDir=${slashed(join(directory, name, 'absent'))}`, ...stores, ...ports, ...addresses)
+  return { ZOOCFGDIR: join(directory, name) }
+}
+
+// Each way also sets the sources that it overrides, to values that fail.
+const WAYS: Record<string, (address: string, adminPort: string) => Way> = {
+  'zoo.cfg and variables': (address, adminPort) => ({
+    variables: {
+      ...configOf(address.split(':')[1] ?? '', adminPort),
+      TSKEEPER_AUTH: LOGIN,
+      TSKEEPER_CA: CA,
+      TSKEEPER_CERT: CERT,
+      TSKEEPER_KEY: KEY,
+    },
+  }),
   options: (address) => ({
     options: ['--server', address, '--auth', LOGIN, '--ca', CA, '--cert', CERT, '--key', KEY],
     variables: { TSKEEPER_SERVER: '/', TSKEEPER_AUTH: 'digest a:b', TSKEEPER_CA: 'no', TSKEEPER_CERT: 'no', TSKEEPER_KEY: 'no' },
   }),
   variables: (address) => ({
-    variables: { TSKEEPER_SERVER: address, TSKEEPER_AUTH: LOGIN, TSKEEPER_CA: CA, TSKEEPER_CERT: CERT, TSKEEPER_KEY: KEY },
+    variables: {
+      ...configOf('1', '2'),
+      TSKEEPER_SERVER: address,
+      TSKEEPER_AUTH: LOGIN,
+      TSKEEPER_CA: CA,
+      TSKEEPER_CERT: CERT,
+      TSKEEPER_KEY: KEY,
+    },
   }),
   'a file': (address) => ({
     options: [`--client-configuration=${write('tls.properties', ...TLS)}`, '--auth=digest:super:a-secret'],
@@ -188,7 +218,7 @@ const WAYS: Record<string, (address: string) => Way> = {
 // `top` measures for two seconds, so the ways run side by side.
 test.concurrent.each(Object.keys(WAYS))('every command takes its server, login and TLS from %s', async (way) => {
   await using server = await start()
-  await expectSuccess(names, WAYS[way]?.(server.secure) ?? {})
+  await expectSuccess(names, WAYS[way]?.(server.secure, server.adminPort) ?? {})
 })
 
 test('every session takes its login from a JAAS file, and fails without a login', async () => {
@@ -300,33 +330,36 @@ test('names that only resemble a secret are shown, and the options of a child co
   expect(error).toContain('/a//b')
 })
 
-test("every command reports the keys of Kafka's TLS file", async () => {
-  await using server = await ServerFixture.start()
-  const file = write('kafka.properties', 'zookeeper.ssl.client.enable=true', `zookeeper.ssl.truststore.location=${CA}`)
-  const way = { options: ['--client-configuration', file], variables: { TSKEEPER_SERVER: `127.0.0.1:${server.port}` } }
-  for (const name of names)
-    expect([
-      name,
-      (await run(name, name === 'lock' ? ['lock', '--', 'true'] : (COMMANDS[name]?.words ?? []), way)).error,
-    ]).toEqual([
-      name,
-      expect.stringMatching(/client\.enable has no effect.*client\.secure=true\n.*did you mean zookeeper\.ssl\.trustStore\./),
-    ])
+test("every session takes TLS from Kafka's file, and from stores without the switch", async () => {
+  await using server = await start()
+  const variables = { TSKEEPER_SERVER: server.secure, TSKEEPER_AUTH: LOGIN }
+  const stores = TLS.slice(1)
+  const kafkas = ['zookeeper.ssl.client.enable=true', ...stores.map((line) => line.replace('Store', 'store'))]
+  for (const lines of [stores, kafkas])
+    await expectSuccess(sessionNames, { variables, options: ['--client-configuration', write('other.properties', ...lines)] })
 })
 
 test.each([
-  [flags(`zookeeper.ssl.trustStore.location=${CA}`), /plain text, because zookeeper\.ssl\.trustStore\.location needs/],
-  [flags('zookeeper.ssl.client.enable=true'), /client\.enable has no effect/],
+  [flags(`zookeeper.ssl.trustStore.location=${CA}`), /it has no TLS, but your settings ask for it/],
+  [flags('zookeeper.ssl.client.enable=true'), /it has no TLS, but your settings ask for it/],
   [flags('zookeeper.client.secrue=true'), /secrue has no effect/],
   [flags('jute.maxbuffer=4M'), /jute\.maxbuffer must be a whole number, not 4M/],
-  [flags('jute.maxbuffer=10'), /^$/],
   [flags('java.security.auth.login.config=absent'), /absent cannot be read/],
-  [flags(jaas('server.conf', { Server: 'user_a="b"' })), /no section Client/],
-  [flags(jaas('wrong.conf', { Client: 'username="bob" password="wrong"' })), /the session has no login/],
-])('a script that ran with %s still runs', async (CLIENT_JVMFLAGS, warning) => {
+  [flags(jaas('wrong.conf', { Client: 'username="bob" password="wrong"' })), /auth/i],
+])('with %s, no command goes on without the setting', async (CLIENT_JVMFLAGS, cause) => {
   await using server = await ServerFixture.start(Object.fromEntries([JAAS.split('=')]))
   const variables = { TSKEEPER_SERVER: `127.0.0.1:${server.port}`, CLIENT_JVMFLAGS }
-  await expectSuccess(['create', 'set', 'delete'], { variables }, warning)
+  for (const name of ['create', 'shell', 'revert']) {
+    const { code, error } = await run(name, COMMANDS[name]?.words ?? [], { variables })
+    expect([name, code > 0, error]).toEqual([name, true, expect.stringMatching(cause)])
+  }
+})
+
+test("a server's own flags in JVMFLAGS stop no command", async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const JVMFLAGS = flags('zookeeper.ssl.keyStore.location=absent', jaas('server.conf', { Server: 'user_a="b"' }))
+  const variables = { TSKEEPER_SERVER: `127.0.0.1:${server.port}`, JVMFLAGS }
+  await expectSuccess(['create', 'set', 'delete', 'status', 'backup', 'restore'], { variables }, /^/)
 })
 
 test.each([

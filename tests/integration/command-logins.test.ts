@@ -107,10 +107,7 @@ test('after a refused certificate, commands use HTTP only with a warning, and ne
   expect(await run(null, LOGIN, 'backup', 'file', '--admin', named, ...CA)).toMatchObject({ code: 0, error: '' })
   expect(admin.sent).not.toMatch(/a-secret|GET/)
   const configured = ['backup', 'file', '--admin', named, '--client-configuration', 'tls.properties']
-  expect(await run(null, LOGIN, ...configured)).toMatchObject({
-    code: 0,
-    error: expect.stringMatching(/plain text.*--require-tls/),
-  })
+  expect(await run(null, LOGIN, ...configured)).toMatchObject({ code: 0, error: '' })
   expect(await run(null, LOGIN, ...configured, '--require-tls')).toMatchObject({ code: 0, error: '' })
 })
 
@@ -140,14 +137,62 @@ test("every command takes an authority, and Java's variables supply one without 
   )
 })
 
-test("Java's variables do not stop the commands that ignored them, even if they name a missing file", async () => {
+// Commands do not count 0.0.0.0 as loopback, but it leads there, except on Windows.
+const remoteTest = test.runIf(process.platform !== 'win32')
+
+remoteTest(
+  'with TLS settings, no login or data goes to a remote admin port over HTTP, unless the user writes http://',
+  async () => {
+    await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
+    const backup = join(temporary(), 'file')
+    await run(server.port, LOGIN, 'backup', backup)
+    const admin = await relay(new URL(server.adminUrl).port)
+    const named = `0.0.0.0:${admin.port}`
+    const ways = [
+      [{}, CA],
+      [{ TSKEEPER_CA: file('authority.pem') }, []],
+      [{}, ['--client-configuration', 'tls.properties']],
+      [{ CLIENT_JVMFLAGS: `-D${SETTINGS[2]}` }, []],
+      [{ JVMFLAGS: FLAGS }, []],
+    ] as const
+    for (const [variables, options] of ways) {
+      for (const login of [LOGIN, {}])
+        for (const words of [
+          ['backup', backup],
+          ['restore', backup, '--yes'],
+          ['history', '/'],
+        ]) {
+          const { code, error } = await run(null, { ...login, ...variables }, ...words, '--admin', named, ...options)
+          expect([words, code, error]).toEqual([words, 1, expect.stringContaining(`--admin http://${named}`)])
+        }
+      expect(await run(null, { ...LOGIN, ...variables }, 'status', '--admin', named, ...options)).toMatchObject({ code: 0 })
+    }
+    expect(admin.sent).not.toMatch(/a-secret|commands\/(snapshot|restore|history)/)
+    const { error } = await run(
+      null,
+      { TSKEEPER_CA: file('authority.pem') },
+      'backup',
+      'a b',
+      `0.0.0.0:${server.port}`,
+      '--auth',
+      LOGIN.TSKEEPER_AUTH,
+    )
+    expect(error).toContain(`tskeeper backup 'a b' --auth LOGIN --admin http://0.0.0.0:${new URL(server.adminUrl).port}\n`)
+    for (const [variables, options] of ways)
+      expect(
+        await run(null, { ...LOGIN, ...variables }, 'backup', backup, '--admin', `http://${named}`, ...options),
+      ).toMatchObject({ code: 0, error: '' })
+    expect(await run(null, { JVMFLAGS: `-D${SETTINGS[1]}` }, 'backup', backup, '--admin', named)).toMatchObject({
+      code: 0,
+      error: '',
+    })
+  },
+)
+
+test('an admin port on loopback may lack HTTPS, except with --require-tls', async () => {
   await using server = await ServerFixture.start(ADMIN)
-  for (const CLIENT_JVMFLAGS of [FLAGS, FLAGS.replace('client.pem', 'absent.pem')])
-    expect(await run(server.port, { CLIENT_JVMFLAGS }, 'backup', 'file')).toMatchObject({ code: 0, error: '' })
-  expect(await run(server.port, LOGIN, 'backup', 'file', ...CA)).toMatchObject({
-    code: 0,
-    error: expect.stringContaining('in plain text'),
-  })
+  expect(await run(server.port, { CLIENT_JVMFLAGS: FLAGS }, 'backup', 'file')).toMatchObject({ code: 0, error: '' })
+  expect(await run(server.port, LOGIN, 'backup', 'file', ...CA)).toMatchObject({ code: 0, error: '' })
   expect(await run(server.port, LOGIN, 'backup', 'file', '--require-tls')).toMatchObject({
     code: 1,
     error: expect.stringContaining('No HTTPS with'),
@@ -188,7 +233,7 @@ test('an ensemble with only TLS ports is found from one address, and a guessed p
   // Members without a plain port show their load only to a caller with a login.
   expect([guessed, proved].map(({ out }) => JSON.parse(out).members.length)).toEqual([1, 3])
   expect([guessed, proved].map(({ error }) => error.match(/without your login/g)?.length)).toEqual([2, undefined])
-  expect(proved.error).toContain('in plain text')
+  expect(proved.error).toBe('')
   const backup = join(temporary(), 'file')
   await run(null, LOGIN, 'backup', backup, ...admin)
   expect((await run(null, LOGIN, 'restore', backup, '--yes', ...admin)).out).toMatch(
@@ -276,22 +321,16 @@ test.each([
   expect(error).not.toContain(password)
 })
 
-test('only revert and the shell go on without TLS, for the flags that 0.3.0 ignored', async () => {
+test('no session goes on without the TLS that its settings ask for', async () => {
   await using server = await ServerFixture.start(ADMIN)
   await (await server.connect()).create('/a', 'old')
   const revert = ['revert', '/a', '--to', '0x2', '--yes']
-  const warned = { code: 0, error: expect.stringContaining('has no TLS, so the session is in plain text') }
-  expect(await run(server.port, { CLIENT_JVMFLAGS: FLAGS }, ...revert)).toMatchObject(warned)
-  const unreadable = { JAVA_TOOL_OPTIONS: FLAGS.replace('authority.pem', 'absent.pem') }
-  for (const words of [revert, ['shell', 'ls', '/']]) expect(await run(server.port, unreadable, ...words)).toMatchObject(warned)
-  expect(await run(`${server.port}/a`, { JAVA_TOOL_OPTIONS: FLAGS }, 'shell', 'get', '/')).toMatchObject({
-    ...warned,
-    out: expect.stringContaining('old'),
-  })
   const plain = await relay(server.port)
   for (const [variables, words] of [
     [{ CLIENT_JVMFLAGS: FLAGS }, ['shell', 'get', '/a']],
-    [{ JAVA_TOOL_OPTIONS: FLAGS }, ['shell', '--require-tls', 'get', '/a']],
+    [{ JAVA_TOOL_OPTIONS: FLAGS }, ['shell', 'get', '/a']],
+    [{ CLIENT_JVMFLAGS: FLAGS }, revert],
+    [{}, [...revert, '--admin', 'https://127.0.0.1:1']],
     [{ JAVA_TOOL_OPTIONS: FLAGS }, ['get', '/a']],
     [{}, [...revert, '--client-configuration', 'tls.properties']],
     [{}, [...revert, '--require-tls']],
@@ -312,11 +351,8 @@ test('only revert and the shell go on without TLS, for the flags that 0.3.0 igno
   expect(plain.sent).not.toContain('a-secret')
 })
 
-test('revert and the shell fail with the cause after a refused certificate, and at a port that is no server', async () => {
+test('revert and the shell fail with the cause after a refused certificate', async () => {
   await using server = await ServerFixture.start({ ...STORES, 'client.portUnification': true })
-  const mute = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
-  onTestFinished(() => void mute.close())
-  await once(mute, 'listening')
   for (const words of [
     ['revert', '/a', '--to', '0x1'],
     ['shell', 'ls', '/'],
@@ -324,7 +360,6 @@ test('revert and the shell fail with the cause after a refused certificate, and 
     for (const [port, flags, cause] of [
       [server.port, FLAGS.replace('authority.pem', 'stranger.pem'), 'its certificate is refused'],
       [server.port, FLAGS.replace('client.pem', 'unknown.pem'), 'It may not trust your certificate'],
-      [(mute.address() as AddressInfo).port, FLAGS, 'it answers neither TLS nor srvr'],
     ] as const)
       expect(await run(port, { JAVA_TOOL_OPTIONS: flags }, ...words)).toMatchObject({
         code: 1,
@@ -414,39 +449,38 @@ test('restore without a named server sends no login to another program on port 8
   const program = createHttpServer(({ headers }, response) => response.end(String(logins.push(headers.authorization))))
   onTestFinished(() => void program.close())
   await once(program.listen(0, '127.0.0.1'), 'listening')
-  divertDefaultPorts((program.address() as AddressInfo).port)
+  divertDefaultPorts((program.address() as AddressInfo).port, await freePort())
   const { code, error } = await run(null, LOGIN, 'restore', backup, '--yes')
   expect([code, logins]).toEqual([1, ['ip']])
-  expect(error).toContain('localhost:8080 is not the admin port of a tskeeper server')
+  expect(error).toContain('localhost:2181 is unreachable')
 })
 
-test('restore without a named server keeps to port 8080, and warns if zoo.cfg has another server', async () => {
-  await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
+test('restore takes a client port with --server, and names --admin for an admin port', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const backup = join(temporary(), 'backup')
+  await run(server.port, {}, 'backup', backup)
+  const { host } = new URL(server.adminUrl)
+  expect(await run(server.port, {}, 'restore', backup, '--yes', '--server', host)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining(`write --admin ${host}`),
+  })
+  expect(await run(null, {}, 'restore', backup, '--yes', '--server', `127.0.0.1:${server.port}`)).toMatchObject({ code: 0 })
+})
+
+test('without zoo.cfg, commands go to localhost, and zkCli.sh does so even with one', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  divertDefaultPorts(new URL(server.adminUrl).port, server.port)
   const directory = temporary()
   const backup = join(directory, 'backup')
-  await run(server.port, LOGIN, 'backup', backup)
-  const admin = await relay(new URL(server.adminUrl).port)
-  divertDefaultPorts(admin.port)
-  const restore = (settings: Record<string, unknown>) => {
-    writeConfig(directory, settings)
-    return run(null, { ...LOGIN, ZOOCFGDIR: directory }, 'restore', backup, '--yes')
-  }
-  expect(await restore({ clientPort: server.port })).toMatchObject({ code: 0, error: '' })
-  expect(admin.sent).toContain('a-secret')
-  const error = expect.stringMatching(/^Warning: the command goes to localhost:8080, which may not be the server in .*zoo\.cfg/)
-  expect(await restore({ clientPort: await freePort() })).toMatchObject({ code: 0, error })
-  expect(await restore({ clientPort: server.port, 'admin.serverPort': await freePort() })).toMatchObject({ code: 0, error })
-})
-
-test('move-leader without a named server keeps to port 8080, and warns if zoo.cfg has another server', async () => {
-  await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
-  const directory = temporary()
-  const admin = await relay(new URL(server.adminUrl).port)
-  divertDefaultPorts(admin.port)
-  writeConfig(directory, { clientPort: await freePort(), 'admin.serverPort': await freePort() })
-  const { error } = await run(null, { ...LOGIN, ZOOCFGDIR: directory }, 'move-leader')
-  expect(error).toContain('Warning: the command goes to localhost:8080, which may not be the server in')
-  expect(admin.sent).toContain('/commands/move_leader')
+  for (const words of [
+    ['create', '/a', 'x'],
+    ['shell', 'get', '/a'],
+    ['backup', backup],
+    ['restore', backup, '--yes'],
+  ])
+    expect([words, await run(null, {}, ...words)]).toMatchObject([words, { code: 0 }])
+  writeConfig(directory, { clientPort: await freePort() })
+  expect(await run(null, { ZOOCFGDIR: directory }, 'zkCli', 'get', '/a')).toMatchObject({ code: 0 })
 })
 
 test("another ensemble that has taken the admin port of this machine's stopped server is not taken for it", async () => {

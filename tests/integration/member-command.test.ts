@@ -320,17 +320,20 @@ test('a forwarded admin port does not lead the change to another ensemble', { ti
   expect(result).toMatchObject({ code: 0, text: expect.stringContaining('has 1 voter') })
 })
 
-test('a change warns if its login leaves HTTPS for a plain session', { timeout: 60_000 }, async () => {
+test('a change with TLS settings uses a plain session only if they say so', { timeout: 60_000 }, async () => {
   const { run, address, start } = await setUp(
     2,
     (text) => `${text}admin.portUnification=true\nssl.quorum.keyStore.location=${golden('server.pem')}\n`,
   )
   await start()
-  const flags = { CLIENT_JVMFLAGS: `-Dzookeeper.ssl.trustStore.location=${golden('authority.pem')}` }
-  expect(await run(`member remove 2 --admin https://127.0.0.1:${address(1).split(':')[4]}`, flags)).toMatchObject({
-    code: 0,
-    text: expect.stringMatching(/Warning: your login goes to .* in plain text.*--require-tls/),
-  })
+  const trust = `-Dzookeeper.ssl.trustStore.location=${golden('authority.pem')}`
+  const remove = `member remove 2 --admin https://127.0.0.1:${address(1).split(':')[4]}`
+  for (const variables of [{ CLIENT_JVMFLAGS: trust }, { JVMFLAGS: trust }])
+    expect(await run(remove, variables)).toMatchObject({
+      code: 1,
+      text: expect.stringContaining('zookeeper.client.secure=false'),
+    })
+  expect(await run(remove, { CLIENT_JVMFLAGS: `${trust} -Dzookeeper.client.secure=false` })).toMatchObject({ code: 0 })
 })
 
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {

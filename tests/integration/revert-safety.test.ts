@@ -436,15 +436,13 @@ test('nothing is written if a node was replaced during the confirmation prompt',
   expect([await text('/app/config'), await text('/app/added')]).toEqual(['new', 'unseen'])
 })
 
-test("revert reads the shell's flags for TLS, and ignores them only at a plain port on loopback, with a warning", async () => {
+test("revert reads the shell's flags for TLS, and never ignores them", async () => {
   await using stage = await start()
   await stage.put('/app', 'old')
   const moment = stage.now()
   await stage.put('/app', 'new')
   const environment = new FakeEnvironment({ CLIENT_JVMFLAGS: '-Dzookeeper.client.secure=true -Dzookeeper.ssl.ocsp=true' })
   const args = ['revert', '/app', '--to', moment, '--server', stage.address, '--data', stage.data, '--yes']
-  expect(await runCommand([...args, '--require-tls'], environment)).not.toBe(0)
+  expect(await runCommand(args, environment)).not.toBe(0)
   expect([environment.stderr, await stage.text('/app')]).toEqual([expect.stringContaining('ocsp is not supported'), 'new'])
-  expect(await runCommand(args, environment)).toBe(0)
-  expect([environment.stderr, await stage.text('/app')]).toEqual([expect.stringContaining('the session is in plain text'), 'old'])
 })

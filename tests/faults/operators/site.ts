@@ -150,7 +150,7 @@ export class Site implements AsyncDisposable {
     writeFileSync(file, backup)
     const server = `127.0.0.1:${this.#adminPorts.get(id)}`
     try {
-      await run(COMMAND, ['restore', file, '--server', server, '--yes'], { timeout: RESTORE_LIMIT_MS })
+      await run(COMMAND, ['restore', file, '--admin', server, '--yes'], { timeout: RESTORE_LIMIT_MS })
       return RESTORED
     } catch (error) {
       const said = error instanceof Error && 'stderr' in error ? String(error.stderr) : String(error)

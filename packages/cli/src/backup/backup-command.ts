@@ -77,7 +77,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
     work === null ? backupPath(typed, keep !== undefined, environment.workingDirectory) : join(work.path, 'backup.snap')
   if (keep !== undefined) removeAbandonedBackups(dirname(path))
   environment.progress?.('Asking the members')
-  const connector = await Connector.open(connectTargetOf(given.values, addresses), environment)
+  const connector = await Connector.open(connectTargetOf(given.values, addresses), environment, ['backup', ...args])
   const ensembleStatus = await measureEnsembleStatus(await findEnsemble(connector), connector)
   const { backup, source, kept } = await takeBackup(ensembleStatus, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)

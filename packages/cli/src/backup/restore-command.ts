@@ -18,7 +18,6 @@ import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { historyPointText, missingTransactionsText } from '../history/gap-warnings.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
-import { verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { pollMemberComparison } from './compare-members.ts'
@@ -125,14 +124,13 @@ async function restore(
 
 /** Chooses the server whose rate limit ends first. Among equals it prefers the leader, to which another would forward the backup. */
 async function chooseServer(
-  { servers, connector, isDefault }: RestoreArguments,
+  { servers, connector }: RestoreArguments,
   environment: Environment,
 ): Promise<{ readonly server: URL; readonly forecast: RestoreStatus; readonly members: readonly MemberInfo[] }> {
   const failures: string[] = []
   const serving: { readonly server: URL; readonly forecast: RestoreStatus }[] = []
   for (const server of servers) {
     try {
-      if (isDefault) await verifyDefaultAdminPort(server, connector, 'restore BACKUP')
       serving.push({ server, forecast: await queryRestoreStatus(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error

@@ -4,7 +4,7 @@ import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
+import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS } from '../connect/options.ts'
 import { type AdminTarget, resolveAdminTarget } from '../survey/find-ensemble.ts'
 import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 
@@ -28,11 +28,10 @@ const SYNTAX = {
   description:
     'Replaces the data of a whole ensemble, or of a standalone server, with a backup. The digests of all named members are compared at the end.\n' +
     'BACKUP is a snapshot file, which may be compressed with gzip or snappy, or a directory with snapshots and logs: ' +
-    `a dataDir, a copy of one, or a set-aside folder. With -, a backup is read from stdin, which needs --yes.\nHOST:PORT is the client port of a member (default: TSKEEPER_SERVER, or else the admin port localhost:8080).\nMOMENT is ${POINT_IN_TIME_HELP}.`,
+    `a dataDir, a copy of one, or a set-aside folder. With -, a backup is read from stdin, which needs --yes.\nHOST:PORT is the client port of a member (default: TSKEEPER_SERVER, or else this machine's server).\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     at: { value: 'MOMENT', help: "restore a directory's state at this moment (default: its latest state)" },
     ...ENSEMBLE_CONNECT_OPTIONS,
-    server: { ...ENSEMBLE_CONNECT_OPTIONS.admin, help: 'an alias of --admin in this command' },
     logs: { value: 'DIRECTORY', help: 'the dataLogDir of a directory, or the logs that continue a file' },
     'end-sessions': { help: 'close all sessions in the backup (default: those whose ephemeral nodes have changed since)' },
     'keep-sessions': { help: 'keep all sessions, although clients may then rely on locks that they no longer hold' },
@@ -61,13 +60,11 @@ export async function readRestoreArguments(args: readonly string[], environment:
   if (problem !== null) throw new CommandError(`--skip-epochs ${problem}`)
   if (backup === '-' && values.yes !== true)
     throw new CommandError('With -, stdin carries the backup and cannot confirm: add --yes')
-  const admins = [...(values.admin ?? []), ...(values.server ?? [])]
-  const target = { ...values, server: more, admin: admins.length === 0 ? undefined : admins }
   return {
     backup: backup === '-' ? backup : resolve(workingDirectory, backup),
     moment: values.at === undefined ? null : parsePointInTime('--at', values.at, Date.now()),
     logs: values.logs === undefined ? null : resolve(workingDirectory, values.logs),
-    ...(await resolveAdminTarget(target, environment, values.server === undefined ? '--admin' : '--server')),
+    ...(await resolveAdminTarget(connectTargetOf(values, more), environment, ['restore', ...args])),
     ending: values['end-sessions'] ? 'all' : values['keep-sessions'] ? 'none' : 'changed',
     skippedEpochs: skip === undefined ? null : Number(skip),
     isAgreed: values.yes === true,

@@ -28,7 +28,7 @@ export interface AdminConnector {
   /** Opens a TLS connection. Resolves with null if the request should use plain HTTP. */
   secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null>
   /** The value of the header `Authorization`. */
-  authorization(url: URL, isSecure: boolean): string
+  authorization(url: URL): string
   /** Called when the server responds with 401 or 403. */
   onRefusal?(): void
 }
@@ -99,7 +99,7 @@ export async function openAdminRequest(
       : new CommandError(`No HTTPS with ${url.host}: ${error.message}`)
   })
   try {
-    const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url, secure !== null) }
+    const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url) }
     const createConnection = (): Socket => secure?.socket ?? connect({ ...hostPortOf(url), lookup: commandLookup })
     const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection })
     if (secure !== null) request.on('error', (error) => Object.assign(error, { advice: secure.refusalAdvice() }))

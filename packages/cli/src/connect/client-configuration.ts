@@ -15,12 +15,27 @@ import { isDisplayableFileName, type PemSource, type PemSources, pemTextOf } fro
 
 const SECURE = 'zookeeper.client.secure'
 const SSL = 'zookeeper.ssl.'
-const KAFKAS_SECURE = `${SSL}client.enable`
 const LOGIN_FILE = 'java.security.auth.login.config'
 const JAVA_TRUST = 'javax.net.ssl.trustStore'
 const USUAL_SECTION = 'Client'
 const CERTIFICATE = '-----BEGIN CERTIFICATE-----'
 const PRIVATE_KEY = 'PRIVATE KEY-----'
+
+/** Our names for the keys in Kafka's `-zk-tls-config-file`. */
+const KAFKA_KEYS: Readonly<Record<string, string>> = {
+  [`${SSL}client.enable`]: SECURE,
+  [`${SSL}enabled.protocols`]: `${SSL}enabledProtocols`,
+  [`${SSL}cipher.suites`]: `${SSL}ciphersuites`,
+  [`${SSL}crl.enable`]: `${SSL}crl`,
+  [`${SSL}ocsp.enable`]: `${SSL}ocsp`,
+  ...Object.fromEntries(
+    ['keyStore', 'trustStore'].flatMap((store) =>
+      ['location', 'password', 'type'].map((part) => [`${SSL}${store.toLowerCase()}.${part}`, `${SSL}${store}.${part}`]),
+    ),
+  ),
+}
+/** Matches the keys that show a wish for TLS, also misspelt ones and other clients' switches. */
+const TLS_KEY = /^(zookeeper\.)?(client\.)?(ssl|tls)\b(?!\.quorum)|^javax\.net\.ssl\.trustStore$/i
 
 /** The supported TLS and authentication properties. */
 const KNOWN_KEYS = [
@@ -37,7 +52,7 @@ export class ClientConfiguration {
   private readonly warn: (text: string) => void
   private readonly properties: Map<string, string>
   /** The keys from CLIENT_JVMFLAGS and the client's file. Keys from other variables may be meant for the server or other programs. */
-  private readonly ownKeys: string[]
+  private ownKeys: string[]
   /** The source of a setting that looks like a failed attempt to enable TLS. */
   private unclear: string | null
 
@@ -57,6 +72,7 @@ export class ClientConfiguration {
         this.ownKeys.push(...lines.keys())
         this.unclear ??= findUnclearLine(bytes, file)
       })
+    this.renameKafkaKeys()
     this.warnOfUnknownKeys()
   }
 
@@ -73,8 +89,11 @@ export class ClientConfiguration {
     }
   }
 
-  /** Reads `zookeeper.client.secure`. Unlike Java, it rejects invalid values, so that a typo cannot send passwords in plain text. */
-  isSecure(hasTlsAnyway: boolean): boolean {
+  /**
+   * Whether sessions use TLS; null if no setting says. Without `zookeeper.client.secure`, any TLS key of the client's own turns it on. Unlike
+   * Java, this rejects invalid values, so that a typo cannot send passwords in plain text.
+   */
+  isSecure(): boolean | null {
     const word = this.properties.get(SECURE)?.toLowerCase()
     if (word === 'true') return true
     if (this.unclear !== null) {
@@ -86,11 +105,15 @@ export class ClientConfiguration {
     for (const [key, value] of [...this.properties].filter(([each]) => nearestName(each, [SECURE]) !== null)) {
       const message = `${key} has no effect; did you mean ${SECURE}?`
       if (/sec|cure/i.test(key) && value.toLowerCase() === 'true') throw configurationError(message)
-      this.environment.error(`${message}\n`)
+      this.warn(message)
     }
-    const idle = this.ownKeys.find((key) => key.startsWith(SSL) && KNOWN_KEYS.includes(key))
-    if (idle !== undefined && !hasTlsAnyway) this.warn(`the session is in plain text, because ${idle} needs ${SECURE}=true`)
-    return false
+    return this.hasOwnTlsKey() || null
+  }
+
+  hasOwnTlsKey(): boolean {
+    return this.ownKeys.some((key) =>
+      key.endsWith('security.protocol') ? /ssl/i.test(this.text(key)) : TLS_KEY.test(key) && !/^(false)?$/i.test(this.text(key)),
+    )
   }
 
   async tls(pem: PemSources): Promise<TlsOptions> {
@@ -155,15 +178,23 @@ export class ClientConfiguration {
     }
   }
 
+  /** Of a setting's two names, the one in the client's own keys wins, and otherwise ours. */
+  private renameKafkaKeys(): void {
+    for (const [theirs, ours] of Object.entries(KAFKA_KEYS)) {
+      const value = this.properties.get(theirs)
+      const isShadowed = this.ownKeys.includes(ours) || (this.properties.has(ours) && !this.ownKeys.includes(theirs))
+      if (value !== undefined && !isShadowed) this.properties.set(ours, value)
+    }
+    this.ownKeys = this.ownKeys.map((key) => KAFKA_KEYS[key] ?? key)
+  }
+
   /** Warns of unsupported TLS and SASL properties. The warnings omit the values, which may be passwords. */
   private warnOfUnknownKeys(): void {
-    for (const key of [KAFKAS_SECURE, ...this.ownKeys]) {
+    for (const key of this.ownKeys) {
       const isKnown = KNOWN_KEYS.includes(key) || nearestName(key, [SECURE]) !== null
       if (isKnown || /^(false)?$/i.test(this.text(key)) || !/ssl|tls|sasl|jaas|store\.|security\.protocol/i.test(key)) continue
-      const isSwitch = /(ssl|tls)\.(client\.)?enabled?$|security\.protocol/i.test(key)
       const meant = nearestName(key, KNOWN_KEYS)
-      if (!isSwitch) this.warn(`${key} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
-      else if (this.text(SECURE) !== 'true') this.warn(`${key} has no effect, and does not turn TLS on. Write ${SECURE}=true`)
+      this.warn(`${key} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
     }
   }
 

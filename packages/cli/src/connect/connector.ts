@@ -1,23 +1,27 @@
 // How a command reaches the admin ports and the four-letter words of members. `session.ts` opens sessions with the same
 // settings. The rules:
 // - A login goes only to a port that the user named, or that has proved to be a member's.
-// - A command does not change from TLS to plain text without a warning, and not at all if the user required TLS.
+// - With TLS settings, credentials and data go over HTTP only to loopback, or if the user wrote http://.
+// - With --require-tls, no request goes over HTTP.
 
 import { isUtf8 } from 'node:buffer'
 import type { TlsOptions } from '@tskeeper/client'
-import { addressText, messageOf } from '@tskeeper/protocol/basics'
+import { addressText, messageOf, shellQuote } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminConnector, hostPortOf, parseAdminUrl, type SecureConnection } from './admin-client.ts'
+import { withoutSecrets } from '../command/redact-secrets.ts'
+import { ADMIN_COMMANDS_PATH, type AdminConnector, hostPortOf, parseAdminUrl, type SecureConnection } from './admin-client.ts'
 import { sendFourLetterWord } from './four-letter-client.ts'
-import type { HostPort } from './member-endpoints.ts'
+import { type HostPort, isOnLoopback } from './member-endpoints.ts'
 import { type ConnectTarget, readAuthArguments } from './options.ts'
 import { ConnectSettings } from './settings.ts'
 import { connectTls, sendFourLetterWordOverTls, TlsError, tlsRefusalAdvice } from './tls-connection.ts'
 
 /** The `Authorization` header without credentials: the server then authenticates the caller by IP address. */
 const NO_LOGIN = 'ip'
+/** The admin commands that carry no data of nodes. */
+const WITHOUT_DATA = /\/(top|open_nodes|hash|move_leader)$/
 const BUSY_TLS_TIMEOUT_MS = 20_000
 
 export interface FourLetterReply {
@@ -31,7 +35,12 @@ export interface FourLetterReply {
 export class Connector extends ConnectSettings implements AdminConnector {
   readonly target: ConnectTarget
   /** A connector that sends no credentials, for admin commands that need no authentication. */
-  readonly anonymous: AdminConnector = { secure: (url, signal) => this.secure(url, signal), authorization: () => NO_LOGIN }
+  readonly anonymous: AdminConnector = {
+    secure: (url, signal) => this.connect(url, signal, false),
+    authorization: () => NO_LOGIN,
+  }
+  /** The command's name and arguments, for advice; empty if unknown. */
+  private readonly words: readonly string[]
   private readonly login: string
   private readonly loginSource: string
   /** The admin ports that were verified to belong to ensemble members, as `host:port`. */
@@ -41,23 +50,24 @@ export class Connector extends ConnectSettings implements AdminConnector {
   /** For each client address that has replied, whether it used TLS. */
   private readonly protocols = new Map<string, boolean>()
 
-  private constructor(target: ConnectTarget, environment: Environment) {
+  private constructor(target: ConnectTarget, environment: Environment, words: readonly string[]) {
     super({ ...target, server: undefined }, environment)
     this.target = target
+    this.words = words
     const { logins, source } = readAuthArguments(target.auth ?? [], environment.variables)
     // Convert `digest:user:password`, which sessions also accept, to `digest user:password`. The same applies to `sasl`.
     this.login = logins.at(-1)?.replace(/^(digest|sasl):/, '$1 ') ?? NO_LOGIN
     this.loginSource = source
   }
 
-  /** Throws a `CommandError` if an option is invalid. `adminOption` is the source of `target.admin`. */
-  static async open(target: ConnectTarget, environment: Environment, adminOption = '--admin'): Promise<Connector> {
-    const connector = new Connector(target, environment)
+  /** Throws a `CommandError` if an option is invalid. */
+  static async open(target: ConnectTarget, environment: Environment, words: readonly string[] = []): Promise<Connector> {
+    const connector = new Connector(target, environment, words)
     for (const text of splitCommaLists(target.admin ?? [])) {
       if (target['require-tls'] && /^http:/i.test(text)) throw new CommandError(`--require-tls needs https://, not ${text}`)
-      connector.named.add(parseAdminUrl(text, adminOption).host)
+      connector.named.add(parseAdminUrl(text, '--admin').host)
     }
-    if (connector.hasTlsOption) await connector.usableTls()
+    if (connector.hasTlsOption || (await connector.wantsTls())) await connector.usableTls()
     return connector
   }
 
@@ -68,8 +78,16 @@ export class Connector extends ConnectSettings implements AdminConnector {
   }
 
   async secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null> {
+    const hasLogin = this.login !== NO_LOGIN && (this.trusted.has(url.host) || this.named.has(url.host))
+    const isHttpNamed = splitCommaLists(this.target.admin ?? []).some((text) => /^http:/i.test(text))
+    const isSensitive = hasLogin || !WITHOUT_DATA.test(url.pathname)
+    const needsTls = isSensitive && !isHttpNamed && (await this.wantsTls()) && !(await isOnLoopback(hostPortOf(url).host))
+    return this.connect(url, signal, needsTls)
+  }
+
+  private async connect(url: URL, signal: AbortSignal, needsTls: boolean): Promise<SecureConnection | null> {
     const { 'require-tls': isRequired = url.protocol === 'https:' } = this.target
-    if (!isRequired && !this.asksForTls) return null
+    if (!isRequired && !needsTls && !this.asksForTls) return null
     // Only `--ca` replaces Node's default CAs, because a trust store is meant for the client port. Versions and suites are unrestricted.
     const { ca: authorities, ciphers: _ciphers, versionMin: _versionMin, ...tls } = await this.usableTls()
     const trust = this.pem.ca === null || authorities === undefined ? {} : { ca: authorities }
@@ -77,12 +95,28 @@ export class Connector extends ConnectSettings implements AdminConnector {
       (socket) => ({ socket, refusalAdvice: () => tlsRefusalAdvice(tls) }),
       (error: TlsError) => {
         if (isRequired || error.kind !== 'no TLS') throw error
-        return null
+        if (!needsTls) return null
+        throw new TlsError(
+          error.kind,
+          `${error.message}, but your settings ask for it. Set admin.portUnification on the servers, or allow plain text: ${this.commandOverHttp(url)}`,
+        )
       },
     )
   }
 
-  authorization({ host }: URL, isSecure: boolean): string {
+  /** The user's command with `--admin http://...` in place of its servers, and without its login. */
+  private commandOverHttp({ host, pathname }: URL): string {
+    const path = pathname.replace(/\/[^/]*$/, '')
+    const option = `--admin http://${host}${path === ADMIN_COMMANDS_PATH ? '' : path}`
+    if (this.words.length === 0) return `name the server with ${option}`
+    const { server = [], admin = [], auth = [] } = this.target
+    const kept = this.words
+      .filter((word) => !/^--?(server|admin)(=|$)/.test(word) && !server.includes(word) && !admin.includes(word))
+      .map((word) => (auth.includes(word) ? 'LOGIN' : withoutSecrets(word.replace(/^(--?auth=).*/s, '$1LOGIN'))))
+    return `tskeeper ${kept.map(shellQuote).join(' ')} ${option}`
+  }
+
+  authorization({ host }: URL): string {
     const { login, loginSource } = this
     if (login === NO_LOGIN) return NO_LOGIN
     if (!this.trusted.has(host) && !this.named.has(host)) {
@@ -95,10 +129,6 @@ export class Connector extends ConnectSettings implements AdminConnector {
     if (login.includes('\uFFFD')) throw new CommandError(`${loginSource} is not UTF-8. Convert it, for example with iconv`)
     if (/(?![\t\x80-\x9f])\p{Cc}/u.test(login))
       throw new CommandError(`${loginSource} has a line break or another control character, which HTTP cannot carry`)
-    if (!isSecure && this.hasTls)
-      this.warn(
-        `your login goes to ${host} in plain text. For HTTPS, add --require-tls, and set admin.portUnification on the servers`,
-      )
     // Send Latin-1, which Apache's admin server reads, unless the text does not fit or the server would misread it as UTF-8. Then send UTF-8.
     return isBeyondLatin1(login) || isUtf8(Buffer.from(login, 'latin1')) ? Buffer.from(login).toString('latin1') : login
   }
@@ -147,11 +177,11 @@ export class Connector extends ConnectSettings implements AdminConnector {
     return this.protocols.get(address) === true
   }
 
-  /** Loads the TLS settings. If only Java's variables set them, an error is just a warning: they may be for another program or user. */
+  /** Loads the TLS settings. If they are not the user's own, an error is just a warning: they may be a server's. */
   private async usableTls(): Promise<TlsOptions> {
     if (!this.hasTls) return {}
-    return this.tls().catch((error: unknown) => {
-      if (this.hasTlsOption) throw new CommandError(messageOf(error))
+    return this.tls().catch(async (error: unknown) => {
+      if (this.hasTlsOption || (await this.wantsTls())) throw new CommandError(messageOf(error))
       this.warn(`the TLS settings in Java's variables are not used: ${messageOf(error)}`)
       return {}
     })

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { addressText, silentLogger } from '@tskeeper/protocol/basics'
-import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
+import { loadConfig, parseLaunchArguments, parseProperties, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import { parseLoginFile, readLoginText } from '@tskeeper/server/internal/security/sasl/logins'
 import {
   EXPORTER_MISSING,
@@ -13,6 +13,7 @@ import {
   sharedLimits,
 } from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
 import { parseAdminUrl } from './admin-client.ts'
@@ -73,33 +74,57 @@ export function readLocalConfig(
 
 export function localEndpoint(config: ServerConfig): Endpoint {
   const { clientPort, secureClientPort, admin } = config
-  const local = (host: string, port: number): HostPort => ({
-    host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''),
-    port,
-  })
   const scheme = admin.tls?.isPlainAccepted === false ? 'https' : 'http'
   return {
     id: config.isDistributed && config.membership !== null ? config.myId : null,
-    client: clientPort === null ? null : local(config.clientPortAddress, clientPort),
-    ...(secureClientPort !== null && { secure: { ...local(config.secureClientPortAddress, secureClientPort), isSecure: true } }),
+    client: clientPort === null ? null : localAddress(config.clientPortAddress, clientPort),
+    ...(secureClientPort !== null && {
+      secure: { ...localAddress(config.secureClientPortAddress, secureClientPort), isSecure: true },
+    }),
     admin: admin.isEnabled
-      ? parseAdminUrl(`${scheme}://${addressText(local(admin.address, admin.port))}`, 'admin.serverPort')
+      ? parseAdminUrl(`${scheme}://${addressText(localAddress(admin.address, admin.port))}`, 'admin.serverPort')
       : null,
     isAdminConfigured: true,
   }
 }
 
-/** The server in this machine's zoo.cfg. Null if there is no such file, or if this user cannot load it. */
-export function defaultLocalEndpoint(environment: Environment): Endpoint | null {
+/** This machine's zoo.cfg, which names the server of every command that is given none. Without it, that is localhost. */
+export function defaultLocalConfig(environment: Environment): LocalConfig | null {
   const path = defaultConfigPath(environment)
-  const config = path === null ? null : readLocalConfig(path, environment).config
-  return config && localEndpoint(config)
+  return path === null ? null : readLocalConfig(path, environment)
 }
 
-/** The client address of the server in this machine's zoo.cfg, or the default one. */
-export function localClientAddress(environment: Environment): string {
-  const client = defaultLocalEndpoint(environment)?.client
-  return client == null ? DEFAULT_CLIENT_ADDRESS : addressText(client)
+/** The client address of this machine's server. Throws rather than guess, because another server may have the default port. */
+export function localClientAddress(environment: Environment, isSecure: boolean): string {
+  const local = defaultLocalConfig(environment)
+  if (local === null) return DEFAULT_CLIENT_ADDRESS
+  const { path, error } = local.info
+  const { client, secure } = local.config === null ? statedPorts(path) : localEndpoint(local.config)
+  const address = (isSecure ? secure : null) ?? client ?? secure
+  if (address !== undefined) return addressText(address)
+  // The server's files are often closed to the other users of its machine.
+  if (/EACCES|permission denied/i.test(error ?? '')) return DEFAULT_CLIENT_ADDRESS
+  throw new CommandError(
+    `${path} ${error === null ? 'has no client port' : `cannot be loaded: ${error}`}. Name a server with --server or TSKEEPER_SERVER`,
+  )
+}
+
+/** The client ports in a file that does not load, for example because it was edited after its server started. */
+function statedPorts(path: string): Pick<Endpoint, 'client' | 'secure'> {
+  try {
+    const lines = parseProperties(readFileSync(path), path)
+    const [client = null, secure] = ['clientPort', 'secureClientPort'].map((key) => {
+      const port = Number(lines.get(key))
+      return port > 0 ? localAddress(lines.get(`${key}Address`) ?? '', port) : undefined
+    })
+    return { client, ...(secure && { secure }) }
+  } catch {
+    return { client: null }
+  }
+}
+
+function localAddress(host: string, port: number): HostPort {
+  return { host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''), port }
 }
 
 function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfig): readonly string[] {

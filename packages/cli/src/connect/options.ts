@@ -29,7 +29,7 @@ export const AUTH_AND_TLS_OPTIONS = {
 const CLIENT_OPTIONS = {
   server: {
     value: 'HOST:PORT,...',
-    help: 'the client port of a member, or of several (default: TSKEEPER_SERVER, or else localhost:2181)',
+    help: "the client port of a member, or of several (default: TSKEEPER_SERVER, or else this machine's server)",
   },
 } as const
 
@@ -42,7 +42,7 @@ const NAMING_OPTIONS = {
   admin: {
     value: 'HOST:ADMINPORT,...',
     multiple: true,
-    help: 'the admin ports of members, if they cannot be found from a client port; https://HOST:PORT for HTTPS',
+    help: 'the admin ports of members, if they cannot be found from a client port; https://HOST:PORT for HTTPS, http://HOST:PORT to allow plain text despite TLS settings',
   },
 } as const
 

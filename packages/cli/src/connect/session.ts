@@ -4,23 +4,20 @@ import { type ClientOptions, isZooKeeperError, type Logger, silentLogger, ZooKee
 import { addressText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { HostPort } from './member-endpoints.ts'
-import { pathOnServer, serverCount } from './options.ts'
+import { serverCount } from './options.ts'
 import type { ConnectSettings, SessionSettings } from './settings.ts'
 
 const CONNECT_DEADLINE_MS = 15_000
-const TLS_PORT_ADVICE = 'Name the TLS port, or take TLS out of the settings for this command'
+const TLS_PORT_ADVICE = 'Name the TLS port. For plain text, set zookeeper.client.secure=false, and give no PEM files'
 
 export interface SessionTarget extends SessionSettings {
   readonly servers: string
 }
 
 /** Returns a connected client, which the caller closes. Throws a `CommandError` that names the servers. */
-export async function openSession(
-  settings: ConnectSettings,
-  servers: string = settings.servers,
-  options: ClientOptions = {},
-): Promise<ZooKeeper> {
-  const target = await preflightTls(settings, { ...(await settings.session()), servers })
+export async function openSession(settings: ConnectSettings, named?: string, options: ClientOptions = {}): Promise<ZooKeeper> {
+  const servers = named ?? (await settings.servers())
+  const target = await preflightTls({ ...(await settings.session()), servers })
   return connectTo(settings, target, options).catch((error: unknown) => {
     throw toConnectError(servers, error)
   })
@@ -39,7 +36,8 @@ export async function connectTo(
   options: ClientOptions = {},
   { deadlineMs = CONNECT_DEADLINE_MS, signal }: { readonly deadlineMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<ZooKeeper> {
-  const { servers, isSaslOptional } = target
+  const { servers } = target
+  await settings.checkPlainLogin(target.options, servers)
   const hopeless = new AbortController()
   let failedCount = 0
   const logger = connectFailureLogger(() => {
@@ -52,11 +50,7 @@ export async function connectTo(
   } catch (error) {
     await client.close({ deadlineMs: 2000 })
     hopeless.signal.throwIfAborted()
-    if (!isSaslOptional || !isZooKeeperError(error) || !(error.code === 'AUTH_FAILED' || /SASL: /.test(error.message)))
-      throw error
-    settings.warn(`the session has no login, because that of java.security.auth.login.config fails: ${error.message}`)
-    const { sasl: _sasl, ...anonymous } = target.options
-    return connectTo(settings, { servers, options: anonymous }, options, { deadlineMs, ...(signal && { signal }) })
+    throw error
   }
 }
 
@@ -94,44 +88,35 @@ export async function tlsOnlyReason(servers: string): Promise<string | null> {
 
 /**
  * Tests TLS before opening a session, because a client would retry a failing handshake until its deadline. Throws a `CommandError` with the
- * causes if servers are running but none accepts TLS. With `mayBePlain`, falls back to plain text instead, but only for loopback ports that
- * have no TLS and answer `srvr`, and never after a refused certificate.
+ * causes if servers are running but none accepts TLS.
  */
-export async function preflightTls(settings: ConnectSettings, target: SessionTarget): Promise<SessionTarget> {
-  const { tls, ...options } = target.options
+export async function preflightTls(target: SessionTarget): Promise<SessionTarget> {
+  const { tls } = target.options
   if (tls === undefined) return target
-  const [{ sendFourLetterWordOverTls }, { sendFourLetterWord }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] =
-    await Promise.all([
-      import('./tls-connection.ts'),
-      import('./four-letter-client.ts'),
-      import('./member-endpoints.ts'),
-      import('@tskeeper/server/internal/tools'),
-    ])
-  type Failure = { readonly name: string; readonly problem: string | null } | null
-  /** Resolves if TLS works. Rejects with null if the server is down, or with `problem: null` if plain text is allowed instead. */
+  const [{ sendFourLetterWordOverTls }, { sendFourLetterWord }, { clientAddresses }, { parseSrvrAnswer }] = await Promise.all([
+    import('./tls-connection.ts'),
+    import('./four-letter-client.ts'),
+    import('./member-endpoints.ts'),
+    import('@tskeeper/server/internal/tools'),
+  ])
+  /** Resolves if TLS works. Rejects with the cause, or with null if the server is down. */
   const probe = async (address: HostPort): Promise<void> => {
     const reply = await sendFourLetterWordOverTls(address, 'srvr', tls)
     if (typeof reply === 'string') return
-    const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
-    if (reply.kind !== 'no TLS') return reply.kind === 'refused' ? fail(reply.message) : Promise.reject<void>(null)
+    const fail = (problem: string | null): Promise<void> =>
+      Promise.reject<void>(problem && `No TLS with ${addressText(address)}: ${problem}`)
+    if (reply.kind !== 'no TLS') return fail(reply.kind === 'refused' ? reply.message : null)
     const { text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr')
-    // A port that ignores `srvr` may be a proxy to a restarting server. Unless `mayBePlain`, treat it as down, so the client retries.
-    if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))
-      return settings.mayBePlain ? fail('it answers neither TLS nor srvr') : Promise.reject<void>(null)
-    const isAllowed = settings.mayBePlain && (await isOnLoopback(address.host))
-    return fail(isAllowed ? null : `it has no TLS, but your settings ask for it. ${TLS_PORT_ADVICE}`)
+    // A port that ignores `srvr` may be a proxy to a restarting server. Treat it as down, so the client retries.
+    const isServer = ['report', 'not serving'].includes(parseSrvrAnswer(text).kind)
+    return fail(isServer ? `it has no TLS, but your settings ask for it. ${TLS_PORT_ADVICE}` : null)
   }
   // Ignore an invalid connect string and servers that are down: the client reports the former and waits for the latter.
   const addresses = await clientAddresses(target.servers, 'A server').catch(() => [])
-  const failures = await Promise.any(addresses.map(probe)).then(
+  const causes = await Promise.any(addresses.map(probe)).then(
     () => [],
-    ({ errors }: AggregateError) => (errors as Failure[]).filter((failure) => failure !== null),
+    ({ errors }: AggregateError) => (errors as (string | null)[]).filter((cause) => cause !== null),
   )
-  const causes = failures.flatMap(({ name, problem }) => (problem === null ? [] : [`No TLS with ${name}: ${problem}`]))
-  if (target.tlsFault !== undefined && (failures.length === 0 || causes.length > 0)) throw target.tlsFault
-  if (failures.length === 0) return target
   if (causes.length > 0) throw new CommandError(causes.join('\n'))
-  const names = failures.map(({ name }) => name).join(',')
-  settings.warn(`${names} has no TLS, so the session is in plain text. ${TLS_PORT_ADVICE}`)
-  return { servers: names + pathOnServer(target.servers, '/').replace(/^\/$/, ''), options }
+  return target
 }

@@ -4,9 +4,10 @@
 
 import type { ClientOptions, TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
+import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import type { ClientConfiguration } from './client-configuration.ts'
-import { type ConnectOptionValues, DEFAULT_CLIENT_ADDRESS, explicitConnectString, JVM_FLAG_VARIABLES } from './options.ts'
+import { type ConnectOptionValues, explicitConnectString, JVM_FLAG_VARIABLES } from './options.ts'
 import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
@@ -14,14 +15,9 @@ const DEFAULT_PACKET_BYTES = 0xfffff
 /** Environment variables that every JVM reads, so their flags may be meant for another program on the machine. */
 const JAVA_VARIABLES = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
 const SECURE_FLAG = /-Dzookeeper\.client\.secure=/
-const KEY_STORE_FLAG = /-Dzookeeper\.ssl\.(client\.)?keyStore\.location=/
 
 export interface SessionSettings {
   readonly options: ClientOptions
-  /** The error from loading the TLS settings. `preflightTls` throws it unless the session falls back to plain text. */
-  readonly tlsFault?: unknown
-  /** If SASL authentication fails, connect again without SASL. */
-  readonly isSaslOptional?: boolean
 }
 
 export class ConnectSettings {
@@ -34,17 +30,17 @@ export class ConnectSettings {
   readonly hasTlsOption: boolean
   /** The user has given TLS settings of any kind. */
   readonly hasTls: boolean
-  /** Whether a session may use a plaintext loopback port although the JVM flags ask for TLS. Release 0.3.0 ignored those flags. */
-  readonly mayBePlain: boolean
-  /** If true, errors in the JVM flags are only warnings. Set for the invocations in which release 0.5.0 ignored those flags. */
-  private readonly areFlagsOptional: boolean
+  /** Whether `--admin` names an HTTPS port. */
+  private readonly isHttpsNamed: boolean
   private readonly warnings = new Set<string>()
   private configuration: Promise<ClientConfiguration> | null = null
-  private configured: Promise<SessionSettings> | null = null
+  private configured: Promise<ClientOptions> | null = null
   private tlsOptions: Promise<TlsOptions> | null = null
 
-  /** Only `shell` and `revert` pass `command`, to keep the handling of JVM flags that they had in earlier releases. */
-  constructor(values: ConnectOptionValues, environment: Environment, command?: 'shell' | 'revert') {
+  constructor(
+    values: ConnectOptionValues & { readonly admin?: string | readonly string[] | undefined },
+    environment: Environment,
+  ) {
     this.values = values
     this.environment = environment
     const pemSource = (name: keyof PemSources): PemSources['ca'] => {
@@ -53,34 +49,47 @@ export class ConnectSettings {
       return value === undefined ? null : { value, source: values[name] === undefined ? variable : `--${name}` }
     }
     this.pem = { ca: pemSource('ca'), cert: pemSource('cert'), key: pemSource('key') }
-    const [hasFile, isShell] = [values['client-configuration'] !== undefined, command === 'shell']
     this.asksForTls = values['require-tls'] === true || Object.values(this.pem).some((file) => file !== null)
-    this.hasTlsOption = this.asksForTls || hasFile
-    this.hasTls = this.hasTlsOption || this.hasFlag(/-D(zookeeper\.(ssl\.|client\.secure=)|javax\.net\.ssl\.trustStore=)/)
-    this.mayBePlain = command !== undefined && !this.hasTlsOption && !(isShell && this.hasFlag(SECURE_FLAG, JVM_FLAG_VARIABLES))
-    this.areFlagsOptional = !hasFile && !this.hasFlag(SECURE_FLAG) && !(isShell && this.hasFlag(/-D/, JVM_FLAG_VARIABLES))
+    this.hasTlsOption = this.asksForTls || values['client-configuration'] !== undefined
+    this.hasTls =
+      this.hasTlsOption || this.hasFlag(/-D((zookeeper\.)?(ssl|tls)\.|zookeeper\.client\.secure=|javax\.net\.ssl\.trustStore=)/)
+    this.isHttpsNamed = /(^|,)\s*https:/i.test(String(values.admin ?? ''))
   }
 
-  /** The connect string of a session. */
-  get servers(): string {
-    return explicitConnectString(this.values, this.environment) ?? DEFAULT_CLIENT_ADDRESS
-  }
-
-  /** Like `servers`, but the server in this machine's zoo.cfg comes before the default. */
-  async serversOrLocal(): Promise<string> {
+  /** The connect string of a session: `--server`, TSKEEPER_SERVER, this machine's zoo.cfg, or else localhost. */
+  async servers(): Promise<string> {
     return (
       explicitConnectString(this.values, this.environment) ??
-      (await import('./local-config.ts')).localClientAddress(this.environment)
+      (await import('./local-config.ts')).localClientAddress(
+        this.environment,
+        this.asksForTls || (await this.secureSwitch()) === true,
+      )
+    )
+  }
+
+  /** Whether the user's own settings mention TLS. Stores in JVMFLAGS and Java's variables may be a server's, and do not count. */
+  async wantsTls(): Promise<boolean> {
+    if (this.asksForTls || !this.hasConfiguration()) return this.asksForTls
+    const configuration = await this.load()
+    return configuration.hasOwnTlsKey() || configuration.isSecure() === true
+  }
+
+  /** Throws rather than let a session send a password in plain text while the admin port gets it over HTTPS. */
+  async checkPlainLogin({ tls, auth = [] }: ClientOptions, servers: string): Promise<void> {
+    if (!this.isHttpsNamed || tls !== undefined || auth.length === 0 || (await this.secureSwitch()) === false) return
+    throw new CommandError(
+      `--admin asks for HTTPS, but your login would go to the client port ${servers} in plain text. ` +
+        'For TLS, add --require-tls. For plain text, set CLIENT_JVMFLAGS=-Dzookeeper.client.secure=false',
     )
   }
 
   /** The logins, TLS and limits of a session. Throws a `ShellError` for invalid settings. */
   async session(isSecure: boolean = this.asksForTls): Promise<SessionSettings> {
     const logins = (await import('./credentials.ts')).readCredentials(this.values.auth ?? [], this.environment.variables)
-    this.configured ??= this.readConfigured(logins.sasl !== undefined || (logins.auth?.length ?? 0) > 0)
-    const { options, ...rest } = await this.configured
+    this.configured ??= this.readConfigured()
+    const options = await this.configured
     const tls = isSecure && { tls: await this.tls() }
-    return { ...rest, options: { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...options, ...tls, ...logins } }
+    return { options: { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...options, ...tls, ...logins } }
   }
 
   /** Loads and caches the TLS options that all TLS connections share. */
@@ -100,34 +109,37 @@ export class ConnectSettings {
     this.warnings.add(text)
   }
 
-  private async readConfigured(hasLogin: boolean): Promise<SessionSettings> {
-    const isOptional = this.areFlagsOptional
-    const hasOwnFlags = this.hasFlag(/-D/, JVM_FLAG_VARIABLES)
-    if (isOptional && !hasOwnFlags && !this.hasFlag(/-D(jute|zookeeper)\./)) return { options: {} }
-    const read = <T>(part: (configuration: ClientConfiguration) => T | Promise<T>): Promise<T | null> =>
-      this.load()
-        .then(part)
-        .catch((error: unknown) => {
-          if (!isOptional) throw error
-          this.warn(`a setting in Java's variables is not used: ${messageOf(error)}`)
-          return null
-        })
-    const { requestTimeoutMs, ...size } = (await read((each) => each.limits(isOptional ? DEFAULT_PACKET_BYTES : 0))) ?? {}
-    const limits = isOptional || requestTimeoutMs === undefined ? size : { ...size, requestTimeoutMs }
-    if (isOptional && this.hasFlag(/-Dzookeeper\.request\.timeout=[1-9]/, JVM_FLAG_VARIABLES))
-      this.warn('zookeeper.request.timeout has no effect on this command. Put it into a file of --client-configuration')
-    const secure: { tls?: TlsOptions; tlsFault?: unknown } = {}
-    if (await read((each) => each.isSecure(this.asksForTls)))
-      secure.tls = await this.tls().catch((fault: unknown) => {
-        if (!this.mayBePlain) throw fault
-        secure.tlsFault = fault
-        return {}
-      })
-    const { tlsFault, ...tls } = secure
-    // Skip optional SASL if the client has another identity: an `auth::cdrwa` ACL would expand to the SASL identity as well.
-    const hasKeyStore = this.asksForTls && this.pem.cert === null && this.hasFlag(KEY_STORE_FLAG)
-    const sasl = isOptional && (hasLogin || hasKeyStore || !hasOwnFlags) ? null : await read((each) => each.sasl())
-    return { options: { ...limits, ...tls, ...(sasl && { sasl }) }, tlsFault, isSaslOptional: isOptional && sasl !== null }
+  private async readConfigured(): Promise<ClientOptions> {
+    if (!this.hasConfiguration()) return {}
+    const configuration = await this.load()
+    const tls = configuration.isSecure() && { tls: await this.tls() }
+    if (this.isConfiguredForZooKeeper()) {
+      const sasl = await configuration.sasl()
+      return { ...configuration.limits(0), ...tls, ...(sasl && { sasl }) }
+    }
+    // Flags that may be another program's can only raise the packet limit.
+    try {
+      const { maxPacketBytes } = configuration.limits(DEFAULT_PACKET_BYTES)
+      return { ...(maxPacketBytes !== undefined && { maxPacketBytes }), ...tls }
+    } catch (error) {
+      this.warn(`a setting in Java's variables is not used: ${messageOf(error)}`)
+      return { ...tls }
+    }
+  }
+
+  private async secureSwitch(): Promise<boolean | null> {
+    return this.hasConfiguration() ? (await this.load()).isSecure() : null
+  }
+
+  private hasConfiguration(): boolean {
+    return this.isConfiguredForZooKeeper() || this.hasFlag(/-D(jute|zookeeper)\./)
+  }
+
+  /** False if all flags are in Java's own variables, and none decides on TLS. */
+  private isConfiguredForZooKeeper(): boolean {
+    return (
+      this.values['client-configuration'] !== undefined || this.hasFlag(/-D/, JVM_FLAG_VARIABLES) || this.hasFlag(SECURE_FLAG)
+    )
   }
 
   private load(): Promise<ClientConfiguration> {

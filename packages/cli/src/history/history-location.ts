@@ -76,7 +76,7 @@ export async function serversToQuery(location: HistoryLocation, environment: Env
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
   const isLocal = explicitConnectString(location, environment) === undefined && hasReadableLocalDataDirectory(environment)
-  return isLocal ? null : new ConnectSettings(location, environment).serversOrLocal()
+  return isLocal ? null : new ConnectSettings(location, environment).servers()
 }
 
 /** Whether this machine's zoo.cfg names a data directory that the user may read. */

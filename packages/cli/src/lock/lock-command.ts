@@ -150,8 +150,8 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   const { values, waitMs } = job
   const timeout = values['session-timeout']
   const settings = new ConnectSettings(values, environment)
-  const { servers } = settings
-  const target = await preflightTls(settings, { ...(await settings.session()), servers })
+  const servers = await settings.servers()
+  const target = await preflightTls({ ...(await settings.session()), servers })
   const options = {
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
     // Renew an expired session, so that a waiting command rejoins the wait queue. A held lease never carries over to the new session.
@@ -168,7 +168,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     client = await connectTo(settings, target, options, { deadlineMs, signal: interrupted })
     // Wait only briefly for member discovery, which a hung member can delay. It then finishes in the background.
     if (target.options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
-      await Promise.race([addOtherMembers(client, settings), environment.sleep(BEST_EFFORT_TIMEOUT_MS)])
+      await Promise.race([addOtherMembers(client, servers, settings), environment.sleep(BEST_EFFORT_TIMEOUT_MS)])
     const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
     const lock = new Lock(client, path, { data, ...access })
     const lease = await withWaitingNotice(acquire(lock, waitMs, interrupted), client, path, environment)
@@ -195,7 +195,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
  * Adds the other members to the client's server list, so that the command survives a failure of the only named one. Unverified
  * addresses are skipped, because they could lead to another ensemble, and so to another lock.
  */
-async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
+async function addOtherMembers(client: ZooKeeper, servers: string, { values, environment }: ConnectSettings): Promise<void> {
   try {
     const [{ explicitDiscoverySeeds }, { queryEnsemble }, { Connector }] = await Promise.all([
       import('../survey/find-ensemble.ts'),

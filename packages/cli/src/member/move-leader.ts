@@ -5,7 +5,7 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AdminResponse, probeTimeout, sendAdminCommand } from '../connect/admin-client.ts'
 import { connectTargetOf, ENSEMBLE_CONNECT_OPTIONS, PERMISSION_ADVICE } from '../connect/options.ts'
-import { type AdminTarget, resolveAdminTarget, verifyDefaultAdminPort } from '../survey/find-ensemble.ts'
+import { type AdminTarget, resolveAdminTarget } from '../survey/find-ensemble.ts'
 
 /** The timeout for asking a member whether it is the leader. Slower members are skipped. */
 const PROBE_MS = 5000
@@ -17,8 +17,7 @@ const SYNTAX = {
   operands: '[ID] [HOST:PORT]',
   description:
     'Makes another voter the leader of an ensemble, while the clients stay connected.\n' +
-    'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.\n' +
-    "This machine's server is the one with the admin port localhost:8080.",
+    'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.',
   options: { ...ENSEMBLE_CONNECT_OPTIONS, json: { help: 'print the result as JSON' } },
 } as const
 
@@ -29,9 +28,8 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = await resolveAdminTarget(connectTargetOf(given.values, addresses), environment)
+  const target = await resolveAdminTarget(connectTargetOf(given.values, addresses), environment, ['move-leader', ...args])
   const server = await chooseServer(target, environment)
-  if (target.isDefault) await verifyDefaultAdminPort(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
   const reply = await sendAdminCommand(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch(
     (error: unknown) => {

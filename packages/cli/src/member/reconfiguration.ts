@@ -4,10 +4,9 @@ import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { splitCommaLists } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
-import { connectTo, toConnectError } from '../connect/session.ts'
+import { connectTo, preflightTls, toConnectError } from '../connect/session.ts'
 import { capitalize, isServing, type MemberInfo, notServingReason } from '../survey/ensemble-info.ts'
 import {
   countsTowardQuorum,
@@ -143,10 +142,7 @@ export async function openOperatorSession(id: number, { status }: PolledEnsemble
         ...status.members.flatMap(({ info }) => (info.isAdminVerified ? [] : adminUnavailableReason(info))),
       ].join('\n'),
     )
-  const isHttpsNamed = splitCommaLists(connector.target.admin ?? []).some((text) => /^https:/i.test(text))
-  if (isHttpsNamed && options.tls === undefined && (options.auth?.length ?? 0) > 0)
-    connector.warn(`your login goes to the client port ${address} in plain text. For TLS, add --require-tls`)
-  return connectTo(connector, { ...settings, servers: address }).catch((error: unknown) => {
+  return connectTo(connector, await preflightTls({ ...settings, servers: address })).catch((error: unknown) => {
     throw toConnectError(address, error)
   })
 }

@@ -53,7 +53,7 @@ export async function runLocks(args: readonly string[], environment: Environment
     throw new CommandError(`--limit must be a number of nodes from 1 to 999999999, not ${shownText(limit)}`)
   const settings = new ConnectSettings(values, environment)
   const options = { retry: retries.bounded(), requestTimeoutMs: REQUEST_TIMEOUT_MS }
-  await using client = await openSession(settings, settings.servers, options)
+  await using client = await openSession(settings, await settings.servers(), options)
   const findings = await search(client, path, Number(limit), environment)
   const sessions =
     findings.locks.length === 0 ? { locations: new Map(), gaps: [] } : await findSessionLocations(settings, client.sessionId)

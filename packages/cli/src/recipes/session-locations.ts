@@ -39,7 +39,11 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
     const { server: _, ...access } = settings.values
     const connector = await Connector.open(access, settings.environment)
     // Let the members announce their admin ports. A guessed port could belong to any service, and cost a timeout.
-    const named = (await clientAddresses(settings.servers, 'A server')).map((client) => ({ id: null, client, admin: null }))
+    const named = (await clientAddresses(await settings.servers(), 'A server')).map((client) => ({
+      id: null,
+      client,
+      admin: null,
+    }))
     const { members } = await queryEnsemble({ endpoints: named, membership: null, known: [], areAdminsNamed: true }, connector)
     const replies = await Promise.all(members.map((member) => connectionsOf(member, connector)))
     const gaps = replies.filter((reply) => typeof reply === 'string')

@@ -10,7 +10,7 @@ import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { DEFAULT_CLIENT_ADDRESS, withoutChroot } from '../connect/options.ts'
+import { withoutChroot } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import {
@@ -64,7 +64,7 @@ const SYNTAX = {
     server: {
       value: 'HOST:PORT,...',
       help:
-        `the client ports of the tskeeper or Apache servers to write to (default: TSKEEPER_SERVER, or else ${DEFAULT_CLIENT_ADDRESS}). ` +
+        "the client ports of the tskeeper or Apache servers to write to (default: TSKEEPER_SERVER, or else this machine's server). " +
         'With a chroot, PATH is relative to it. Without a data directory, their history is used',
     },
   },
@@ -82,8 +82,8 @@ export async function runRevert(args: readonly string[], environment: Environmen
   const typed = singlePathArgument(given.positionals, SYNTAX)
   for (const each of values.except ?? []) checkException(each, typed)
   const moment = parsePointInTime('--to', values.to, Date.now())
-  const settings = new ConnectSettings(values, environment, 'revert')
-  const [servers, session] = [settings.servers, await settings.session()]
+  const settings = new ConnectSettings(values, environment)
+  const [servers, session] = [await settings.servers(), await settings.session()]
   let client: ZooKeeper | null = null
   try {
     const counters = parseCounterPolicy('--counters', values.counters ?? null)
@@ -96,7 +96,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     )
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
-    client = await connectTo(settings, await preflightTls(settings, { ...session, servers: withoutChroot(servers) }))
+    client = await connectTo(settings, await preflightTls({ ...session, servers: withoutChroot(servers) }))
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, scope, moment, isTrusted: values['trust-history'] === true, environment: forText }
     const source = await readRevertSource(await historyLocation(values, servers, environment), request)

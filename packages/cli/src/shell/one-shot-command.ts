@@ -161,7 +161,7 @@ function parse(command: SessionCommand, args: readonly string[]): ReturnType<typ
 
 async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
   // Resolve the settings outside the `try`, because invalid settings have their own exit codes.
-  const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
+  const [servers] = await Promise.all([settings.servers(), settings.session()])
   try {
     await requireReachableServer(servers)
     // `renewSession` lets `watch` survive an outage.

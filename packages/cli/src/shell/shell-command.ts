@@ -6,6 +6,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
+import { DEFAULT_CLIENT_ADDRESS, explicitConnectString } from '../connect/options.ts'
 import { preflightTls, type SessionTarget } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { commandNames, isNonApacheCommand } from './builtins.ts'
@@ -29,7 +30,8 @@ const HELP = `tskeeper shell [-server host:port,...[/path]] [-timeout ms] [-r] [
 
 Runs the command and exits with its exit code. Without a command, reads commands from standard input.
 
-  -server, --server      comma-separated servers, with an optional chroot path (default: TSKEEPER_SERVER, or localhost:2181)
+  -server, --server      comma-separated servers, with an optional chroot path (default: TSKEEPER_SERVER, or else this
+                         machine's server, which for zkCli.sh is localhost:2181)
   -timeout               the session timeout in milliseconds, or as in 1m30s (default: 30000)
   -r                     allow connecting to a read-only server
   -waitforconnection     wait for a connection before running any command
@@ -43,21 +45,28 @@ Runs the command and exits with its exit code. Without a command, reads commands
   --prompt               print the prompt even if the input is not a terminal
 `
 
+/** Runs the shell as bin/zkCli.sh, which like Apache's ignores zoo.cfg. */
+export function runZkCli(args: readonly string[], environment: Environment): Promise<number> {
+  return runShell(args, environment, true)
+}
+
 /** Runs the shell and returns its exit code. */
-export async function runShell(args: readonly string[], environment: Environment): Promise<number> {
+export async function runShell(args: readonly string[], environment: Environment, isZkCli = false): Promise<number> {
   const parsed = readShellArguments(args)
   if (parsed.isHelpWanted) {
     environment.out(HELP)
     return 0
   }
   for (const complaint of parsed.complaints) environment.error(`${complaint}\n`)
-  const settings = new ConnectSettings(parsed.connect, environment, 'shell')
+  const settings = new ConnectSettings(parsed.connect, environment)
   try {
-    return await new ShellRun(parsed, await shellOptions(parsed, settings), environment).run()
+    return await new ShellRun(parsed, await shellOptions(parsed, settings, isZkCli), environment).run()
   } catch (error) {
     if (!(error instanceof ShellError || error instanceof TextError)) throw error
     const isVariableWrong =
-      error.code === 'BAD_ARGUMENTS' && settings.servers === environment.variables['TSKEEPER_SERVER']?.trim()
+      error.code === 'BAD_ARGUMENTS' &&
+      parsed.connect.server === undefined &&
+      explicitConnectString({}, environment) !== undefined
     environment.error(`${isVariableWrong ? 'TSKEEPER_SERVER must look like zk1:2181,zk2:2181. ' : ''}${error.message}\n`)
     return error instanceof ShellError ? error.exitCode : 1
   }
@@ -65,13 +74,16 @@ export async function runShell(args: readonly string[], environment: Environment
 
 type Connection = Pick<ShellSessionOptions, 'servers' | 'client' | 'settle'>
 
-async function shellOptions(parsed: ShellArguments, settings: ConnectSettings): Promise<Connection> {
-  const [servers, session] = [settings.servers, await settings.session()]
+async function shellOptions(parsed: ShellArguments, settings: ConnectSettings, isZkCli: boolean): Promise<Connection> {
+  const servers = isZkCli
+    ? (explicitConnectString(parsed.connect, settings.environment) ?? DEFAULT_CLIENT_ADDRESS)
+    : await settings.servers()
+  const session = await settings.session()
   const client = { ...session.options, sessionTimeoutMs: parsed.sessionTimeoutMs, readOnly: parsed.isReadOnlyAllowed }
-  // Skip the TLS preflight if only Apache's settings are used, so that the shell starts offline and fails as Apache's does.
-  if (!settings.mayBePlain && !settings.asksForTls) return { servers, client }
+  // Skip the TLS preflight if only Apache's settings are used, so that its script starts and fails as with Apache's shell.
+  if (isZkCli && !settings.asksForTls) return { servers, client }
   const settle = (target: SessionTarget): Promise<SessionTarget> =>
-    preflightTls(settings, { ...session, ...target }).catch((cause: unknown) => {
+    preflightTls(target).catch((cause: unknown) => {
       throw cause instanceof CommandError ? new ShellError(cause.message, { code: 'CONNECTION_LOSS', cause }) : cause
     })
   return { servers, client, settle }

@@ -5,27 +5,14 @@ import { type Membership, parseMembershipText } from '@tskeeper/server/internal/
 import { CommandError } from '../command/command-error.ts'
 import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { parseAdminUrl, sendAdminCommand } from '../connect/admin-client.ts'
+import { parseAdminUrl } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import {
-  defaultConfigPath,
-  defaultLocalEndpoint,
-  type LocalConfig,
-  localEndpoint,
-  readLocalConfig,
-} from '../connect/local-config.ts'
-import {
-  clientAddresses,
-  type Endpoint,
-  type EndpointWithKnownPorts,
-  guessEndpoints,
-  reportsSameClientPort,
-} from '../connect/member-endpoints.ts'
+import { defaultLocalConfig, type LocalConfig, localEndpoint } from '../connect/local-config.ts'
+import { clientAddresses, type Endpoint, type EndpointWithKnownPorts, guessEndpoints } from '../connect/member-endpoints.ts'
 import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, explicitConnectString, SERVER_ENV_VARIABLE } from '../connect/options.ts'
 import { capitalize, type MemberInfo, notServingReason } from './ensemble-info.ts'
 import { type DiscoveredEnsemble, type DiscoverySeeds, queryEnsemble } from './query-ensemble.ts'
 
-const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
 const MEMBERSHIP_TIMEOUT_MS = 4000
 /** The top byte of a session id is the id of the server that created it. */
 const SERVER_ID_SHIFT = 56n
@@ -34,8 +21,6 @@ export interface AdminTarget {
   /** The admin URLs of the named members. */
   readonly servers: readonly URL[]
   readonly connector: Connector
-  /** No server was named, so `servers` has the default admin port. Any program may listen there. */
-  readonly isDefault: boolean
 }
 
 /** Asks all members. Those that do not answer are part of the result. */
@@ -47,9 +32,8 @@ export async function findEnsemble(connector: Connector): Promise<DiscoveredEnse
 export async function discoverySeedsOf(connector: Connector): Promise<DiscoverySeeds> {
   const { target, environment } = connector
   const named = await explicitDiscoverySeeds(target, environment)
-  const localPath = named === null ? defaultConfigPath(environment) : null
-  const start =
-    named ?? (localPath === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(readLocalConfig(localPath, environment)))
+  const local = named === null ? defaultLocalConfig(environment) : null
+  const start = named ?? (local === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(local))
   return withMembershipReader(start, connector)
 }
 
@@ -123,7 +107,7 @@ export async function readMembership(
   const { options } = await connector.session(isRequired || (withLogin && connector.asksForTls))
   const { auth = [], sasl, ...anonymous } = options
   try {
-    const target = await preflightTls(connector, { servers: address, options: withLogin ? options : anonymous })
+    const target = await preflightTls({ servers: address, options: withLogin ? options : anonymous })
     await using client = await connectTo(connector, target, {}, { deadlineMs: MEMBERSHIP_TIMEOUT_MS })
     const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
     if (text === '') return null
@@ -155,41 +139,20 @@ export function adminUnavailableReason(member: MemberInfo): string {
 
 /**
  * Returns the admin ports for a mutating command: those that the user named, or the named members' verified ones. Members forward such
- * commands to the leader. Throws a `CommandError` if there is no port. `option` names the flag that supplied `target.admin`.
+ * commands to the leader. Throws a `CommandError` if there is no port. `words` are the command's name and arguments.
  */
 export async function resolveAdminTarget(
   target: ConnectTarget,
   environment: Environment,
-  option = '--admin',
+  words: readonly string[],
 ): Promise<AdminTarget> {
-  const { server = [], admin } = target
-  const connector = await Connector.open(target, environment, option)
-  const start = server.length === 0 && admin !== undefined ? null : await explicitDiscoverySeeds(target, environment)
-  if (start === null) {
-    const items = splitCommaLists(admin ?? [DEFAULT_ADMIN_ADDRESS])
-    const servers = (items.length === 0 ? [''] : items).map((text) => parseAdminUrl(text, option))
-    for (const url of servers) connector.trust(url, true)
-    return { servers, connector, isDefault: admin === undefined }
-  }
-  const named = (await queryEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
+  const connector = await Connector.open(target, environment, words)
+  const start = await discoverySeedsOf(connector)
+  if (start.areAdminsNamed) return { servers: start.endpoints.flatMap(({ admin }) => admin ?? []), connector }
+  const named = (await queryEnsemble(start, connector)).members.filter(({ isNamed }) => isNamed)
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminUrlOf(member) ?? []) : []))
-  if (servers.length === 0) throw new CommandError(named.map(adminUnavailableReason).join('\n'))
-  return { servers, connector, isDefault: false }
-}
-
-/**
- * Checks that the default admin port belongs to tskeeper before credentials are sent, because other programs often use that port. Only
- * warns if zoo.cfg names another server: preferring that one, as `backup` does, would redirect existing scripts' changes to another
- * ensemble. `usage` is the command line before the address, such as `restore BACKUP`.
- */
-export async function verifyDefaultAdminPort(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
-  const { fields } = await sendAdminCommand(server, 'diagnosis', anonymous)
-  const advice = `Name the server with its client port, as in tskeeper ${usage} zk1:2181, or with --admin`
-  if (fields['command'] !== 'diagnosis')
-    throw new CommandError(`${server.host} is not the admin port of a tskeeper server. ${advice}`)
-  const localConfig = defaultLocalEndpoint(environment)
-  if (localConfig === null || (localConfig.admin?.port === server.port && reportsSameClientPort(localConfig, fields))) return
-  environment.error(
-    `Warning: the command goes to ${server.host}, which may not be the server in ${defaultConfigPath(environment)}. ${advice}\n`,
-  )
+  if (servers.length > 0) return { servers, connector }
+  const others = named.filter(({ client }) => client.kind === 'foreign' || client.kind === 'silent').map(({ address }) => address)
+  const advice = others.length > 0 && target.server?.length ? [`For an admin port, write --admin ${others.join(',')}`] : []
+  throw new CommandError([...named.map(adminUnavailableReason), ...advice].join('\n'))
 }

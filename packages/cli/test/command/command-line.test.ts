@@ -35,7 +35,7 @@ test('with long options only, words with one dash stay positional and a value ma
   expect(() => read('/a')).toThrow('--to is missing')
 })
 
-test.each(['--admin', '--server', '-server'])('restore takes admin ports with %s', async (option) => {
-  const given = await readRestoreArguments(['backup', option, 'a:1, b:2', option, 'c:3'], new FakeEnvironment())
+test('restore takes several admin ports', async () => {
+  const given = await readRestoreArguments(['backup', '--admin', 'a:1, b:2', '--admin', 'c:3'], new FakeEnvironment())
   expect(given?.servers.map(({ host }) => host)).toEqual(['a:1', 'b:2', 'c:3'])
 })

@@ -22,7 +22,7 @@ function write(...lines: string[]): string {
 }
 
 async function readClientConfiguration(file: string | null, environment: FakeEnvironment) {
-  const settings = new ConnectSettings({ 'client-configuration': file ?? undefined }, environment, 'shell')
+  const settings = new ConnectSettings({ 'client-configuration': file ?? undefined }, environment)
   const { sessionTimeoutMs: _timeout, auth: _auth, ...options } = (await settings.session()).options
   return options
 }
@@ -163,19 +163,58 @@ test('system properties are read from the JVM flags, and the file overrides them
   })
 })
 
-test('flags that may be meant for another program add no timeout, and no login in addition to a key store', async () => {
-  const optionsOf = async (environment: FakeEnvironment, values = {}) =>
-    (await new ConnectSettings(values, environment).session()).options
-  const timed = new FakeEnvironment({ JVMFLAGS: '-Dzookeeper.request.timeout=100' }, folder)
-  expect(await optionsOf(timed)).not.toHaveProperty('requestTimeoutMs')
-  expect(timed.stderr).toMatch(/^Warning: zookeeper.request.timeout has no effect/)
-  expect(await optionsOf(timed, { 'client-configuration': write() })).toHaveProperty('requestTimeoutMs', 100)
+test.each([
+  ['CLIENT_JVMFLAGS', true],
+  ['JVMFLAGS', true],
+  ['JAVA_TOOL_OPTIONS', false],
+])('a timeout and a login in %s are enforced: %s', async (name, isEnforced) => {
+  writeFileSync(join(folder, 'bob.conf'), `Client { ${MODULE} username="bob" password="secret"; };`)
+  const options = await read(null, { [name]: '-Dzookeeper.request.timeout=100 -Djava.security.auth.login.config=bob.conf' })
+  expect(options).toEqual(isEnforced ? { requestTimeoutMs: 100, sasl: expect.anything() } : {})
+})
 
-  const login = 'org.apache.zookeeper.server.auth.DigestLoginModule required username="bob" password="secret"'
-  writeFileSync(join(folder, 'bob.conf'), `Client { ${login}; };`)
-  const JVMFLAGS = '-Djava.security.auth.login.config=bob.conf -Dzookeeper.ssl.keyStore.location=own.pem'
-  expect(await optionsOf(new FakeEnvironment({ JVMFLAGS }, folder))).toHaveProperty('sasl')
-  expect(await optionsOf(new FakeEnvironment({ JVMFLAGS }, folder), { 'require-tls': true })).not.toHaveProperty('sasl')
+test.each([
+  'zookeeper.ssl.trustStore.location=own.pem',
+  'zookeeper.ssl.truststore.location=own.pem',
+  'zookeeper.ssl.keyStore.location=own.pem',
+  'zookeeper.ssl.trustStore.locaton=own.pem',
+  'zookeeper.ssl.client.enable=true',
+  'javax.net.ssl.trustStore=own.pem',
+  'ssl.enabled=true',
+  'security.protocol=SASL_SSL',
+])('%s turns TLS on, unless the switch turns it off', async (line) => {
+  expect(await read(write(line))).toHaveProperty('tls')
+  expect(await read(null, { CLIENT_JVMFLAGS: `-D${line}` })).toHaveProperty('tls')
+  expect(await read(write(line, 'zookeeper.client.secure=false'))).toEqual({})
+})
+
+test("a server's stores in shared variables are neither read nor a wish for TLS", async () => {
+  for (const name of ['JVMFLAGS', 'JAVA_TOOL_OPTIONS']) {
+    const variables = { [name]: '-Dzookeeper.ssl.keyStore.location=absent -Dzookeeper.ssl.trustStore.location=absent' }
+    expect(await read(null, variables)).toEqual({})
+    expect(await new ConnectSettings({}, new FakeEnvironment(variables, folder)).wantsTls()).toBe(false)
+  }
+})
+
+test("Kafka's keys work like ours", async () => {
+  const stores = ['zookeeper.ssl.truststore.location=own.pem', 'zookeeper.ssl.keystore.location=own.pem']
+  expect(await read(write('zookeeper.ssl.client.enable=true', ...stores))).toMatchObject({ tls: { ca: PEM, key: PEM } })
+  expect(await read(write('zookeeper.ssl.client.enable=false', ...stores))).toEqual({})
+  await expect(read(write('zookeeper.ssl.client.enable=true', 'zookeeper.ssl.ocsp.enable=true'))).rejects.toThrow('ocsp')
+})
+
+test.each([
+  [['clientPort=2182'], false, 'localhost:2182'],
+  [['clientPort=2182', 'secureClientPort=2282'], false, 'localhost:2182'],
+  [['clientPort=2182', 'secureClientPort=2282'], true, 'localhost:2282'],
+  [['secureClientPort=2282'], false, 'localhost:2282'],
+  [['clientPort=2182', 'clientPortAddress=127.0.0.2', 'tickTime=soon'], false, '127.0.0.2:2182'],
+  [['tickTime=soon'], false, expect.stringMatching(/zoo\.cfg cannot be loaded: .*--server/)],
+])('with %j in zoo.cfg and TLS %s, a session does not fall back to the default port', async (lines, isSecure, expected) => {
+  const stores = [`ssl.keyStore.location=${golden('server.pem')}`, `ssl.trustStore.location=${golden('authority.pem')}`]
+  writeFileSync(join(folder, 'zoo.cfg'), [`dataDir=${folder}`, ...stores, ...lines].join('\n').replaceAll('\\', '/'))
+  const settings = new ConnectSettings({ 'require-tls': isSecure }, new FakeEnvironment({ ZOOCFGDIR: folder }, folder))
+  expect(await settings.servers().catch((error: Error) => error.message)).toEqual(expected)
 })
 
 test('a password can be read from a separate file', async () => {

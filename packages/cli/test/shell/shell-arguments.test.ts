@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest'
-import { serverCount } from '../../src/connect/options.ts'
-import { ConnectSettings } from '../../src/connect/settings.ts'
+import { explicitConnectString, serverCount } from '../../src/connect/options.ts'
 import { readShellArguments as read } from '../../src/shell/shell-arguments.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
 function readShellArguments(args: readonly string[], variables = {}) {
   const { connect, ...rest } = read(args)
-  return { ...rest, ...connect, servers: new ConnectSettings(connect, new FakeEnvironment(variables)).servers }
+  return { ...rest, ...connect, servers: explicitConnectString(connect, new FakeEnvironment(variables)) }
 }
 
-test('without arguments, the shell connects to localhost', () => {
+test('without arguments, the shell names no server', () => {
   expect(readShellArguments([])).toEqual({
-    servers: 'localhost:2181',
     sessionTimeoutMs: 30_000,
     isReadOnlyAllowed: false,
     waitsForConnection: false,
@@ -46,7 +44,7 @@ test('an unknown option is ignored', () => {
 test('an option without its value is reported, and keeps its default', () => {
   const parsed = readShellArguments(['-server'])
   expect(parsed.complaints).toEqual(['Error: no argument found for option -server'])
-  expect(parsed.servers).toBe('localhost:2181')
+  expect(parsed.servers).toBeUndefined()
 })
 
 test('a timeout that is not a number is reported, and keeps its default', () => {
@@ -68,7 +66,7 @@ test.each([
 
 test.each([
   [['ls', '/'], 'a:1,b:2', 'a:1,b:2'],
-  [['ls', '/'], ' ', 'localhost:2181'],
+  [['ls', '/'], ' ', undefined],
   [['-server', 'c:3', 'ls', '/'], 'a:1', 'c:3'],
   [['--server', 'c:3', 'ls', '/'], 'a:1', 'c:3'],
   [['--server=c:3', 'ls', '/'], 'a:1', 'c:3'],
