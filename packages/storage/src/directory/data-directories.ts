@@ -111,7 +111,8 @@ function create(disk: Disk, directory: string, purpose: string): void {
   const missing: string[] = []
   for (let path = directory; !disk.exists(path); path = directoryOf(path)) missing.push(path)
   translate(`the ${purpose} ${directory} cannot be created: check the permissions of the directory above it`, () => {
-    disk.makeDirectory(directory)
+    // Create the data directory in a call of its own, so that it is as private as the `version-2` in it.
+    for (const path of missing.slice(0, 2).reverse()) disk.makeDirectory(path)
     // A synced file is durable only if the entries of its parent directories are durable, too.
     for (const path of missing) disk.syncDirectory(directoryOf(path))
   })

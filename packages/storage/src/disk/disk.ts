@@ -16,7 +16,10 @@ export interface BackgroundIo {
  * Methods without a callback block. Any of them can take seconds on a slow disk, so a server that serves calls them through `later`.
  */
 export interface Disk extends BackgroundIo {
-  /** Creates the directory and its parents if they are missing. With `like`, copies that directory's owner, group and mode. */
+  /**
+   * Creates the directory and its parents if they are missing. A new directory gives others no access, but its parents do. With
+   * `like`, copies that directory's owner, group and mode.
+   */
   makeDirectory(path: string, like?: string): void
   /** Names in the directory, in no particular order. */
   list(path: string): string[]

@@ -23,6 +23,12 @@ import { lockFiles } from './node-file-lock.ts'
 import { fsCall, nullIfFileMissing, runJobByName, withDiskErrorHandling } from './node-fs-calls.ts'
 import { diskStallDetector } from './stall-detector.ts'
 
+/**
+ * Snapshots and logs hold closed nodes and password digests, so others get no access. The group keeps what the umask allows, which
+ * containers with arbitrary user ids need. Missing parents get the usual mode, because other users' directories may follow there.
+ */
+const DIRECTORY_MODE = 0o770
+
 const OPEN_FLAGS = { read: 'r', create: 'w+', update: 'r+' } as const
 
 /** The real file system, through `node:fs`. */
@@ -142,7 +148,7 @@ class Jobs {
   readonly guards = new DirectoryGuards();
 
   *makeDirectory(path: string, like?: string): DiskJob {
-    yield* withDiskErrorHandling('create the directory', path, () => makeWithParents(path), this.full)
+    yield* withDiskErrorHandling('create the directory', path, () => makeWithParents(path, DIRECTORY_MODE), this.full)
     if (like !== undefined) yield* withDiskErrorHandling('set the mode of', path, () => copyDirectoryPermissions(path, like))
   }
 
@@ -299,12 +305,12 @@ function run<T>(operation: string, path: string, work: () => T): T {
 }
 
 /** Creates one directory at a time. Node's recursive mkdir never returns if an existing parent answers ENOENT, as in /proc. */
-function* makeWithParents(path: string): DiskJob {
+function* makeWithParents(path: string, mode?: number): DiskJob {
   if ((yield* nullIfFileMissing(fsCall<Stats>('stat', path)))?.isDirectory()) return
   const parent = dirname(path)
   if (parent !== path) yield* makeWithParents(parent)
   try {
-    yield* fsCall('mkdir', path)
+    yield* fsCall('mkdir', path, path, mode)
   } catch (error) {
     // Another process may have created the directory in the meantime.
     if (!(yield* nullIfFileMissing(fsCall<Stats>('stat', path)))?.isDirectory()) throw error

@@ -1,6 +1,8 @@
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { silentLogger } from '@tskeeper/protocol/basics'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { prepareDirectories } from '../../src/directory/data-directories.ts'
 import { DiskError } from '../../src/disk/disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
@@ -186,4 +188,22 @@ test('parents that are missing are created', () => {
   disk.makeDirectory(`${directory}/parent/child`)
   disk.makeDirectory(`${directory}/parent/child`)
   expect(disk.list(`${directory}/parent`)).toEqual(['child'])
+})
+
+posixTest('new data directories give others no access, and existing ones and parents keep the usual mode', () => {
+  const usual = 0o777 & ~process.umask()
+  const modes = (...paths: string[]): number[] => paths.map((path) => statSync(`${directory}/${path}`).mode & 0o777)
+  const options = {
+    disk,
+    dataDir: `${directory}/a/data`,
+    dataLogDir: `${directory}/a/log`,
+    isAutocreateAllowed: true,
+    logger: silentLogger,
+  }
+  prepareDirectories(options)
+  expect(modes('a', 'a/data', 'a/data/version-2', 'a/log', 'a/log/version-2')).toEqual([usual, ...Array(4).fill(usual & 0o770)])
+  chmodSync(`${directory}/a/data/version-2`, 0o755)
+  prepareDirectories(options)
+  disk.makeDirectory(`${directory}/a/data/version-2`)
+  expect(modes('a/data/version-2')).toEqual([0o755])
 })
