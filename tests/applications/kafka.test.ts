@@ -32,7 +32,7 @@ test.each([
   const inherits = login === INHERITED
   const properties = {
     ...(realm === null ? {} : serverProperties(realm)),
-    ...(inherits && { 'zookeeper.acl.inherit': '/kafka' }),
+    ...(inherits && { 'zookeeper.acl.inherit': '/' }),
   }
   await using ensemble = await startEnsemble(inherits ? 'ours' : 'apache', properties)
   if (inherits) await (await ensemble.connect(1)).create('/kafka', '', RawCreateMode.persistent, KAFKA_ONLY)

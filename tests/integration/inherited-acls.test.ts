@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ZooKeeper } from '@tskeeper/client'
 import { type Acl, formatAcl, OPEN_ACL, PIN_NAME, parseAcl } from '@tskeeper/protocol'
-import { AtomicCounter } from '@tskeeper/recipes'
+import { AtomicCounter, FifoQueue } from '@tskeeper/recipes'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import type { Properties } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
@@ -269,4 +269,57 @@ test('the recipes and pins work without the permission admin and leave no open n
   const acls = await stage.acls('/app')
   expect(acls).toHaveProperty([`/box/${PIN_NAME}`])
   expect(Object.entries(acls).filter(([, acl]) => acl !== APP)).toEqual([])
+})
+
+/** A queue whose producer and worker have these permissions on all its nodes. */
+async function startQueue(producerPerms: string, workerPerms: string) {
+  const stage = await start('app', { 'acl.inherit': '/' })
+  await stage.root.create('/mails', '', { acl: aclOf(`${digest('web', producerPerms)},${digest('worker', workerPerms)}`) })
+  const [web, worker] = await Promise.all([connect(stage.server.port, 'web'), connect(stage.server.port, 'worker')])
+  return {
+    stage,
+    web,
+    worker,
+    producer: new FifoQueue(web, '/mails'),
+    consumer: new FifoQueue(worker, '/mails'),
+    async [Symbol.asyncDispose]() {
+      await Promise.all([web.close(), worker.close()])
+      await stage[Symbol.asyncDispose]()
+    },
+  }
+}
+
+test("the manual's permissions suffice for a queue's producer and worker, and keep the producer from removing jobs", async () => {
+  await using queue = await startQueue('crw', 'cdrw')
+  const { producer, consumer, web, stage } = queue
+  await Promise.all(['a', 'b', 'c'].map((text) => producer.put(text)))
+  for (const _ of [1, 2]) await producer.put('d', { deduplicationKey: 'once' })
+  const [name] = await web.children('/mails/entries')
+  await expect(web.delete(`/mails/entries/${name}`)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await (await consumer.take()).fail('a reason')
+  await (await consumer.take()).retry({ delayMs: 0 })
+  let count = 0
+  for (let job = await consumer.poll(); job !== null; job = await consumer.poll(), count++) await job.acknowledge()
+  expect(count).toBe(3)
+  expect(new Set(Object.values(await stage.acls('/mails')))).toEqual(
+    new Set([`${digest('web', 'crw')},${digest('worker', 'cdrw')}`]),
+  )
+})
+
+test.each([
+  ['rw', 'cdrw'],
+  ['cr', 'cdrw'],
+  ['cw', 'cdrw'],
+  ['crw', 'drw'],
+  ['crw', 'crw'],
+  ['crw', 'cdw'],
+  ['crw', 'cdr'],
+])('a producer with %s and a worker with %s lack a permission', async (producerPerms, workerPerms) => {
+  await using queue = await startQueue(producerPerms, workerPerms)
+  const work = async (): Promise<void> => {
+    await queue.producer.put('a', { deduplicationKey: 'once' })
+    await (await queue.consumer.take()).retry({ delayMs: 0 })
+    await (await queue.consumer.take()).fail('a reason')
+  }
+  await expect(work()).rejects.toMatchObject({ code: 'NO_AUTH' })
 })

@@ -4,6 +4,7 @@ import { appendFileSync, cpSync, readFileSync, renameSync, rmSync } from 'node:f
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { connect } from '@tskeeper/client'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
@@ -66,6 +67,15 @@ test('doctor finds no problem in the configuration or its security', async () =>
   )
   expect(problems).toEqual([])
   expect(passed).toEqual(expect.arrayContaining(['security: root', 'security: quotas', 'security: members checked']))
+})
+
+test('one create protects the subtree of an application', async () => {
+  const acl = `digest:${generateDigest('app:secret')}:cdrwa`
+  expect(await run(variables, 'shell', 'create', '/app', '', acl)).toMatchObject({ code: 0 })
+  await using app = await connect(`127.0.0.1:${ports[0]}`, { auth: [{ scheme: 'digest', auth: 'app:secret' }] })
+  await app.create('/app/settings/database', 'secret', { withParents: true })
+  await using stranger = await connect(`127.0.0.1:${ports[0]}`)
+  await expect(stranger.get('/app/settings/database')).rejects.toMatchObject({ code: 'NO_AUTH' })
 })
 
 test('only the super user can take a backup or move the leader', async () => {

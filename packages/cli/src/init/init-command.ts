@@ -175,6 +175,9 @@ maxClientCnxns=60
 maxCnxns=10000
 enforceQuota=true
 
+# A protected node protects its subtree: a node that is created with the open ACL gets its parent's.
+acl.inherit=/
+
 # Backup, restore and move-leader need all permissions on /, which only the super user has.
 admin.serverAddress=${thisMember.isOnLoopback ? thisMember.host.replace(/[[\]]/g, '') : '0.0.0.0'}
 admin.serverPort=${thisMember.adminPort}
@@ -209,10 +212,11 @@ They admit no client until you have restored the data:
 
 Start the members:
 ${members.map(installInstructionsText).join('')}
-Log in as the super user, who alone may create nodes directly below /, and give each application its node:
+Log in as the super user, who alone may create nodes directly below /, and give each application a node that protects its subtree.
+The last line asks for the password with which the application logs in as digest app:PASSWORD.
   set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper doctor ${members[0]?.host}:${members[0]?.clientPort}
-  tskeeper shell -server "$TSKEEPER_SERVER" create /app
+  tskeeper shell -server "$TSKEEPER_SERVER" create /app '' "digest:$(tskeeper digest app):cdrwa"
 
 The console is at http://${members[0]?.host}:${members[0]?.adminPort}/console/, and its password in ${consolePasswordFile}
 `

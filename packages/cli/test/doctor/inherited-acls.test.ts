@@ -14,6 +14,7 @@ const withoutAdmin = (version: string): MemberInfo =>
 
 test.each([
   ['differs', withPaths(3, '/app,/kafka'), 'error', '/app,/kafka'],
+  ['inherits everywhere', withPaths(3, '/'), 'error', '/'],
   ['has no paths', withPaths(3, ''), 'error', 'not set'],
   ["runs Apache's server", withoutAdmin('3.9.5-abc'), 'error', 'not supported by ZooKeeper 3.9.5'],
   ['runs an unsupported release', withoutAdmin('3.9.5-tskeeper.0.4.0'), 'error', 'not supported by tskeeper 0.4.0'],

@@ -74,7 +74,9 @@ test("settings and flags are kept and printed without secrets, but not the archi
   const text = read('server-1/zoo.cfg')
   for (const line of ['maxCnxns=7\n', 'jute.maxbuffer=5000000\n', 'sessionRequireClientSASLAuth=true\n'])
     for (const each of [out, text]) expect(each).toContain(line)
-  expect(text).not.toMatch(/archive|90d|diskShare|acceptLoss|observer|skipACL|client\.pem|enforceQuota|reconfigEnabled/)
+  expect(text).not.toMatch(
+    /archive|90d|diskShare|acceptLoss|observer|skipACL|client\.pem|enforceQuota|reconfigEnabled|acl\.inherit/,
+  )
   expect(text).toContain('autopurge.purgeInterval=1\n')
   expect(out).toContain('/zk.pem (ssl.keyStore.location)')
   expect([out.includes('hush'), read('console-password')]).toEqual([false, 'hush\n'])

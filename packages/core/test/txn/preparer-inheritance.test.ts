@@ -12,6 +12,7 @@ import {
   TEMPORARY_ENTRY,
   writeCreateRequest,
 } from '@tskeeper/protocol/server'
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
 import { applyEntry, codesOf, openAcl, type PreparedTransaction, PreparerFixture } from './preparer-fixture.ts'
@@ -23,16 +24,16 @@ const create = (path: string, acl: readonly Acl[] = openAcl): MultiPart => ({
   request: { path, data: null, acl, flags: CreateMode.persistent },
 })
 
-function start(acl: readonly Acl[] = APP): [PreparerFixture, PreparedTransaction[]] {
-  const bench = new PreparerFixture({}, { inheritingPaths: ['/app', '/deep/é'], hasKeeperExtensions: true })
+function start(acl: readonly Acl[] = APP, inheritingPaths = ['/app', '/deep/é']): [PreparerFixture, PreparedTransaction[]] {
+  const bench = new PreparerFixture({}, { inheritingPaths, hasKeeperExtensions: true })
   bench.identities = [{ scheme: 'digest', id: 'app:hash' }]
   const first = [bench.createSession(1n), bench.create('/app', '', 0, 1n, acl)]
   bench.apply(...first)
   return [bench, first]
 }
 
-test('every kind of create inherits, and a server without the setting gets the same tree from the transactions', () => {
-  const [bench, first] = start()
+test.each(['/app', '/'])('with %s every kind of create inherits, and a server without the setting gets the same tree', (path) => {
+  const [bench, first] = start(APP, [path])
   const request = { path: '/app/keeper', data: null, acl: openAcl, flags: 0 }
   const writes = [
     bench.create('/app/plain', 'data'),
@@ -125,4 +126,26 @@ test('an inherited ACL counts towards the size and the load of a transaction', (
   bench.apply(refused)
   expect(bench.children('/app')).toEqual(['a'])
   expectConsistent(bench.database)
+})
+
+test('/ has the same effect as listing every top-level node except /zookeeper', () => {
+  const names = ['a', 'é', 'zookeeper', 'zookeepers', 'zoo']
+  const step = fc.record({
+    path: fc.array(fc.constantFrom(...names), { minLength: 1, maxLength: 3 }).map((parts) => `/${parts.join('/')}`),
+    acl: fc.constantFrom<readonly Acl[]>(openAcl, openAcl, APP, [user('app')]),
+    mode: fc.constantFrom(CreateMode.persistent, CreateMode.persistent, CreateMode.persistentSequential),
+  })
+  const tops = names.filter((name) => name !== 'zookeeper').map((name) => `/${name}`)
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), (steps) => {
+      const [everywhere, listed] = [['/'], tops].map((paths) => {
+        const [bench] = start(APP, paths)
+        bench.apply(bench.setAcl('/', APP), bench.setAcl('/zookeeper', APP))
+        for (const { path, acl, mode } of steps) bench.apply(bench.create(path, '', mode, 1n, acl))
+        return describeDatabase(bench.database)
+      })
+      expect(everywhere).toEqual(listed)
+    }),
+    { numRuns: 30 },
+  )
 })

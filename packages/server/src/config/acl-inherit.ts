@@ -11,13 +11,16 @@ export function parseAclInheritPaths(paths: readonly string[], origin: string): 
   for (const path of paths) {
     const problem = problemOf(path)
     if (problem !== null)
-      throw new ConfigError(`${origin} is invalid`, `${problem}. List subtrees, as in acl.inherit=/app,/kafka`)
+      throw new ConfigError(
+        `${origin} is invalid`,
+        `${problem}. Write acl.inherit=/ for all subtrees, or list them, as in acl.inherit=/app,/kafka`,
+      )
   }
+  if (paths.includes('/')) return ['/']
   return [...new Set(paths)].filter((path) => !paths.some((other) => path.startsWith(`${other}/`))).sort()
 }
 
 function problemOf(path: string): string | null {
-  if (path === '/') return "/ is not allowed, because the root's ACL would lock programs out of the nodes that they create"
   if (`${path}/`.startsWith('/zookeeper/')) return `${path} is not allowed, because /zookeeper belongs to the servers`
   // Reject a trailing comment or a wrong separator. The text would be a valid path, but protect none of the intended subtrees.
   if (/\s[#/]|;\s*\//.test(path)) return 'it has a comment, or a separator other than a comma'

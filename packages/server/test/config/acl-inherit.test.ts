@@ -6,6 +6,8 @@ const loadWith = (line: string) => load(`dataDir=/srv/data\nclientPort=2181\n${l
 test.each([
   ['', []],
   ['acl.inherit=', []],
+  ['acl.inherit=/', ['/']],
+  ['acl.inherit=/app,/', ['/']],
   ['acl.inherit=/kafka, /app/a,/app,/app,/apple,', ['/app', '/apple', '/kafka']],
   ['acl.inherit=/zookeepers,/my app', ['/my app', '/zookeepers']],
 ])('the line "%s" gives the paths %j', (line, paths) => {
@@ -13,7 +15,8 @@ test.each([
 })
 
 test.each([
-  ['/', '/ is not allowed'],
+  ['/,/zookeeper', '/zookeeper is not allowed'],
+  ['/ /app', 'it has a comment, or a separator other than a comma'],
   ['/app,/zookeeper', '/zookeeper is not allowed'],
   ['/zookeeper/quota', '/zookeeper/quota is not allowed'],
   ['true', '"true" is not a path (Path must start with / character)'],

@@ -20,7 +20,7 @@ export const accessSettings: ConfigSection = {
     setting(
       'acl.inherit',
       'text',
-      "Comma-separated paths, such as `/app,/kafka`. Below them, a node that is created with the open ACL [gets its parent's ACL](security.md#protect-a-subtree-with-inherited-acls). Set it on all members. This setting is specific to tskeeper.",
+      "Comma-separated paths, such as `/app,/kafka`, or `/` for every top-level node except `/zookeeper`. Below them, a node that is created with the open ACL [gets its parent's ACL](security.md#protect-a-subtree-with-inherited-acls). Set it on all members. This setting is specific to tskeeper.",
       { property: true, defaultNote: 'no node inherits', importance: 'should' },
     ),
     setting('enableEagerACLCheck', 'boolean', 'Check ACLs before a learner forwards a request to the leader.', {

@@ -1,7 +1,7 @@
 // The API calls for one past version of a node: read it, preview a restore, and restore it. A restore is an ordinary write with
 // the operator's identities.
 
-import { maskAcl, NodeField } from '@tskeeper/core'
+import { AclInheritancePaths, maskAcl, NodeField } from '@tskeeper/core'
 import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
@@ -121,7 +121,7 @@ function newReadersWarning(deps: ConsoleDeps, call: ApiCall, location: VersionLo
 }
 
 function wouldInherit({ config }: ConsoleDeps, path: string, { acl }: NodeShape): boolean {
-  return isOpenAcl(acl) && config.inheritingPaths.some((above) => path.startsWith(`${above}/`))
+  return isOpenAcl(acl) && new AclInheritancePaths(config.inheritingPaths).coversPath(path)
 }
 
 /** Warns if `acl.inherit` will restrict a node that had an open ACL. */

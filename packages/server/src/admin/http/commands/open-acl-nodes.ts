@@ -31,7 +31,7 @@ export const openAclNodesCommand: Command = {
       // Filter the paths again, because ACLs may have changed while the search yielded.
       nodes: found.filter(({ path }) => access.mayKnow(path)),
       open_inheriting_paths: config.inheritingPaths.filter(
-        (path) => access.mayKnow(path) && isOpen(database, database.find(path)),
+        (path) => path !== '/' && access.mayKnow(path) && isOpen(database, database.find(path)),
       ),
     })
   },
