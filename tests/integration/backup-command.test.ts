@@ -246,3 +246,23 @@ test('after an older backup was restored into a new ensemble, the newest one lea
   const { out } = await backUp(fresh.clientPort(await fresh.whenServing()), '.', '--keep', '1', '--json')
   expect(JSON.parse(out)).toMatchObject({ kept: path, removed: [] })
 })
+
+test('with an open root and a closed node, backup and restore fail with a command that admits them', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  const address = `127.0.0.1:${server.port}`
+  const run = async (...args: string[]): Promise<[number, string]> => {
+    const environment = new FakeEnvironment({ TSKEEPER_SERVER: address }, directory)
+    return [await runCommand(args, environment), environment.stderr]
+  }
+  expect(await run('create', '/app', 'secret', `digest:${generateDigest('app:secret')}:cdrwa`)).toEqual([0, expect.any(String)])
+  const ADMITTED = 'world:anyone:cdrwa,ip:127.0.0.1:cdrwa'
+  const refused = [1, expect.stringMatching(new RegExp(`tskeeper shell setAcl / '?${ADMITTED}'?\\n`))]
+  expect(await run('backup', 'closed-node')).toEqual(refused)
+  expect(await run('shell', 'setAcl', '/', ADMITTED)).toEqual([0, ''])
+  expect((await run('backup', 'closed-node'))[0]).toBe(0)
+  await run('shell', 'setAcl', '/', 'world:anyone:cdrwa')
+  expect(await run('restore', 'closed-node', '--yes')).toEqual(refused)
+
+  await using fresh = await ServerFixture.start(UNLIMITED)
+  expect(await run('restore', 'closed-node', `127.0.0.1:${fresh.port}`, '--yes')).toEqual([0, ''])
+})

@@ -51,7 +51,7 @@ const SYNTAX = {
     'Takes a backup from a member that is up to date, verifies it by reading it back, and only then gives it its final name. ' +
     'In a directory, the name is backup-TIME.snap. A failed backup changes no file. ' +
     'With -, the backup is checked in a temporary file and then written to stdout, and all text goes to stderr.\n' +
-    'It needs all permissions on the node /. Restore it with tskeeper restore.',
+    'It needs all permissions on the node /, and with an open root also read on every node. Restore it with tskeeper restore.',
   options: {
     keep: { value: 'COUNT', help: "afterwards remove the directory's older backups, so that this many remain" },
     json: { help: 'print the result as JSON' },
@@ -209,7 +209,8 @@ async function download(admin: URL, connector: Connector, file: TemporaryBackupF
     const response = await streamAdminCommand(admin, 'snapshot?streaming=true', connector, null, silence.signal)
     if (response.statusCode !== 200 || response.headers['content-type']?.startsWith('application/octet-stream') !== true) {
       const { status, error } = await readAdminResponse(admin, response)
-      const advice = status === 401 || status === 403 ? `. A backup ${PERMISSION_ADVICE}` : ''
+      // A refusal that ends with a command has its own remedy.
+      const advice = (status === 401 || status === 403) && !error?.includes(' setAcl / ') ? `. A backup ${PERMISSION_ADVICE}` : ''
       throw new CommandError(`${host} refuses: ${error ?? 'its answer is no snapshot'}${advice}`)
     }
     clearTimeout(timer)

@@ -158,7 +158,8 @@ async function chooseServer(
   return { server: chosen.server, forecast, members }
 }
 
-function checkRestorable({ has_quorum, members }: RestoreStatus): void {
+function checkRestorable({ has_quorum, members, refusal }: RestoreStatus): void {
+  if (refusal !== undefined) throw new CommandError(`Nothing was changed. ${refusal}`)
   if (!has_quorum) {
     throw new CommandError('The ensemble has no quorum. Start more members: a restore needs an ensemble that is serving')
   }

@@ -26,6 +26,8 @@ export interface RestoreStatus {
   readonly restored_at: number
   /** False if `admin.restore.enabled` forbids the restore. */
   readonly is_enabled: boolean
+  /** Why the caller's permissions do not suffice for a restore, with the remedy. Absent if they do. */
+  readonly refusal?: string
   /** The milliseconds until this member's rate limit allows a restore. */
   readonly wait_time: number
   readonly node_count: number

@@ -20,6 +20,7 @@ import {
   withMembershipReader,
 } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
+import { fetchAnonymousBackupChecks } from './checks/anonymous-backups.ts'
 import { extendCheckToArchives } from './checks/archives.ts'
 import { fetchUnprotectedNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
@@ -166,7 +167,10 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
     info,
-    searches: values.security ? await fetchUnprotectedNodeChecks(info, connector) : [],
+    searches: [
+      ...(await fetchAnonymousBackupChecks(info, connector)),
+      ...(values.security ? await fetchUnprotectedNodeChecks(info, connector) : []),
+    ],
     keytabs,
     ownName,
     adminCommands: flags && localConfig?.config ? checkExposedBackupCommands(localConfig.config) : [],

@@ -59,6 +59,8 @@ export class AclTable {
   lastId = 0
   /** The estimated heap size of all lists: see `aclHeapBytes`. */
   heapBytes = 0
+  /** Called with each list that `idFor` adds. */
+  readonly insertListeners: Set<(list: AclList) => void> = new Set()
   /** Caches the last lookup. Clients create many nodes with the same ACL, and comparing lists is cheaper than building a key. */
   private recent: AclEntry | null = null
   /** The number of `digest` entries by user name. Null until `hasDigestUser` is first called, which most servers never do. */
@@ -160,6 +162,20 @@ export class AclTable {
     return false
   }
 
+  /** The lists with an id above `id`, including those that are added during the iteration. */
+  *listsAfter(id: number): Generator<{ readonly id: number; readonly list: AclList }> {
+    if (id === 0) return yield* this.byId.values()
+    for (let next = id + 1; next <= this.lastId; next++) {
+      const entry = this.byId.get(next)
+      if (entry !== undefined) yield entry
+    }
+  }
+
+  /** The references of nodes, pending changes and deferred events; 0 if the list has left the table. */
+  referenceCountOf(id: number): number {
+    return this.byId.get(id)?.referenceCount ?? 0
+  }
+
   /**
    * Whether any ACL names this `digest` user, with any password. Unauthenticated clients can trigger this call, so it uses an
    * index.
@@ -206,6 +222,7 @@ export class AclTable {
     this.byId.set(entry.id, entry)
     this.count(list, 1)
     this.byKey.set(key, entry)
+    for (const listener of this.insertListeners) listener(list)
     return entry
   }
 

@@ -23,7 +23,7 @@ export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 're
 export type LazyList<Item> = Iterable<Item | null>
 
 export interface UnprotectedSystemNodes {
-  /** Everyone has all permissions on the root, and may therefore back up and restore. */
+  /** Everyone has all permissions on the root, and may therefore grant themselves backups and restores. */
   readonly isRootAdministered: boolean
   /**
    * The nodes among `/`, `/zookeeper`, `/zookeeper/config` and `/zookeeper/quota` that everyone may change. `/zookeeper/quota`

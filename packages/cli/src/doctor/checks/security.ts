@@ -12,7 +12,7 @@ const ITEMS: Readonly<Record<SecurityItem, Finding>> = {
   'restore without login': {
     severity: 'error',
     problem: 'Backup and restore need no administrator, and the admin port listens beyond this machine.',
-    meaning: 'Any client that reaches the admin port can download all data (snapshot) or replace it (restore).',
+    meaning: "Any client can add itself to the root's ACL, and then download all data (snapshot) or replace it (restore).",
     remedy: 'Restrict the ACL of the root with setAcl and keep skipACL off, or set admin.serverAddress=127.0.0.1.',
   },
   skipACL: {

@@ -13,7 +13,7 @@ import { isAllowedHost, isFromBrowser, isSameOrigin } from './host-header-check.
  * - `open`: needs no login. With this and all following rules a browser must use a known host name, to prevent DNS rebinding.
  * - `filtered`: a login is optional, and the answer contains only what the caller may see. A failed login is ignored.
  * - `reader`: like `filtered`, but the caller must have the login that the client port requires.
- * - `administrator`: the caller must be allowed to download and replace all data.
+ * - `administrator`: the caller must have all permissions on the root.
  * - `console`: every client must use a known host name. The console has its own sign-in.
  */
 export const ACCESS_RULES = ['public', 'open', 'filtered', 'reader', 'administrator', 'console'] as const

@@ -13,12 +13,12 @@ import {
   nearestExistingPath,
   OPEN_ACL_ID,
 } from '@tskeeper/core'
-import { type Acl, Perm, parentPath, utf8Bytes } from '@tskeeper/protocol/server'
+import { type Acl, OPEN_ACL, Perm, parentPath, utf8Bytes } from '@tskeeper/protocol/server'
 import { hasSuperUser, type ServerConfig } from '../../config/server-config.ts'
 import type { Authentication } from './authentication.ts'
 import { isLoopback } from './ip-provider.ts'
 
-const EVERY_PERM = [Perm.create, Perm.delete, Perm.read, Perm.write, Perm.admin]
+export const EVERY_PERM: readonly number[] = [Perm.create, Perm.delete, Perm.read, Perm.write, Perm.admin]
 
 export class AccessControl {
   readonly authentication: Authentication
@@ -145,6 +145,10 @@ export class CallerPermissions {
     return this.control.isUnloaded() && !this.isUnrestricted
   }
 
+  database(): Database {
+    return this.control.database()
+  }
+
   /** Whether `database` is still the server's. A node number of another database would name an unrelated node in `mayReadNode`. */
   isCurrent(database: Database): boolean {
     return database === this.control.database()
@@ -187,21 +191,39 @@ export class CallerPermissions {
 
   /** Whether the caller may read every node of the current tree. */
   mayReadAll(): boolean {
-    const { acls } = this.control.database()
-    return this.missingLogin === null && !this.isUndecidable && !acls.some((acl) => !this.isListed(acl, Perm.read))
+    if (this.isUnrestricted) return true
+    if (this.missingLogin !== null || this.isUndecidable) return false
+    const database = this.control.database()
+    return database.pathsWithoutAcl().length === 0 && !database.acls.some((acl) => !this.isListed(acl, Perm.read))
   }
 
   /**
-   * Whether the caller may download or replace all data, which requires every permission on the root. If the server requires a
+   * Whether the caller has every permission on the root. Backups and restores also need `WholeTreeAccess`. If the server requires a
    * login that the caller lacks, `world` entries are ignored. The caller then needs an entry for its own identity in the root's
    * ACL, such as the IP address of a backup job.
    */
   mayAdminister(): boolean {
     if (this.control.isReservedForSuperUser()) return hasScheme(this.identities, 'super')
     if (this.isUndecidable) return false
+    const acl = this.rootAcl()
+    return this.missingLogin === null ? EVERY_PERM.every((perm) => this.isListed(acl, perm)) : this.hasAllByName(acl)
+  }
+
+  /** Whether a caller that may administer has that right through an identity, and not merely as `world:anyone`. */
+  isNamedAdministrator(): boolean {
+    if (this.isUnrestricted) return true
+    const acl = this.rootAcl()
+    const { schemes } = this.control.authentication
+    return this.hasAllByName(acl) || !EVERY_PERM.every((perm) => isAllowedByAcl(acl, perm, [], schemes, false))
+  }
+
+  rootAcl(): AclList {
     const { tree, acls } = this.control.database()
     const acl = acls.list(tree.nodes.getInt(tree.root, NodeField.ACL_ID))
-    if (this.missingLogin === null) return EVERY_PERM.every((perm) => this.isListed(acl, perm))
+    return acl.length === 0 ? OPEN_ACL : acl
+  }
+
+  private hasAllByName(acl: AclList): boolean {
     const named = acl.filter(({ scheme }) => scheme !== 'world')
     const { schemes } = this.control.authentication
     return named.length > 0 && EVERY_PERM.every((perm) => isAllowedByAcl(named, perm, this.identities, schemes, false))

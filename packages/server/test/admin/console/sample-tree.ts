@@ -42,7 +42,10 @@ export class SampleTree {
 
   setAcl(path: string, acl: readonly Acl[]): void {
     const { database } = this
-    database.tree.nodes.setInt(database.find(path), NodeField.ACL_ID, database.acls.idFor(acl))
+    const node = database.find(path)
+    const before = database.tree.nodes.getInt(node, NodeField.ACL_ID)
+    database.tree.nodes.setInt(node, NodeField.ACL_ID, database.acls.idFor(acl))
+    database.acls.release(before)
   }
 
   delete(path: string): void {

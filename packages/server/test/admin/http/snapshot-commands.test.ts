@@ -1,7 +1,8 @@
-import { Perm } from '@tskeeper/protocol/server'
+import { type Acl, Perm, parseAcl } from '@tskeeper/protocol/server'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { RestoreRefusedError } from '../../../src/admin/backup-control.ts'
+import { generateDigest } from '../../../src/security/auth/digest-provider.ts'
 import { FakeAdmin, type FakeAdminResponse } from './fake-admin.ts'
 
 const ROOT = { authorization: 'digest root:pw' }
@@ -156,4 +157,110 @@ test.each([
   const answer = await admin.ask('/commands/restore', { method: 'POST', headers: ROOT, body: upload() })
   expect(errorOf(answer)).toEqual([403, 'the caller no longer has all permissions on /'])
   expect(admin.data.restored).toEqual([])
+})
+
+const STRANGER = { authorization: 'ip' }
+const OPEN = 'world:anyone:cdrwa'
+const APP = `digest:${generateDigest('app:pw')}:cdrwa`
+const aclOf = (text: string): Acl[] => text.split(',').flatMap((entry) => parseAcl(entry) ?? [])
+
+/** A server with an open root, and nodes with these ACLs. */
+function withOpenRoot(nodes: Record<string, string> = {}, lines = ''): FakeAdmin {
+  const admin = new FakeAdmin(lines)
+  admin.tree.database.createReservedNodes()
+  admin.tree.setAcl('/', aclOf(OPEN))
+  for (const [path, acl] of Object.entries(nodes)) {
+    if (admin.tree.database.find(path) === 0) admin.tree.add(path)
+    admin.tree.setAcl(path, aclOf(acl))
+  }
+  return admin
+}
+
+async function statuses(admin: FakeAdmin, authorization = 'ip'): Promise<number[]> {
+  const headers = { authorization }
+  const download = await admin.ask('/commands/snapshot', { headers })
+  return [download.status, (await admin.ask('/commands/restore', { method: 'POST', headers, body: 'abc' })).status]
+}
+
+test.each<[Record<string, string>, string, number, number]>([
+  [{}, 'ip', 200, 200],
+  [{ '/a': `${OPEN},${APP}` }, 'ip', 200, 200],
+  [{ '/a': OPEN, '/a/b': APP }, 'ip', 403, 403],
+  [{ '/a': APP }, 'digest other:pw', 403, 403],
+  [{ '/a': APP }, 'digest app:pw', 200, 200],
+  [{ '/a': APP }, 'digest super:pw', 200, 200],
+  [{ '/a': APP, '/b': 'sasl:kafka:cdrwa' }, 'digest app:pw', 403, 403],
+  [{ '/a': 'world:anyone:cdwa' }, 'ip', 403, 403],
+  ...['r', 'drwa', 'crwa', 'cdra', 'cdrw'].map((perms): [Record<string, string>, string, number, number] => [
+    { '/a': `world:anyone:${perms}` },
+    'ip',
+    200,
+    403,
+  ]),
+  [{ '/zookeeper/replaced-1': 'world:anyone:r' }, 'ip', 200, 200],
+  [{ '/zookeeper/quota': APP }, 'ip', 403, 200],
+  [{ '/zookeeper/quota': APP, '/zookeepers': APP }, 'ip', 403, 403],
+  [{ '/a': APP, '/': `${OPEN},ip:127.0.0.1:cdrwa` }, 'ip', 200, 200],
+  [{ '/a': APP, '/': `${OPEN},ip:127.0.0.1:r` }, 'ip', 403, 403],
+  [{ '/a': APP, '/': `${OPEN},ip:10.0.0.7:cdrwa` }, 'ip', 403, 403],
+  [{ '/a': APP, '/': 'world:anyone:r,ip:127.0.0.1:cdwa' }, 'ip', 200, 200],
+])('with an open root and %j, "%s" gets %i for a backup and %i for a restore', async (nodes, login, ...expected) => {
+  expect(await statuses(withOpenRoot(nodes), login)).toEqual(expected)
+})
+
+test('with skipACL no node is closed', async () => {
+  expect(await statuses(withOpenRoot({ '/a': APP }, 'skipACL=yes'))).toEqual([200, 200])
+})
+
+test('the ACL in the refusal admits the job, whose turn the refusal has not used up', async () => {
+  const admin = withOpenRoot({ '/secret': APP, '/': `${OPEN},sasl:ops:r` })
+  const [, error] = errorOf(await admin.ask('/commands/snapshot', { headers: STRANGER }))
+  const forecast = await admin.ask('/commands/restore?forecast=true', { headers: STRANGER })
+  expect(JSON.parse(forecast.body).refusal).toMatch(/^A restore replaces all nodes.* setAcl \/ /)
+  expect(error).not.toContain('secret')
+  const acl = /setAcl \/ '?([^']+)/.exec(error ?? '')?.[1] ?? ''
+  expect(acl).toBe(`${OPEN},sasl:ops:r,ip:127.0.0.1:cdrwa`)
+  admin.tree.setAcl('/', aclOf(acl))
+  expect(await statuses(admin)).toEqual([200, 200])
+})
+
+test('a closed node that exists only while the snapshot is written prevents the download', async () => {
+  const admin = withOpenRoot()
+  const file = await admin.data.takeSnapshot()
+  const close = vi.fn()
+  admin.data.takeSnapshot = async () => {
+    admin.tree.add('/brief', { acl: aclOf(APP) }).delete('/brief')
+    return { ...file, close }
+  }
+  expect((await admin.ask('/commands/snapshot', { headers: STRANGER })).status).toBe(403)
+  expect([close.mock.calls.length, admin.tree.database.acls.insertListeners.size]).toEqual([1, 0])
+})
+
+test('a node that is closed during a transfer ends it', async () => {
+  const admin = withOpenRoot({ '/a': OPEN })
+  async function* upload(): AsyncGenerator<string> {
+    yield 'ab'
+    // The config node has this ACL already, so the table gains no list.
+    admin.tree.setAcl('/a', READ_ONLY)
+  }
+  expect((await admin.ask('/commands/restore', { method: 'POST', headers: STRANGER, body: upload() })).status).toBe(403)
+  expect(admin.data.restored).toEqual([])
+  const file = await admin.data.takeSnapshot()
+  admin.data.takeSnapshot = async () => ({
+    ...file,
+    async *read() {
+      yield new Uint8Array(1)
+      admin.tree.setAcl('/a', aclOf(APP))
+      yield new Uint8Array(1)
+    },
+  })
+  await expect(admin.ask('/commands/snapshot', { headers: STRANGER })).rejects.toThrow('may not read some of them')
+})
+
+test('many distinct ACLs are checked in slices, and only once for a download', async () => {
+  const admin = withOpenRoot()
+  for (let index = 0; index < 5000; index++) admin.tree.add(`/${index}`, { acl: aclOf(`world:anyone:r,sasl:u${index}:cdrwa`) })
+  const pause = vi.spyOn(admin.context.scheduler, 'pause')
+  expect((await admin.ask('/commands/snapshot', { headers: STRANGER })).status).toBe(200)
+  expect(pause).toHaveBeenCalledTimes(3)
 })

@@ -1,11 +1,12 @@
 // `POST /commands/move_leader?id=2` makes server 2 the leader. Without `id`, the leader chooses a follower that is up to date.
 
 import type { HttpResponse } from '../../../runtime/http.ts'
+import { PERMISSION_REVOKED_TEXT } from '../../../security/auth/whole-tree-access.ts'
 import { LeaderMoveError, STANDALONE_HAS_NO_LEADER_TEXT } from '../../leader-control.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
 import { clientAddress } from '../http-authorizer.ts'
 import { errorPage } from '../router.ts'
-import { HTTP_STATUS_DISABLED, PERMISSION_REVOKED_TEXT, refuseIfDataStale } from './snapshot-commands.ts'
+import { HTTP_STATUS_DISABLED, refuseIfDataStale } from './snapshot-commands.ts'
 
 const NAME = 'move_leader'
 const STATUS_BAD_REQUEST = 400

@@ -11,6 +11,7 @@ export async function previewRestore(
   { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,
   isEnabled: boolean,
+  refusal: string | null,
 ): Promise<HttpResponse> {
   const { members, quorum } = await collectEnsembleStatus(view, runtime)
   const marks = hasMarks ? await inSteps(data.ephemeralMarks(), scheduler) : null
@@ -25,6 +26,7 @@ export async function previewRestore(
     restored_at: restoredAt,
     skips_epochs: true,
     is_enabled: isEnabled,
+    ...(refusal !== null && { refusal }),
     wait_time: Math.ceil(restoreLimit.waitMs(view.monotonicMs())),
     node_count: readings.znodeCount,
     is_root_open: view.openSystemNodes().isRootAdministered,

@@ -5,7 +5,7 @@ import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { MISSING_ACL_PATHS_LISTED_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
-import type { CallerPermissions } from '../../../security/auth/access-control.ts'
+import { WholeTreeAccess } from '../../../security/auth/whole-tree-access.ts'
 import type { ServerView } from '../../../status/server-view.ts'
 import { RestoreRefusedError } from '../../backup-control.ts'
 import { NOT_SERVING_TEXT } from '../../four-letter-word-definition.ts'
@@ -15,11 +15,11 @@ import type { RateLimit } from '../rate-limit.ts'
 import { errorPage } from '../router.ts'
 
 const STATUS_INVALID = 400
+const STATUS_FORBIDDEN = 403
 const STATUS_TOO_MANY = 429
 const STATUS_FAILED = 500
 export const HTTP_STATUS_DISABLED = 503
 const STATUS_NOT_SERVING = 503
-export const PERMISSION_REVOKED_TEXT = 'the caller no longer has all permissions on /'
 
 export const snapshot: Command = {
   name: 'snapshot',
@@ -40,17 +40,26 @@ export const snapshot: Command = {
       snapshots.adminSnapshotErrors++
       return commandFailure('snapshot', 'serializeLastProcessedZxid.enabled=false', STATUS_FAILED)
     }
+    const isStreamed = (request.query.get('streaming') ?? 'true').toLowerCase() === 'true'
+    const wholeTree = new WholeTreeAccess('snapshot', access, context.scheduler)
+    // Refuse before the rate limit, so that a stranger cannot use up the turn of a backup job.
+    const refusal = isStreamed ? await wholeTree.refusal() : null
+    if (refusal !== null) return commandFailure('snapshot', refusal, STATUS_FORBIDDEN)
     if (!context.snapshotLimit.admits(view.monotonicMs())) {
       snapshots.adminSnapshotsRateLimited++
       return commandFailure('snapshot', tooSoon(context, context.snapshotLimit), STATUS_TOO_MANY)
     }
     try {
-      const isStreamed = (request.query.get('streaming') ?? 'true').toLowerCase() === 'true'
-      const file = await data.takeSnapshot(!isStreamed)
+      const file = await wholeTree.whileWatching(() => data.takeSnapshot(!isStreamed))
       const headers = { last_zxid: hexText(file.zxid), snapshot_size: String(file.sizeBytes) }
       if (isStreamed) {
+        const lateRefusal = await wholeTree.refusal()
+        if (lateRefusal !== null) {
+          file.close()
+          return commandFailure('snapshot', lateRefusal, STATUS_FORBIDDEN)
+        }
         const more = { 'Content-Type': 'application/octet-stream', 'Content-Length': String(file.sizeBytes) }
-        const body = whileAllowed(file.read(), access, () => new Error(PERMISSION_REVOKED_TEXT))
+        const body = whileAllowed(file.read(), wholeTree, (text) => new Error(text))
         return { status: 200, headers: { ...headers, ...more }, body }
       }
       file.close()
@@ -75,12 +84,16 @@ export const restore: Command = {
     const { snapshots } = view.metrics
     // With `awaitRestore`, the superuser may restore once even if restores are disabled, because no data is replaced.
     const isEnabled = config.admin.isRestoreAllowed || (view.awaitsRestore && hasScheme(access.identities, 'super'))
+    const wholeTree = new WholeTreeAccess('restore', access, context.scheduler)
     if (request.method !== 'POST') {
       if (request.query.get('forecast') !== 'true') return errorPage(405, 'Method Not Allowed')
       const { previewRestore } = await import('./restore-preview.ts')
-      return previewRestore(context, request.query.get('marks') === 'true', isEnabled)
+      // The forecast shows no node. It only reports a refusal, because the caller also asks for it after restoring closed nodes.
+      return previewRestore(context, request.query.get('marks') === 'true', isEnabled, await wholeTree.refusal())
     }
     if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', HTTP_STATUS_DISABLED)
+    const refusal = await wholeTree.refusal()
+    if (refusal !== null) return commandFailure('restore', refusal, STATUS_FORBIDDEN)
     const requested = request.query.get('end_sessions') ?? 'changed'
     const closePolicy = SESSION_CLOSE_POLICIES.find((each) => each === requested)
     if (closePolicy === undefined)
@@ -100,7 +113,11 @@ export const restore: Command = {
     const beganMs = view.monotonicMs()
     try {
       const isRepeatForced = request.query.get('anew')?.toLowerCase() === 'true'
-      const lastZxid = await data.restore(bodyOf(request, access), { isAnew: isRepeatForced, ending: closePolicy, skippedEpochs })
+      const lastZxid = await data.restore(bodyOf(request, wholeTree), {
+        isAnew: isRepeatForced,
+        ending: closePolicy,
+        skippedEpochs,
+      })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
       const named = data.describe().pathsWithoutAcl.slice(0, MISSING_ACL_PATHS_LISTED_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.
@@ -126,21 +143,29 @@ export function refuseIfDataStale(name: string, { servingState, ensemble }: Serv
 }
 
 /** The upload has no size limit. */
-function bodyOf(request: HttpRequest, access: CallerPermissions): AsyncIterable<Uint8Array> {
-  return whileAllowed(request.body(Number.POSITIVE_INFINITY), access, () => new RestoreRefusedError(403, PERMISSION_REVOKED_TEXT))
+function bodyOf(request: HttpRequest, wholeTree: WholeTreeAccess): AsyncIterable<Uint8Array> {
+  return whileAllowed(
+    request.body(Number.POSITIVE_INFINITY),
+    wholeTree,
+    (text) => new RestoreRefusedError(STATUS_FORBIDDEN, text),
+  )
 }
 
 /** Checks the caller's permission for each chunk and again at the end, because the client can delay the transfer for any time. */
 async function* whileAllowed(
   chunks: AsyncIterable<Uint8Array>,
-  access: CallerPermissions,
-  refusal: () => Error,
+  wholeTree: WholeTreeAccess,
+  errorOf: (refusal: string) => Error,
 ): AsyncGenerator<Uint8Array> {
+  const check = async (): Promise<void> => {
+    const refusal = await wholeTree.refusal()
+    if (refusal !== null) throw errorOf(refusal)
+  }
   for await (const chunk of chunks) {
-    if (!access.mayAdminister()) throw refusal()
+    await check()
     yield chunk
   }
-  if (!access.mayAdminister()) throw refusal()
+  await check()
 }
 
 function tooSoon({ config, view }: AdminContext, limit: RateLimit): string {

@@ -1,0 +1,117 @@
+// Decides who may download or replace the whole tree. The root's ACL alone cannot: Kafka, HBase and most other programs close their
+// own nodes and leave the root open. So a caller whom the root admits only as `world:anyone` also needs the permissions on each node.
+//
+// The check reads the table of distinct ACLs instead of the nodes. It remembers how far it has read, so that it is cheap enough to
+// repeat for each chunk of a transfer.
+
+import { type AclList, type Database, NodeField, TreeWalk } from '@tskeeper/core'
+import { shellQuote } from '@tskeeper/protocol/basics'
+import { formatAcl, Perm, ReservedPath } from '@tskeeper/protocol/server'
+import type { Scheduler } from '../../runtime/scheduler.ts'
+import { type CallerPermissions, EVERY_PERM } from './access-control.ts'
+
+export const PERMISSION_REVOKED_TEXT = 'the caller no longer has all permissions on /'
+/** The ACL entries that are checked between two pauses. */
+const SLICE_ENTRIES = 4096
+/** Bounds the walk of `/zookeeper`, which runs in one turn of the event loop. Closed nodes beyond it count as clients' nodes. */
+const SYSTEM_NODES_MAX = 10_000
+
+export class WholeTreeAccess {
+  private readonly command: 'snapshot' | 'restore'
+  private readonly access: CallerPermissions
+  private readonly scheduler: Scheduler
+  /** The database that `checkedId` and `deniedIds` refer to. */
+  private database: Database | null = null
+  private checkedId = 0
+  private readonly deniedIds = new Set<number>()
+  private wasDeniedMeanwhile = false
+
+  constructor(command: 'snapshot' | 'restore', access: CallerPermissions, scheduler: Scheduler) {
+    this.command = command
+    this.access = access
+    this.scheduler = scheduler
+  }
+
+  /** Why the caller may not run the command at this moment, with the remedy; null if it may. */
+  async refusal(): Promise<string | null> {
+    const { access } = this
+    for (;;) {
+      if (!access.mayAdminister()) return PERMISSION_REVOKED_TEXT
+      if (access.isNamedAdministrator()) return null
+      const database = access.database()
+      if (!(await this.checkNewAcls(database))) return this.advice()
+      // The scan may have paused, so the database and the root's ACL may have changed.
+      if (!access.isCurrent(database) || !access.mayAdminister()) continue
+      return this.wasDeniedMeanwhile || this.hasDeniedNode(database) ? this.advice() : null
+    }
+  }
+
+  /** Runs `work`, and lets `refusal` count the nodes that were closed meanwhile, even briefly: a snapshot may have caught them. */
+  async whileWatching<T>(work: () => Promise<T>): Promise<T> {
+    const { insertListeners } = this.access.database().acls
+    const listener = (list: AclList): void => {
+      this.wasDeniedMeanwhile ||= !this.isGranted(list)
+    }
+    insertListeners.add(listener)
+    try {
+      return await work()
+    } finally {
+      insertListeners.delete(listener)
+    }
+  }
+
+  /** Adds to `deniedIds`. Returns false as soon as there are more of them than `/zookeeper` can account for. */
+  private async checkNewAcls(database: Database): Promise<boolean> {
+    if (this.database !== database) {
+      this.database = database
+      this.checkedId = 0
+      this.deniedIds.clear()
+    }
+    let entryCount = 0
+    for (const { id, list } of database.acls.listsAfter(this.checkedId)) {
+      if (!this.isGranted(list) && this.deniedIds.add(id).size > SYSTEM_NODES_MAX) return false
+      entryCount += 1 + list.length
+      if (entryCount < SLICE_ENTRIES) continue
+      entryCount = 0
+      await this.scheduler.pause()
+    }
+    this.checkedId = database.acls.lastId
+    return true
+  }
+
+  private isGranted(list: AclList): boolean {
+    return (this.command === 'snapshot' ? [Perm.read] : EVERY_PERM).every((perm) => this.access.isGranted(list, perm))
+  }
+
+  private hasDeniedNode(database: Database): boolean {
+    if (database.pathsWithoutAcl().length > 0) return true
+    let count = 0
+    for (const id of this.deniedIds) count += database.acls.referenceCountOf(id)
+    // A restore ignores `/zookeeper`, because the server itself creates read-only nodes there.
+    return count > (this.command === 'restore' ? this.deniedSystemNodeCount(database, count) : 0)
+  }
+
+  /** Stops counting at `countMax`. */
+  private deniedSystemNodeCount({ tree }: Database, countMax: number): number {
+    const isDenied = (node: number): boolean => node !== 0 && this.deniedIds.has(tree.nodes.getInt(node, NodeField.ACL_ID))
+    // The config node is usually the only one, and counting it first saves a walk of the quotas.
+    const config = tree.findPath(ReservedPath.config)
+    let count = isDenied(config) ? 1 : 0
+    const walk = new TreeWalk(tree, tree.findPath(ReservedPath.zookeeper))
+    for (let visited = 0; walk.next !== 0 && count < countMax && visited < SYSTEM_NODES_MAX; visited++, walk.advance())
+      if (walk.next !== config && isDenied(walk.next)) count++
+    walk.close()
+    return count
+  }
+
+  /** Names no node, because the caller may not know it. It may see the root's ACL, on which it has the permission admin. */
+  private advice(): string {
+    const address = this.access.identities.find(({ scheme }) => scheme === 'ip')?.id ?? 'ADDRESS'
+    const acl = [...this.access.rootAcl().map(formatAcl), `ip:${address}:cdrwa`].join()
+    const cause =
+      this.command === 'snapshot'
+        ? 'A backup contains all nodes, and the caller may not read some of them'
+        : 'A restore replaces all nodes, and the caller lacks permissions on some of them'
+    return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address, without a restart: tskeeper shell setAcl / ${shellQuote(acl)}`
+  }
+}
