@@ -290,7 +290,7 @@ async function startQueue(producerPerms: string, workerPerms: string) {
 }
 
 test("the manual's permissions suffice for a queue's producer and worker, and keep the producer from removing jobs", async () => {
-  await using queue = await startQueue('crw', 'cdrw')
+  await using queue = await startQueue('crw', 'cdr')
   const { producer, consumer, web, stage } = queue
   await Promise.all(['a', 'b', 'c'].map((text) => producer.put(text)))
   for (const _ of [1, 2]) await producer.put('d', { deduplicationKey: 'once' })
@@ -301,19 +301,21 @@ test("the manual's permissions suffice for a queue's producer and worker, and ke
   let count = 0
   for (let job = await consumer.poll(); job !== null; job = await consumer.poll(), count++) await job.acknowledge()
   expect(count).toBe(3)
+  const waiting = consumer.take()
+  await producer.put('late')
+  await (await waiting).acknowledge()
   expect(new Set(Object.values(await stage.acls('/mails')))).toEqual(
-    new Set([`${digest('web', 'crw')},${digest('worker', 'cdrw')}`]),
+    new Set([`${digest('web', 'crw')},${digest('worker', 'cdr')}`]),
   )
 })
 
 test.each([
-  ['rw', 'cdrw'],
-  ['cr', 'cdrw'],
-  ['cw', 'cdrw'],
-  ['crw', 'drw'],
-  ['crw', 'crw'],
-  ['crw', 'cdw'],
-  ['crw', 'cdr'],
+  ['rw', 'cdr'],
+  ['cr', 'cdr'],
+  ['cw', 'cdr'],
+  ['crw', 'dr'],
+  ['crw', 'cr'],
+  ['crw', 'cd'],
 ])('a producer with %s and a worker with %s lack a permission', async (producerPerms, workerPerms) => {
   await using queue = await startQueue(producerPerms, workerPerms)
   const work = async (): Promise<void> => {

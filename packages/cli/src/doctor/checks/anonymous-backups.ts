@@ -32,7 +32,7 @@ export async function fetchAnonymousBackupChecks(info: EnsembleInfo, connector: 
 async function examine(address: string, connector: Connector): Promise<Finding[]> {
   const { options } = await connector.session(connector.target['require-tls'] === true || connector.speaksTls(address))
   const { auth = [], sasl, ...anonymous } = options
-  const target = await preflightTls(connector, { servers: address, options: anonymous })
+  const target = await preflightTls({ servers: address, options: anonymous })
   await using client = await connectTo(connector, target, {}, { deadlineMs: DEADLINE_MS })
   const { acl } = await client.getAcl('/', { deadlineMs: DEADLINE_MS })
   if (permsOf(acl.filter(({ scheme }) => scheme === 'world')) !== Perm.all) return []
