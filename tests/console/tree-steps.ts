@@ -160,7 +160,7 @@ export async function edit(stage: Stage): Promise<void> {
   await page.getByRole('button', { name: 'Download' }).click()
   assert.equal(readFileSync(await (await saved).path(), 'utf8'), '{"max":2,"min":0}')
   const download = page.waitForEvent('download')
-  await page.getByRole('link', { name: 'Export' }).click()
+  await page.getByRole('button', { name: 'Export' }).click()
   assert.equal((await download).suggestedFilename(), 'limits.jsonl')
 
   const document = (max: string): string => `\uFEFF{\r\n"z": 12345678901234567890,\n"max": ${max}\r\n}\r\n`

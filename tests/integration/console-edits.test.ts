@@ -188,7 +188,7 @@ test('a subtree of thousands of nodes is deleted in several transactions, also t
   expect(await client.exists('/ops')).toBeNull()
 })
 
-test("a subtree is exported in the shell's import format, without unreadable nodes", async () => {
+test("a subtree is exported in the shell's import format with its ACLs, unless a node is unreadable", async () => {
   await using server = await startWithOps()
   const client = await server.connect()
   await client.create('/app', 'text')
@@ -202,10 +202,11 @@ test("a subtree is exported in the shell's import format, without unreadable nod
       .split('\n')
       .map((line) => JSON.parse(line) as unknown),
   ).toEqual([
-    { path: '/', data: 'text', encoding: 'utf8' },
-    { path: '/bytes', data: '/wA=', encoding: 'base64' },
+    { path: '/', data: 'text', encoding: 'utf8', acl: ['world:anyone:cdrwa'] },
+    { path: '/bytes', data: '/wA=', encoding: 'base64', acl: ['world:anyone:cdrwa'] },
   ])
-  expect((await visitor.ask('api/export?path=/')).text).not.toContain('"/ops"')
+  for (const query of ['path=/', 'path=/&check=1'])
+    expect(await visitor.ask(`api/export?${query}`)).toMatchObject({ status: 403, text: expect.stringContaining('ACL of /ops') })
   expect((await visitor.ask('api/export?path=/ops')).status).toBe(403)
 })
 

@@ -1,5 +1,7 @@
 import type { StatView, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { apiGet, RequestError } from '../api/request.ts'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -17,6 +19,15 @@ interface NodeActionsProps {
 
 /** The buttons to copy the path, export, watch, add a child and delete. */
 export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWatch }: NodeActionsProps): JSX.Element {
+  const [refusal, setRefusal] = useState<{ readonly path: string; readonly message: string } | null>(null)
+  // Ask first, because a browser does not show why a download was refused.
+  const exportSubtree = (): void => {
+    setRefusal(null)
+    apiGet('export', { path, check: 1 }).then(
+      () => Object.assign(document.createElement('a'), { href: `api/export?${new URLSearchParams({ path })}`, download: '' }).click(),
+      (error: unknown) => setRefusal({ path, message: error instanceof RequestError ? error.message : String(error) }),
+    )
+  }
   const name = (
     <code>
       <EscapedText text={path} />
@@ -25,9 +36,9 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
   return (
     <div class="node-actions" role="group" aria-label="Actions">
       <CopyButton label="Copy path" text={path} />
-      <a class="button" href={`api/export?${new URLSearchParams({ path })}`} download="" title="Download this subtree in the format of the shell’s import command">
+      <button type="button" onClick={exportSubtree} title="Download this subtree with its ACLs, in the format of the shell’s import command">
         Export
-      </a>
+      </button>
       <button type="button" aria-pressed={isWatched} onClick={onWatch}>
         Watch live
       </button>
@@ -40,6 +51,11 @@ export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWat
         <DialogButton label="Delete" title={<>Delete {name}?</>}>
           {(close) => <DeletePanel path={path} stat={stat} onClose={close} />}
         </DialogButton>
+      )}
+      {refusal?.path === path && (
+        <p class="problem-box" role="alert">
+          <EscapedText text={refusal.message} />
+        </p>
       )}
     </div>
   )

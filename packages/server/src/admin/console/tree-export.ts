@@ -1,55 +1,86 @@
 // Exports a subtree as JSON Lines, parents first, in the format that the shell's `import` reads.
 
 import { NodeField, TreeWalk } from '@tskeeper/core'
-import { parentPath, ReservedPath } from '@tskeeper/protocol/server'
+import { formatAcl, OPEN_ACL, parentPath, ReservedPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import { Refused } from './refused-error.ts'
+import type { TreeReader } from './tree-reader.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
 
 /** The number of characters sent at a time. */
 const CHUNK_LENGTH = 64 * 1024
-/** A skipped node counts as its path plus this many characters, so that a long run of them also pauses. */
-const SKIPPED_LENGTH = 32
+/** The number of nodes that `requireExportable` checks between two pauses. */
+const CHECKS_PER_STEP = 2000
 
-/**
- * Skips nodes that the operator may not read, and applies backpressure. Throws if read access is revoked during the export, so
- * that the download fails instead of looking complete.
- */
+/** Throws `Refused` if `exportTree` would. A download that has begun can only break off, without saying why. */
+export async function requireExportable(top: string, { tree, reader, pause, ended }: TreeSearchDeps): Promise<void> {
+  const walk = new TreeWalk(tree, reader.find(top))
+  try {
+    for (let count = 1; walk.next !== 0 && !ended.aborted; count++) {
+      const path = tree.path(walk.next)
+      if (path === ReservedPath.zookeeper && path !== top) walk.skipSubtree()
+      else {
+        exportedAcl(reader, walk.next, path)
+        walk.advance()
+      }
+      if (count % CHECKS_PER_STEP !== 0) continue
+      await pause()
+      requireStillVisible(reader, top, walk.next === 0 ? top : tree.path(walk.next))
+    }
+  } finally {
+    walk.close()
+  }
+}
+
+/** Applies backpressure. Throws at a node or ACL that the operator may not read, so that the download fails instead of looking complete. */
 export async function* exportTree(top: string, { tree, reader, pause, ended }: TreeSearchDeps): AsyncGenerator<string> {
   const walk = new TreeWalk(tree, reader.find(top))
   const prefixLength = top === '/' ? 0 : top.length
   try {
     let text = ''
-    let skippedLength = 0
-    // Access is checked again after each pause, because an ancestor's ACL may have changed meanwhile.
-    let hasPaused = true
     while (walk.next !== 0 && !ended.aborted) {
       const node = walk.next
       const path = tree.path(node)
-      if (hasPaused && !reader.access.maySee(path === top ? top : parentPath(path), top))
-        throw new Refused('not allowed', 'The right to read these nodes was withdrawn during the export.')
-      hasPaused = false
-      if (reader.mayRead(node) && path !== ReservedPath.zookeeper) {
-        const kind = tree.nodes.kind(node) === NodeField.KIND_EPHEMERAL ? { kind: 'ephemeral' } : {}
-        const counter = tree.nodes.getInt(node, NodeField.PERSISTED_CVERSION)
-        const isImplied = counter <= tree.nodes.getInt(node, NodeField.CHILD_COUNT)
-        const fields = { ...dataFields(tree.data(node)), ...kind, ...(isImplied ? {} : { counter }) }
-        text += `${JSON.stringify({ path: path.slice(prefixLength) || '/', ...fields })}\n`
-        walk.advance()
-      } else {
-        skippedLength += SKIPPED_LENGTH + path.length
+      if (text === '') requireStillVisible(reader, top, path)
+      if (path === ReservedPath.zookeeper && path !== top) {
         walk.skipSubtree()
+        continue
       }
-      if (text.length + skippedLength < CHUNK_LENGTH) continue
-      if (text !== '') yield text
+      const acl = exportedAcl(reader, node, path)
+      const kind = tree.nodes.kind(node) === NodeField.KIND_EPHEMERAL ? { kind: 'ephemeral' } : {}
+      const counter = tree.nodes.getInt(node, NodeField.PERSISTED_CVERSION)
+      const isImplied = counter <= tree.nodes.getInt(node, NodeField.CHILD_COUNT)
+      const fields = { ...dataFields(tree.data(node)), ...kind, acl, ...(isImplied ? {} : { counter }) }
+      text += `${JSON.stringify({ path: path.slice(prefixLength) || '/', ...fields })}\n`
+      walk.advance()
+      if (text.length < CHUNK_LENGTH) continue
+      yield text
       text = ''
-      skippedLength = 0
       await pause()
-      hasPaused = true
     }
     yield text
   } finally {
     walk.close()
   }
+}
+
+/** An ancestor's ACL may have changed during a pause. */
+function requireStillVisible(reader: TreeReader, top: string, path: string): void {
+  if (!reader.access.maySee(path === top ? top : parentPath(path), top))
+    throw new Refused('not allowed', 'The right to read these nodes was withdrawn during the export.')
+}
+
+function exportedAcl(reader: TreeReader, node: number, path: string): string[] {
+  const advice = 'Under "Reading as", add a user who has that permission, or the super user.'
+  if (!reader.mayRead(node))
+    throw new Refused('not allowed', `The export would be incomplete: the ACL of ${path} does not let you read it. ${advice}`)
+  const acl = withoutTemporaryEntries(reader.acl(node))
+  if (acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x')))
+    throw new Refused(
+      'not allowed',
+      `Exporting the ACL of ${path} needs the admin permission. ${advice} The command "tskeeper export -noacl" omits the ACLs.`,
+    )
+  // Everybody may access a node with an empty ACL, which servers reject.
+  return (acl.length === 0 ? OPEN_ACL : acl).map(formatAcl)
 }
 
 function dataFields(data: Uint8Array | null): object {

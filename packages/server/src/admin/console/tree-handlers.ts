@@ -18,7 +18,7 @@ import { Refused } from './refused-error.ts'
 import { eventStreamResponse, response } from './responses.ts'
 import { streamSubtreeChanges } from './subtree-feed.ts'
 import { noSuchNode, requireLogin, requireReadableNode, treeReaderFor } from './tree-access.ts'
-import { exportTree } from './tree-export.ts'
+import { exportTree, requireExportable } from './tree-export.ts'
 import { searchTree, type TreeSearchDeps } from './tree-search.ts'
 
 /** The default and maximum number of children on a page. */
@@ -119,12 +119,18 @@ function openSubtreeFeed(deps: ConsoleDeps, call: ApiCall): HttpResponse {
   return eventStreamResponse(body)
 }
 
-function download(deps: ConsoleDeps, call: ApiCall): HttpResponse {
+/** With the parameter `check`, only says whether the download would succeed, so that the page can show the reason. */
+async function download(deps: ConsoleDeps, call: ApiCall): Promise<HttpResponse> {
   const { query, ended } = call
   const reader = treeReaderFor(deps, readOnlyCallOf(call))
   const path = pathParameter(query)
   requireReadableNode(reader, path)
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/[^\w.-]/g, '_') || 'tree'
-  const body = exportTree(path, { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended })
+  const source = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended }
+  await requireExportable(path, source)
+  if (query.has('check')) return response(200, 'application/json', '{}')
+  // The node may have been deleted during the check.
+  requireReadableNode(reader, path)
+  const body = exportTree(path, source)
   return response(200, 'application/jsonl', body, { 'Content-Disposition': `attachment; filename="${name}.jsonl"` })
 }

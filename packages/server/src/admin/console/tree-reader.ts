@@ -95,7 +95,7 @@ export class TreeReader {
       ttlMs: kind === 'ttl' ? ownerTtlMs(tree.nodes.getLong(node, NodeField.STORED_OWNER)) : null,
       stat: this.stat(node),
       data: data === null ? null : Buffer.from(data.buffer, 0, Math.min(data.length, dataLengthMax)).toString('base64'),
-      acl: this.acl(node),
+      acl: aclView(this.acl(node)),
       watches: this.watches(path),
       quota: this.quota(path),
     }
@@ -120,11 +120,11 @@ export class TreeReader {
   }
 
   /** Like `getACL`, masks password hashes unless the operator has the admin permission. */
-  private acl(node: number): AclEntryView[] {
+  acl(node: number): readonly Acl[] {
     const { database } = this.deps
     const list = database.acls.list(database.tree.nodes.getInt(node, NodeField.ACL_ID))
     const isAdmin = this.access.isGranted(list, Perm.admin)
-    return aclView(isAdmin ? list : maskAcl(list))
+    return isAdmin ? list : maskAcl(list)
   }
 
   watches(path: string): WatchesView {

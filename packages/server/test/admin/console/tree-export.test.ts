@@ -1,6 +1,6 @@
 import { Perm } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { exportTree } from '../../../src/admin/console/tree-export.ts'
+import { exportTree, requireExportable } from '../../../src/admin/console/tree-export.ts'
 import { SampleTree } from './sample-tree.ts'
 
 const CLOSED = [{ perms: Perm.all, scheme: 'digest', id: 'ops:hash' }]
@@ -43,14 +43,26 @@ test('an export fails if the tree is replaced, instead of applying the ACLs of o
   await expect(chunks.next()).rejects.toThrow('replaced its data')
 })
 
-test('an export pauses while it skips unreadable nodes', async () => {
-  const sample = new SampleTree().add('/a').add('/a/open')
-  for (let index = 0; index < 5000; index++) sample.add(`/a/${index}`, { acl: CLOSED })
+test.each([
+  [CLOSED, 'the ACL of /a/b does not let you read it'],
+  [[...CLOSED, { perms: Perm.read, scheme: 'world', id: 'anyone' }], 'the ACL of /a/b needs the admin permission'],
+])('an export and its check fail at a node with the ACL %j', async (acl, reason) => {
+  const sample = new SampleTree().add('/a').add('/a/b', { acl })
+  const deps = { tree: sample.database.tree, reader: sample.readBy(), pause: async () => {}, ended: new AbortController().signal }
+  await expect(requireExportable('/a', deps)).rejects.toThrow(reason)
+  await expect(exportTree('/a', deps).next()).rejects.toThrow(reason)
+})
+
+test('the check of a large subtree pauses', async () => {
+  const sample = new SampleTree().add('/a')
+  for (let index = 0; index < 5000; index++) sample.add(`/a/${index}`)
   let pauseCount = 0
   const pause = async (): Promise<void> => void pauseCount++
-  const deps = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
-  let text = ''
-  for await (const chunk of exportTree('/a', deps)) text += chunk
-  expect(text.match(/"path":"[^"]*"/g)).toEqual(['"path":"/"', '"path":"/open"'])
+  await requireExportable('/a', {
+    tree: sample.database.tree,
+    reader: sample.readBy(),
+    pause,
+    ended: new AbortController().signal,
+  })
   expect(pauseCount).toBeGreaterThanOrEqual(2)
 })
