@@ -86,17 +86,25 @@ test('data comes from standard input byte for byte, and missing data erases noth
   expect(await script(String.raw`printf '\377\0\n' | t create /piped -`)).toEqual({ code: 0, out: '/piped\n', error: '' })
   expect(await textOf('/piped')).toBe('\xff\0\n')
   expect((await script('t get -b /piped')).out).toBe('/wAK\n')
-  expect(await script('echo new | t set /piped')).toEqual({ code: 0, out: '', error: '' })
-  expect((await script('t set /piped; echo $?; true | t set /piped; echo $?')).out).toBe('2\n2\n')
+  expect(await script('echo new | t set /piped -')).toEqual({ code: 0, out: '', error: '' })
+  expect((await script('t set /piped; echo $?; echo rest | { t set /piped; echo $?; cat; }')).out).toBe('2\n2\nrest\n')
   expect(await textOf('/piped')).toBe('new\n')
 })
 
-test('create leaves the input of a loop alone, and says so', async () => {
-  expect(await script('echo rest | { t create /looped; cat; }')).toEqual({
-    code: 0,
-    out: '/looped\nrest\n',
-    error: expect.stringContaining('Add - to read standard input'),
+test('create without data refuses a pipe or file, and leaves it unread', async () => {
+  expect(await script('echo rest | { t create /looped; echo $?; cat; }; t create /looped < "$PROGRAM"')).toEqual({
+    code: 2,
+    out: '2\nrest\n',
+    error: expect.stringContaining("tskeeper create /looped ''"),
   })
+  expect((await script("echo rest | { t create /looped ''; cat; }; t create /bare")).out).toBe('/looped\nrest\n/bare\n')
+})
+
+test('get writes exactly the bytes into a pipe', async () => {
+  const values = [Uint8Array.of(0xef, 0xbb, 0xbf, 0x30, 0xff, 0, 0xc3), new Uint8Array(), null]
+  for (const [index, data] of values.entries()) await zk.create(`/bytes${index}`, data)
+  const { out } = await script('for n in 0 1 2; do t get /bytes$n; done | od -An -tx1; t get -s /parent/child | head -1')
+  expect(out.replace(/ /g, '')).toBe('efbbbf30ff00c3\nkept\n')
 })
 
 test('watch prints the state and each change at once', async () => {
@@ -149,7 +157,7 @@ test('watch runs its command one at a time, with the data as input, and always f
   onTestFinished(() => rmSync(directory, { recursive: true }))
   await zk.create('/run', '$(echo a)')
   const line = `echo "<$TSKEEPER_WATCH_EXISTS $(cat)"; until [ -e '${directory}/go' ]; do sleep 0.02; done; echo '>'; exit 9`
-  const watch = watchWith('-n 2 /run', line)
+  const watch = watchWith('-missing -n 2 /run', line)
   await until(() => watch.out.includes('<'))
   for (const data of ['one', 'two', 'last']) await zk.set('/run', data)
   writeFileSync(join(directory, 'go'), '')
@@ -158,6 +166,20 @@ test('watch runs its command one at a time, with the data as input, and always f
   expect(await watch.ended).toEqual([9, null])
   const [runs, warnings] = [watch.out.replace(/Warning.*\n/g, ''), watch.out.match(/sh has failed with exit code 9/g)]
   expect([runs, warnings?.length]).toEqual(['<true $(echo a)\n>\n<true last\n>\n<false \n>\n', 3])
+})
+
+test('watch does not run its command for a missing node', async () => {
+  const watch = watchWith('-n 1 /late', 'echo "<$(cat)>"')
+  for (const [index, data] of ['one', 'two'].entries()) {
+    await until(() => watch.out.split('does not exist').length === index + 2)
+    await zk.create('/late', data)
+    await until(() => watch.out.includes(data))
+    await zk.delete('/late')
+  }
+  expect([await watch.ended, watch.out.match(/<.*>/g)]).toEqual([
+    [0, null],
+    ['<one>', '<two>'],
+  ])
 })
 
 test('watch ends its command before it dies of a signal', async () => {
@@ -202,7 +224,10 @@ test('the command of watch can open /dev/stdin, and does not take an unreadable 
   expect(await script('t watch -n 0 /parent/child -- cat /dev/stdin')).toEqual({ code: 0, out: 'kept', error: '' })
   await zk.create('/unreadable', 'secret', { acl: [{ scheme: 'world', id: 'anyone', perms: 2 }] })
   expect(await script('t watch -R -n 0 /unreadable -- echo ran')).toMatchObject({ code: 6, out: '' })
-  expect(await script('t watch -R -n 0 /absent -- printenv TSKEEPER_WATCH_EXISTS')).toMatchObject({ code: 0, out: 'false\n' })
+  expect(await script('t watch -missing -R -n 0 /absent -- printenv TSKEEPER_WATCH_EXISTS')).toMatchObject({
+    code: 0,
+    out: 'false\n',
+  })
 })
 
 test('set -b takes broken lines, and does not repeat long data that it refuses', async () => {

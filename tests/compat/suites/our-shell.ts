@@ -131,7 +131,7 @@ const twinCases: readonly TwinCase[] = [
       'create /a x',
       'create /b x y',
       'setAcl /a foo',
-      'setAcl /a world:anyone:cx',
+      'setAcl /a world:anyone:c,',
       'getAcl /a',
       'get /a',
       'setAcl -s /a world:anyone:cdrwa',

@@ -11,6 +11,8 @@ export interface Environment {
   readonly hasTerminal?: boolean
   /** Writes to stdout, without adding a newline. Control characters are escaped on a terminal, but not in a pipe or file. */
   out(text: string): void
+  /** Writes bytes to stdout. Absent if stdout is a terminal. */
+  readonly outBytes?: ((bytes: Uint8Array) => void) | undefined
   /** Whether `out` has failed. A command that only prints can then stop. */
   isOutClosed?(): boolean
   /** The error that truncated stdout, or null. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
@@ -28,10 +30,12 @@ export type NonThrowingEnvironment = Environment & Required<Pick<Environment, 'o
 /** Makes output never throw, so that a lost terminal or a full disk cannot abort a command between two changes. All commands use it. */
 export function withNonThrowingOutput(environment: Environment): NonThrowingEnvironment {
   let failure: NodeJS.ErrnoException | null = null
+  const { outBytes } = environment
   return {
     ...environment,
     // Stop writing after a failure, because later text would hide that the output is incomplete.
     out: (text) => void (failure ??= failureOf(() => environment.out(text))),
+    outBytes: outBytes && ((bytes) => void (failure ??= failureOf(() => outBytes(bytes)))),
     isOutClosed: () => failure !== null,
     outFailure: () => (failure?.code === 'EPIPE' ? null : failure),
     error: (text) => void failureOf(() => environment.error(text)),
@@ -66,6 +70,7 @@ export function processEnvironment(): Environment {
     hasOneOutput: isSameFile(1, 2),
     hasTerminal: isTerminal(1),
     out: writerTo(1, progress),
+    outBytes: isTerminal(1) ? undefined : (bytes) => write(1, bytes),
     error: writerTo(2, progress),
     progress,
     sleep: (timeMs) => new Promise((resolve) => setTimeout(resolve, timeMs)),
@@ -134,8 +139,8 @@ function isSameFile(one: number, other: number): boolean {
 }
 
 /** Writes the whole text. */
-function write(descriptor: number, text: string): void {
-  const bytes = Buffer.from(text, 'utf8')
+function write(descriptor: number, text: string | Uint8Array): void {
+  const bytes = typeof text === 'string' ? Buffer.from(text, 'utf8') : text
   for (let offset = 0; offset < bytes.length; ) {
     try {
       offset += writeSync(descriptor, bytes, offset)

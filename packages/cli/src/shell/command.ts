@@ -37,6 +37,8 @@ export interface ReadCommandContext {
   readonly environment: Environment
   /** Prints a line on stdout immediately, while the command is still running. */
   print(line: string, paint?: ColourizeFn): void
+  /** Writes data to stdout unchanged. Absent on a terminal, and in the shell, whose output has Apache's form. */
+  readonly printBytes?: Environment['outBytes']
   /** Prints a warning on stderr immediately, even with `--json`. */
   warn(line: string): void
 }
@@ -78,6 +80,8 @@ export interface ShellCommand {
   readonly hasOptionTable?: boolean
   /** Apache's shell lacks this command, so it is omitted from the usage text that scripts compare. */
   readonly isExtra?: boolean
+  /** A script's next line may delete the nodes that this command should have saved, so its failure ends the script. */
+  readonly isSafeguard?: boolean
   readonly run: ShellCommandHandler
 }
 
@@ -112,6 +116,7 @@ export function oneShotContext<Client extends ReadOnlyTreeClient>(
     hasColour: false,
     environment,
     print,
+    printBytes: environment.outBytes,
     warn,
   }
 }

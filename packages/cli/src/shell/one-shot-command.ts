@@ -1,7 +1,6 @@
 // `tskeeper create`, `set`, `delete` and `watch`: the shell's commands with nothing but their result on stdout, and with an exit
 // code for each kind of failure.
 
-import { once } from 'node:events'
 import { fstatSync } from 'node:fs'
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { CommandError } from '../command/command-error.ts'
@@ -40,15 +39,19 @@ const COMMANDS: Readonly<Record<Name, SessionCommand>> = {
   },
   set: {
     ...setCommand,
-    synopsis: '[-s] [-v version] [-b] path [data|-]',
-    purpose: 'Sets the data of a node. Without data, or with -, reads standard input.',
+    synopsis: '[-s] [-v version] [-b] path data|-',
+    purpose: 'Sets the data of a node. With - as the data, reads standard input.',
   },
   delete: { ...deleteCommand, wordsMax: 1 },
   watch: {
     ...watchCommand,
-    synopsis: `${watchCommand.synopsis} [-- command...]`,
+    synopsis: `${watchCommand.synopsis} [[-missing] -- command...]`,
+    options: [
+      ...watchCommand.options,
+      { name: 'missing', help: 'also runs the command while the node does not exist, with empty input' },
+    ],
     purpose: `${watchCommand.purpose}
-To run a command instead, put it last, after two dashes. It runs at the start and after changes, one run at a time, and always with the latest state. Its standard input is the data, or with -R or --json one line of JSON for each node. TSKEEPER_WATCH_EXISTS is true or false. With -n, the exit code is that of the last run.`,
+To run a command instead, put it last, after two dashes. It runs at the start and after changes, one run at a time, and always with the latest state. Its standard input is the data, or with -R or --json one line of JSON for each node. It does not run while the node is missing, except with -missing: TSKEEPER_WATCH_EXISTS is then false instead of true. With -n, the exit code is that of the last run.`,
     run: async (call, context) =>
       call.words.length > 1
         ? (await import('./commands/watch-exec.ts')).watchAndRun(call, context)
@@ -88,7 +91,7 @@ export async function runOneShotCommand(name: Name, args: readonly string[], env
   try {
     const given = readCommandLine({ ...syntax, hasLongOptionsOnly: true }, args, environment)
     if (given === null) return 0
-    const call = await callOf(command, given.positionals, environment)
+    const call = callOf(command, given.positionals)
     path = call.rawPath
     await using client = await connect(new ConnectSettings(given.values, environment))
     const print = (line: string): void => environment.out(`${line}\n`)
@@ -107,7 +110,7 @@ export async function runOneShotCommand(name: Name, args: readonly string[], env
   }
 }
 
-async function callOf(command: SessionCommand, args: readonly string[], environment: Environment): Promise<CommandInvocation> {
+function callOf(command: SessionCommand, args: readonly string[]): CommandInvocation {
   const parsed = parse(command, args)
   const [words, options] = [[...parsed.words], new Map(parsed.options)]
   // In `watch PATH -- PROGRAM...`, all arguments after `--` form the program to run.
@@ -117,23 +120,21 @@ async function callOf(command: SessionCommand, args: readonly string[], environm
   if (count < command.wordsMin || count > (command.wordsMax ?? count))
     throw new ShellError(`Usage: tskeeper ${command.name} ${command.synopsis}`)
   if (command.options.includes(DATA_FILE_OPTION) && !options.has(DATA_FILE_OPTION.name)) {
-    const hasNoData = words.length === 1
-    if (hasNoData && command.name === 'set') {
-      // Reject empty input, so that an unset variable or a failed program in a pipeline cannot erase the node's data.
-      if (!(await hasInput()))
-        throw new ShellError("The data is missing. Pass it after the path or on standard input, or '' for none")
-      options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
-    } else if (words[1] === STANDARD_INPUT && !args.includes('--')) {
-      // After `--` a dash is data, so that a script can pass any value.
+    if (words.length === 1 && (command.name === 'set' || mayHaveInput())) {
+      // Never guess: the input may be the data, or belong to an enclosing loop whose variable for the data is empty.
+      const start = `tskeeper ${command.name} ${words[0]}`
+      throw new ShellError(
+        `The data is missing, so nothing was changed. For empty data, write: ${start} ''\nTo read standard input, write: ${start} -`,
+      )
+    }
+    // After `--` a dash is data, so that a script can pass any value.
+    if (words[1] === STANDARD_INPUT && !args.includes('--')) {
       words.splice(1, 1)
       options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
-    } else if (hasNoData && (fstatSync(0).isFIFO() || fstatSync(0).isFile())) {
-      // Warn instead of reading stdin: data is optional for `create`, and the input may belong to an enclosing shell loop.
-      environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)
     }
   }
   if (command.name === 'create' && words[2] !== undefined && parseAclArgument(words[2]).acl.length === 0)
-    throw new ShellError(`${words[2]} is not an ACL such as world:anyone:r. Data with spaces needs quotes`, {
+    throw new ShellError(`${words[2]} is not an ACL such as world:anyone:cdrwa. Data with spaces needs quotes`, {
       code: 'INVALID_ACL',
     })
   const call = new CommandInvocation(command, { words, options })
@@ -142,11 +143,10 @@ async function callOf(command: SessionCommand, args: readonly string[], environm
   return call
 }
 
-/** Waits for the first byte of a pipe or file, and leaves it unread. */
-async function hasInput(): Promise<boolean> {
-  if (fstatSync(0).isCharacterDevice()) return false
-  await once(process.stdin, 'readable')
-  return process.stdin.readableLength > 0
+/** Whether standard input is a pipe, or a file that is not empty. Nothing can look into a pipe without consuming its data. */
+function mayHaveInput(): boolean {
+  const input = fstatSync(0)
+  return input.isFIFO() || (input.isFile() && input.size > 0)
 }
 
 /** Parses the options. Errors omit the Java exception name, which only scripts for Apache's shell expect. */

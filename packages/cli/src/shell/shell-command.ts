@@ -21,6 +21,8 @@ const STDIN = 0
 const STDOUT = 1
 const STDERR = 2
 
+const EXIT_INVALID_OPTION = 2
+
 /** The timeout of the request behind tab completion. */
 const COMPLETION_TIMEOUT_MS = 2_000
 
@@ -52,12 +54,13 @@ export function runZkCli(args: readonly string[], environment: Environment): Pro
 
 /** Runs the shell and returns its exit code. */
 export async function runShell(args: readonly string[], environment: Environment, isZkCli = false): Promise<number> {
-  const parsed = readShellArguments(args)
+  const parsed = readShellArguments(args, isZkCli)
   if (parsed.isHelpWanted) {
     environment.out(HELP)
     return 0
   }
   for (const complaint of parsed.complaints) environment.error(`${complaint}\n`)
+  if (parsed.isRefused) return EXIT_INVALID_OPTION
   const settings = new ConnectSettings(parsed.connect, environment)
   try {
     return await new ShellRun(parsed, await shellOptions(parsed, settings, isZkCli), environment).run()
@@ -129,6 +132,7 @@ class ShellRun {
       hasColour: isInteractive && hasColours(environment.variables),
       isInteractive: isatty(STDERR),
       isSingleCommand: isAlone,
+      isScript: !isAlone && !isatty(STDIN),
       hasPlainOutput: this.hasPlainOutput,
     })
   }

@@ -1,6 +1,7 @@
 // Runs command lines: finds the command, parses its arguments, waits for a connection, and prints the result.
 
 import { setMaxListeners } from 'node:events'
+import { rules } from '@tskeeper/protocol/basics'
 import { EXIT_COMMAND_NOT_FOUND } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
@@ -36,6 +37,8 @@ export interface ShellOptions {
   readonly isInteractive: boolean
   /** Whether the shell runs a single command from its command line. */
   readonly isSingleCommand: boolean
+  /** Whether the lines come from a pipe or file, so that nobody can react to a failure. */
+  readonly isScript?: boolean
   /** Whether stdout is reserved for results. Session events then go to stderr. */
   readonly hasPlainOutput?: boolean
 }
@@ -48,6 +51,7 @@ export class Shell implements ShellControl {
   private readonly options: ShellOptions
   private lastExitCode = 0
   private hasEnded = false
+  private hasFailedSafeguard = false
   /** Whether the current line named a known command with valid arguments. */
   private isUnderstood = true
   private running: AbortController | null = null
@@ -61,9 +65,9 @@ export class Shell implements ShellControl {
     return this.lastExitCode
   }
 
-  /** Whether `quit` was entered. */
+  /** Whether `quit` was entered, or a script must not continue. */
   get isOver(): boolean {
-    return this.hasEnded
+    return this.hasEnded || this.hasFailedSafeguard
   }
 
   prompt(): string {
@@ -93,14 +97,20 @@ export class Shell implements ShellControl {
     const { isJson, words: rest } = takeJson(words)
     const wantsJson = isJson || this.options.isJson
     this.isUnderstood = false
-    try {
-      return await this.dispatch(rest, wantsJson)
-    } catch (error) {
+    const exitCode = await this.dispatch(rest, wantsJson).catch((error: unknown) => {
       if (error instanceof SuperfluousWordsError) this.hasRefusedWords = true
       const failure = toShellError(error, null)
       this.printFailure(failure, wantsJson)
       return failure.exitCode
+    })
+    const [name = ''] = rest
+    if (exitCode !== 0 && this.options.isScript === true && meansSafeguard(name)) {
+      this.options.output.error(`${name} has failed, so no further line is run\n`)
+      this.hasFailedSafeguard = true
+      // The script's line was not skipped: it was the last.
+      this.isUnderstood = true
     }
+    return exitCode
   }
 
   /** Cancels the running command, if there is one. */
@@ -271,6 +281,14 @@ export class Shell implements ShellControl {
       output.error(`${text}\n`, hasColour ? (displayed) => `\u001b[31m${displayed.slice(0, -1)}\u001b[39m\n` : undefined)
     }
   }
+}
+
+/** A mistyped `export` has saved no more than a failed one. */
+function meansSafeguard(word: string): boolean {
+  return serverCommands.some(
+    ({ name, isSafeguard }) =>
+      isSafeguard && (word.toLowerCase() === name || (name.length > 2 && rules.isMisspelling(word, name))),
+  )
 }
 
 function syntaxOf(name: string): CommentSyntax | null {

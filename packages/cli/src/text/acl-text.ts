@@ -5,7 +5,7 @@ export function aclLines(acl: readonly Acl[]): string[] {
   return acl.flatMap((entry) => [`'${entry.scheme},'${entry.id}`, `: ${formatPerms(entry.perms)}`])
 }
 
-/** A parsed ACL with its warnings. Malformed entries are omitted, and unknown permission letters are ignored. */
+/** A parsed ACL. It is empty if there is any complaint, because the remaining entries could lock everybody out. */
 export interface ParsedAcl {
   readonly acl: readonly Acl[]
   readonly complaints: readonly string[]
@@ -15,7 +15,8 @@ export interface ParsedAcl {
 export function parseAclArgument(text: string): ParsedAcl {
   const acl: Acl[] = []
   const complaints: string[] = []
-  for (const item of text.split(',')) {
+  // Apache's shell ignores trailing commas.
+  for (const item of text.replace(/(?<=[^,]),+$/, '').split(',')) {
     const entry = parseAcl(item)
     if (entry === null) {
       complaints.push(`${item} does not have the form scheme:id:perm`)
@@ -25,7 +26,7 @@ export function parseAclArgument(text: string): ParsedAcl {
     for (const letter of unknownLetters) complaints.push(`Unknown perm type: ${letter}`)
     acl.push(entry)
   }
-  return { acl, complaints }
+  return { acl: complaints.length === 0 ? acl : [], complaints }
 }
 
 /** Whether the server has masked the password hash, as it does for users without the admin permission. */

@@ -12,6 +12,7 @@ test('without arguments, the shell names no server', () => {
   expect(readShellArguments([])).toEqual({
     sessionTimeoutMs: 30_000,
     isReadOnlyAllowed: false,
+    isRefused: false,
     waitsForConnection: false,
     isJson: false,
     hasPrompt: false,
@@ -37,7 +38,7 @@ test('several identities may be given', () => {
   expect(readShellArguments(['--auth', 'digest a:1', '--auth', 'digest b:2', 'ls']).auth).toEqual(['digest a:1', 'digest b:2'])
 })
 
-test('an unknown option is ignored', () => {
+test('the options after an unknown one are read', () => {
   expect(readShellArguments(['-frob', '-server', 'a:1']).servers).toBe('a:1')
 })
 
@@ -89,6 +90,17 @@ test('a timeout may have units', () => {
   expect(readShellArguments(['-timeout', '1m30s']).sessionTimeoutMs).toBe(90_000)
 })
 
-test.each(['--tls', '--cacert=a.pem', '-Dzookeeper.client.secure=true'])('the ignored option %s is reported', (option) => {
-  expect(readShellArguments([option]).complaints).toEqual([expect.stringContaining(`${option.split('=')[0]} has no effect`)])
+test.each([
+  ['--dry-run', true, 'no option --dry-run,'],
+  ['--sever=a:1', true, 'no option --sever,'],
+  ['--server', true, 'no argument'],
+  ['--tls', true, '--require-tls'],
+  ['-cacert=a.pem', true, '--require-tls'],
+  ['-Dzookeeper.client.secure=true', true, '--require-tls'],
+  ['-Djava.security.auth.login.config=jaas.conf', false, 'no option -Djava'],
+  ['-frob', false, 'no option -frob,'],
+  ['-timeout', false, 'no argument'],
+])('the shell refuses %s (zkCli.sh too: %s)', (option, isRefused, complaint) => {
+  expect(read([option])).toMatchObject({ isRefused: true, complaints: [expect.stringContaining(complaint)] })
+  expect(read([option], true)).toMatchObject({ isRefused })
 })

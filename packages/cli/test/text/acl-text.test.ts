@@ -16,16 +16,13 @@ test('entries are separated by commas, and ids may contain colons', () => {
   })
 })
 
-test('a malformed entry is omitted with a warning', () => {
-  expect(parseAclArgument('foo,world:anyone:r')).toEqual({
-    acl: [{ scheme: 'world', id: 'anyone', perms: 1 }],
-    complaints: ['foo does not have the form scheme:id:perm'],
-  })
+test.each([
+  ['foo,world:anyone:r', 'foo does not have the form scheme:id:perm'],
+  ['world:anyone:r,ip:192.0.2.1:rx', 'Unknown perm type: x'],
+])('one mistake voids the whole ACL %s', (text, complaint) => {
+  expect(parseAclArgument(text)).toEqual({ acl: [], complaints: [complaint] })
 })
 
-test('an unknown permission letter is ignored with a warning', () => {
-  expect(parseAclArgument('world:anyone:x')).toEqual({
-    acl: [{ scheme: 'world', id: 'anyone', perms: 0 }],
-    complaints: ['Unknown perm type: x'],
-  })
+test('a trailing comma is ignored', () => {
+  expect(parseAclArgument('world:anyone:r,')).toEqual({ acl: [{ scheme: 'world', id: 'anyone', perms: 1 }], complaints: [] })
 })

@@ -58,8 +58,16 @@ export const statCommand: ReadCommand = {
 
 async function get(call: CommandInvocation, context: ReadCommandContext): Promise<CommandResult> {
   const value = await context.client.get(call.path, watchOptions(call, context))
+  const stat = call.has('s') ? statLines(value.stat) : []
+  const { printBytes, isJson } = context
+  if (printBytes !== undefined && !isJson && !call.has('x')) {
+    if (!call.has('b')) printBytes(value.data)
+    // The line after the data ends it: base64, or else an empty one before the Stat.
+    const end = call.has('b') ? [encodeBase64(value.data)] : call.has('s') ? [''] : []
+    return { out: [...end, ...stat], json: null }
+  }
   return {
-    out: [...dataLines(call, value), ...(call.has('s') ? statLines(value.stat) : [])],
+    out: [...dataLines(call, value), ...stat],
     json: { path: call.path, ...dataJson(value), stat: statJson(value.stat) },
   }
 }

@@ -52,12 +52,13 @@ async function tree(call: CommandInvocation, context: ReadCommandContext): Promi
   const root = rootOf(call)
   const nodes = new Map<string, WalkedNode>()
   const levels = depthOf(call, Number.POSITIVE_INFINITY)
-  for await (const node of walkReadable(root, context, levels)) nodes.set(node.path, node)
+  const walk = walkReadable(root, context, levels)
+  for await (const node of walk.nodes) nodes.set(node.path, node)
   const top = nodes.get(root)
   if (top === undefined) return { json: null }
   if (context.isJson) context.print(treeJson(top, nodes))
   else draw(top, nodes, call.has('s'), context)
-  return { json: null }
+  return { json: null, exitCode: walk.exitCode() }
 }
 
 function childrenOf(node: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>): WalkedNode[] {
@@ -100,14 +101,14 @@ async function find(call: CommandInvocation, context: ReadCommandContext): Promi
   const matches = matcherOf(call)
   const text = call.value('text')
   const found: string[] = []
-  const nodes = filtered(walkReadable(rootOf(call), context), matches)
-  await forEachConcurrently(nodes, async ({ path }) => {
+  const walk = walkReadable(rootOf(call), context)
+  await forEachConcurrently(filtered(walk.nodes, matches), async ({ path }) => {
     const isFound = text === null || decodeText((await context.client.get(path, context.operation)).data).includes(text)
     if (isFound) found.push(path)
   })
   // Concurrent reads may have added the paths out of order.
   found.sort()
-  return { out: found, json: { paths: found } }
+  return { out: found, json: { paths: found }, exitCode: walk.exitCode() }
 }
 
 async function* filtered(nodes: AsyncGenerator<WalkedNode>, matches: (node: WalkedNode) => boolean): AsyncGenerator<WalkedNode> {
@@ -152,7 +153,8 @@ async function du(call: CommandInvocation, context: ReadCommandContext): Promise
   const root = rootOf(call)
   const levels = depthOf(call, 1)
   const usages = new Map<string, { nodes: number; bytes: number }>()
-  for await (const { path, stat } of walkReadable(root, context)) {
+  const walk = walkReadable(root, context)
+  for await (const { path, stat } of walk.nodes) {
     for (let at = path, depth = depthBelow(root, path); depth >= 0; depth--, at = parentPath(at)) {
       if (depth > levels) continue
       const usage = usages.get(at) ?? { nodes: 0, bytes: 0 }
@@ -162,13 +164,21 @@ async function du(call: CommandInvocation, context: ReadCommandContext): Promise
     }
   }
   const rows = [...usages].map(([path, usage]) => ({ path, ...usage })).sort((left, right) => (left.path < right.path ? -1 : 1))
-  return { out: subtreeSizeTable(rows), json: { paths: rows } }
+  return { out: subtreeSizeTable(rows), json: { paths: rows }, exitCode: walk.exitCode() }
 }
 
-/** Walks a subtree, and skips unreadable nodes with a warning instead of failing. */
-function walkReadable(root: string, context: ReadCommandContext, levels = Number.POSITIVE_INFINITY): AsyncGenerator<WalkedNode> {
-  const onDenied = (path: string): void => context.warn(`skipped ${path}: Insufficient permission`)
-  return walkTree(context.client, root, context.operation, { levels, onDenied })
+/** Walks a subtree, and skips unreadable nodes with a warning. The exit code is then 1, as for the system's `find`. */
+function walkReadable(
+  root: string,
+  context: ReadCommandContext,
+  levels = Number.POSITIVE_INFINITY,
+): { nodes: AsyncGenerator<WalkedNode>; exitCode(): number } {
+  let exitCode = 0
+  const onDenied = (path: string): void => {
+    exitCode = 1
+    context.warn(`skipped ${path}: Insufficient permission`)
+  }
+  return { nodes: walkTree(context.client, root, context.operation, { levels, onDenied }), exitCode: () => exitCode }
 }
 
 function rootOf(call: CommandInvocation): string {

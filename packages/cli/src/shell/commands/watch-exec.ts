@@ -44,6 +44,10 @@ export async function watchAndRun(call: CommandInvocation, context: SessionComma
           if (isZooKeeperError(error, 'NO_AUTH')) throw error
         })
       if (stopped.signal.aborted) break
+      if (!nodes.has(path) && !call.has('missing')) {
+        context.warn(`${shownText(path)} does not exist, so the command waits for it. With -missing, it runs with empty input`)
+        continue
+      }
       const isJson = context.isJson || call.has('R')
       const lines = isJson ? [...nodes].map(([each, value]) => `${JSON.stringify({ path: each, ...dataJson(value) })}\n`) : []
       const env = { ...callerEnvVariables(environment.variables), TSKEEPER_WATCH_EXISTS: `${nodes.has(path)}` }
