@@ -96,7 +96,7 @@ const WARNING =
   /^These nodes were open, but stay closed: \/app\/to, \/app\/to\/leaf(, \S+open, \S+deep)?\. .*acl\.inherit.*admin.*\n$/
 
 test.each(
-  ['cp -r -a -c /from /app/to', 'mv /from /app/to', 'import nodes.jsonl /app/to'].flatMap((line) => [
+  ['cp -r -a -c /from /app/to', 'mv -a /from /app/to', 'import -a nodes.jsonl /app/to'].flatMap((line) => [
     [line, 'owner', MIXED, /^$/] as const,
     [line, 'app', WITHOUT_ADMIN, WARNING] as const,
   ]),
@@ -136,7 +136,7 @@ test('cp and revert split a transaction that inherited ACLs make too long', asyn
   await stage.root.setAcl('/app', aclOf(acl))
   await stage.make({ '/app/from': OPEN })
   await stage.root.multi(names.slice(1).map((name) => ({ type: 'create', path: `/app/from${name}` }) as const))
-  await stage.shell.ask('cp -r /app/from /app/to')
+  await stage.shell.ask('cp -r -noacl /app/from /app/to')
   const expected = Object.fromEntries(names.map((name) => [name, acl]))
   expect(await stage.acls('/app/to')).toEqual(expected)
 
@@ -149,14 +149,15 @@ test('cp and revert split a transaction that inherited ACLs make too long', asyn
   expect(await stage.acls('/app/from')).toEqual(expected)
 })
 
-test('a copy without ACLs inherits, and warns if the inherited ACL forbids raising a counter', async () => {
+test('a copy without ACLs inherits, and is refused if the inherited ACL forbids raising a counter', async () => {
   await using stage = await start('app')
   const acl = digest('app', 'crw')
   await stage.root.setAcl('/app', aclOf(acl))
   await stage.make({ '/from': OPEN, '/from/a': OPEN, '/from/gone': OPEN })
   await stage.root.delete('/from/gone')
   const { exitCode, err } = await stage.shell.enter('cp -r /from /app/to')
-  expect([exitCode, err]).toEqual([0, expect.stringContaining('The sequence counter of /app/to stays lower')])
+  expect([exitCode, err]).toEqual([1, expect.stringContaining('the sequence counter of /app/to would stay lower')])
+  await stage.shell.ask('cp -r -noacl -counters none /from /app/to')
   expect(await stage.acls('/app/to')).toEqual({ '': acl, '/a': acl })
 })
 

@@ -1,4 +1,4 @@
-// The counters of sequential nodes survive copies and the console's restore, or the command warns.
+// The counters of sequential nodes survive copies and the console's restore, or the command refuses.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -78,7 +78,7 @@ test('importing an export without counters continues above its sequential names,
   expect((await stage.shell.enter('import bad /y')).err).toContain('counter must be a whole number from 0 to 2147483647')
 })
 
-test("an existing parent's counter is raised, step by step if necessary, and never lowered; otherwise the import warns", async () => {
+test("an existing parent's counter is raised, step by step if necessary, and never lowered; otherwise the import is refused", async () => {
   await using stage = await start()
   const { client, shell, write, next } = stage
   await client.create('/steps', 'before', { acl: anyone(15) })
@@ -90,10 +90,11 @@ test("an existing parent's counter is raised, step by step if necessary, and nev
     /^Nothing was changed: .*\nInsufficient permission/,
   )
   const jam = expect.stringContaining('may sort before its children, or fail because their name exists')
-  expect(await shell.enter('import -n -f high /steps')).toMatchObject({ exitCode: 0, err: jam })
-  for (const path of ['/steps', '/sealed']) expect((await client.get(path)).stat).toMatchObject({ version: 0, cversion: 0 })
+  expect(await shell.enter('import -n -f high /steps')).toMatchObject({ exitCode: 1, err: jam })
   for (const line of ['import -f high /steps', 'import -f jam /sealed'])
-    expect(await shell.enter(line), line).toMatchObject({ exitCode: 0, err: jam })
+    expect(await shell.enter(line), line).toMatchObject({ exitCode: 1, err: jam })
+  for (const path of ['/steps', '/sealed']) expect((await client.get(path)).stat).toMatchObject({ version: 0, cversion: 0 })
+  for (const line of ['import -f high /steps', 'import -f jam /sealed']) await shell.ask(`${line} -counters none`)
   expect([await client.children('/steps'), await client.children('/sealed')]).toEqual([['n-0003000000'], ['n-0000001100']])
   for (const expected of [1200, 1201]) {
     expect((await shell.enter('import -f low /steps')).exitCode).toBe(0)
@@ -101,21 +102,21 @@ test("an existing parent's counter is raised, step by step if necessary, and nev
   }
 })
 
-test('a counter that cannot be raised only causes a warning if no sequential child depends on it', async () => {
+test('a counter that cannot be raised stops the import, unless it is only a guess', async () => {
   await using stage = await start()
   const { client, shell, write, next } = stage
   write('few', { path: '/', counter: 3_000_000 }, { path: '/n-0000000007' })
   write('plain', { path: '/', counter: 50 }, { path: '/plain' })
   write('old', { path: '/' }, { path: '/acct-0004711000' })
   write('queue', { path: '/' }, { path: '/n-0004711000' }, { path: '/n-0004711001' })
-  for (const [file, perms, number] of [
-    ['few', 15, 8],
-    ['plain', 7, 1],
-    ['old', 15, 1],
+  for (const [file, perms, exitCode, number] of [
+    ['few', 15, 1, 0],
+    ['plain', 7, 1, 0],
+    ['old', 15, 0, 1],
   ] as const) {
     await client.create(`/${file}`, '', { acl: anyone(perms) })
-    const warning = expect.stringContaining(`The sequence counter of /${file} stays lower`)
-    expect(await shell.enter(`import -f ${file} /${file}`)).toMatchObject({ exitCode: 0, err: warning })
+    const err = expect.stringMatching(exitCode === 0 ? /stays lower/ : /would stay lower.*\n.*add -counters none/)
+    expect(await shell.enter(`import -f ${file} /${file}`)).toMatchObject({ exitCode, err })
     expect(await next(`/${file}`)).toBe(number)
   }
   expect(await shell.enter('import -f queue /old')).toMatchObject({
@@ -135,14 +136,14 @@ test('account numbers are no sequence numbers, and never stop an import where co
   expect([await next('/apart'), await next('/adjacent')]).toEqual([2, 2])
 })
 
-test('a container that was never used keeps its counter, unless it gets a value and so a pin', async () => {
+test('a copy onto a container that was never used is refused, unless it gets a value and so a pin', async () => {
   await using stage = await start()
   const { client, shell } = stage
   await client.create('/source')
   await stage.jump('/source', 5)
   await client.create('/box', '', { mode: 'container' })
-  expect(await shell.enter('cp -f /source /box')).toMatchObject({ exitCode: 0, err: expect.stringContaining('container') })
-  expect((await client.get('/box')).stat).toMatchObject({ version: 1, cversion: 0 })
+  expect(await shell.enter('cp -f /source /box')).toMatchObject({ exitCode: 1, err: expect.stringContaining('container') })
+  expect((await client.get('/box')).stat).toMatchObject({ version: 0, cversion: 0 })
   await shell.enter('cp -f -counters all /source /box')
   expect(await stage.next('/box')).toBe(5)
   await client.set('/source', 'value')

@@ -138,6 +138,25 @@ test('a script may be in UTF-16, and lines that were not understood are listed',
   expect(mistyped).toMatchObject({ err: expect.stringContaining('not understood, and skipped: 1, 2\n'), code: 0 })
 })
 
+test('a script ends at a failed export or copy, and an unknown long option runs nothing', { timeout: PATIENCE_MS }, async () => {
+  await using server = await startServer()
+  const servers = ['-server', serversOf(server)]
+  await zkCli(servers, 'create /a kept\ncreate /taken\n')
+  for (const line of [
+    'export /a missing/file',
+    'export -z /a',
+    'exprot /a file',
+    'cp /a /taken',
+    'mv /a /taken',
+    'import none /b',
+  ]) {
+    const { err, code } = await zkCli(servers, `${line}\ndeleteall /a\n`)
+    expect([err, code !== 0], line).toEqual([expect.stringMatching(/so no further line is run\n$/), true])
+  }
+  expect(await zkCli([...servers, '--dry-run', 'deleteall', '/a'])).toMatchObject({ code: 2 })
+  expect((await zkCli(['-frob', ...servers, 'get', '/a'])).out).toContain('\nkept\n')
+})
+
 test('with --prompt the prompt is printed to a pipe, too', { timeout: PATIENCE_MS }, async () => {
   await using server = await startServer()
   const servers = serversOf(server)
@@ -158,7 +177,7 @@ test('import reads an export from the input', { timeout: PATIENCE_MS }, async ()
   const servers = serversOf(server)
   const { out } = await zkCli(['-server', servers, 'import', '-', '/t'], '{"path":"/","data":"1"}\n{"path":"/a","data":null}\n')
   expect(out).toContain('Imported 2 nodes\n')
-  const exported = await zkCli(['-server', servers, '--json', 'export', '/t'])
+  const exported = await zkCli(['-server', servers, '--json', 'export', '-noacl', '/t'])
   expect(exported.out.split('\n')).toEqual([
     '{"path":"/","data":"1","encoding":"utf8"}',
     '{"path":"/a","data":null,"encoding":null}',

@@ -237,7 +237,7 @@ test('an import that may not change one node leaves the ACLs of the others uncha
   expect(await owner.ask('export -a /t')).toBe(before)
 })
 
-test.each(['cp -r -a -f /from /to', 'import -f mixed.jsonl /to'])(
+test.each(['cp -r -a -f /from /to', 'import -a -f mixed.jsonl /to'])(
   '%s shows neither the old nor the new data to the readers of the other, even if an answer is lost',
   async (line) => {
     rmSync(join(folder, 'mixed.jsonl'), { force: true })

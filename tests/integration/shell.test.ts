@@ -232,10 +232,11 @@ test('interactive help lists and explains the commands that only this shell has'
     'Only here: cp, diff, du, exit, export, find, help, import, mv, tree, watch; for details, type help and the name\n',
   )
   expect(await stage.ask('help export')).toBe(
-    'export [-a] [-counters all|none] path [file]\n' +
-      'Writes a subtree as JSON lines, to a file or to the output. Its paths are relative to the root of the subtree.\n' +
-      ' -a                includes the ACLs\n' +
-      ' -counters <arg>   with none, sequence counters are not exported\n',
+    'export [-noacl] [-counters all|none] path [file]\n' +
+      'Writes a subtree with its ACLs as JSON lines, to a file or to the output. Its paths are relative to the root of the subtree.\n' +
+      ' -a                includes the ACLs, which is the default\n' +
+      ' -counters <arg>   with none, sequence counters are not exported\n' +
+      ' -noacl            omits the ACLs, so that an import is open to everybody\n',
   )
   expect((await stage.enter('help frob')).exitCode).toBe(127)
 })
@@ -333,8 +334,9 @@ test('tree, find and du agree about a subtree', async () => {
   expect(await stage.enter('tree /t')).toEqual({
     out: '/t\n├── b\n└── box\n',
     err: 'skipped /t/a: Insufficient permission\n',
-    exitCode: 0,
+    exitCode: 1,
   })
+  for (const line of ['find /t', 'du /t', 'du /t --json']) expect((await stage.enter(line)).exitCode, line).toBe(1)
 })
 
 test('cp copies a subtree to another server, and diff reports the differences', async () => {
@@ -395,8 +397,8 @@ test('import recreates what export wrote', async () => {
     '{"path":"/bytes","data":"/wA=","encoding":"base64"}',
     '{"path":"/none","data":null,"encoding":null}',
   ]
-  expect(await stage.ask('export /app')).toBe(`${lines.join('\n')}\n`)
-  expect(await stage.ask('export -a /app app.jsonl')).toBe('Exported 4 nodes\n')
+  expect(await stage.ask('export -noacl /app')).toBe(`${lines.join('\n')}\n`)
+  expect(await stage.ask('export /app app.jsonl')).toBe('Exported 4 nodes\n')
   expect(readFileSync(join(folder, 'app.jsonl'), 'utf8')).toContain('"acl":["world:anyone:cdrwa"]')
   expect(await stage.ask('import app.jsonl /again')).toBe('Imported 4 nodes\n')
   expect(await stage.enter('diff -a /app /again')).toEqual(NOTHING)

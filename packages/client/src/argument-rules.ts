@@ -491,6 +491,7 @@ type AsyncMethod =
   | 'sync'
   | 'getAcl'
   | 'isContainer'
+  | 'getTtlMs'
   | 'setAcl'
   | 'multi'
   | 'multiRead'
@@ -580,6 +581,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   sync: { isUnwrapped: true, rejects: { path: optional(path), options: read } },
   getAcl: { isUnwrapped: true, rejects: { path, options: read } },
   isContainer: { isUnwrapped: true, rejects: { path, options: read } },
+  getTtlMs: { isUnwrapped: true, rejects: { path, options: read } },
   setAcl: { isUnwrapped: true, rejects: { path, acl, options: versioned } },
   transaction: {
     throws: {

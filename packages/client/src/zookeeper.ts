@@ -31,6 +31,7 @@ import {
   getChildrenWithPin,
   getData,
   getEphemerals,
+  getTtlMs,
   isContainer,
   sync,
   whoAmI,
@@ -409,6 +410,14 @@ export class ZooKeeper implements AsyncDisposable {
    */
   isContainer(path: string, options?: ReadOptions): Promise<boolean | null> {
     return this.#requester.read(isContainer, path, options)
+  }
+
+  /**
+   * The TTL of a node. Null if it has none, or if the server cannot tell: Apache's cannot. Needs the same permission as
+   * `getAcl`. Rejects with `NO_NODE`, `NO_AUTH`.
+   */
+  getTtlMs(path: string, options?: ReadOptions): Promise<number | null> {
+    return this.#requester.read(getTtlMs, path, options)
   }
 
   /** Replaces a node's access control list; `version` is compared with the Stat's `aversion`. */

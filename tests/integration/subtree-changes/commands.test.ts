@@ -74,8 +74,8 @@ function scenarioOf(command: Scenario['command'], random: SeededRandom): Scenari
   const [line, start, goal] = (
     {
       cp: [`cp ${flag}-r -a /from /to`, [...from, ...there], [...from, ...there, ...past]],
-      mv: ['mv /from /to', from, past],
-      import: [`import ${flag}nodes.jsonl /to`, there, [...there, ...past]],
+      mv: ['mv -a /from /to', from, past],
+      import: [`import -a ${flag}nodes.jsonl /to`, there, [...there, ...past]],
       deleteall: [`deleteall /to -b ${1 + random.below(3)}`, old, []],
       setAcl: [
         `setAcl -R /to ${acl.map(formatAcl).join()}`,

@@ -180,7 +180,7 @@ test('mv says that its next step keeps a node that a client has deleted, and rep
     if (op === Op.multi && (await client.exists('/moved')) && (await client.exists('/app/job'))) await client.delete('/app/job')
   }
   const { err } = await shell.enter('mv -counters none /app /moved')
-  expect(err).toMatch(/stay in the copy: delete them there, too\nTo finish, .* cp -r -a -f -c -counters none \/app \/moved,/)
+  expect(err).toMatch(/stay in the copy: delete them there, too\nTo finish, .* cp -r -f -c -counters none \/app \/moved,/)
 })
 
 test.each(['', '-counters none '])('mv %sdoes not bring back a node that a client deletes during the copy', async (option) => {

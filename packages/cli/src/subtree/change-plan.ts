@@ -29,6 +29,8 @@ export interface ChangePlan {
   /** Creations have parents first, and deletions have parents last. */
   readonly steps: readonly PlanStep[]
   readonly raises?: ReadonlyMap<string, CounterRaise>
+  /** Whether a new node with the open ACL may inherit its parent's (`acl.inherit`). Otherwise it is kept open where that is permitted. */
+  readonly inheritsAcls?: boolean
   /** The most steps in one transaction. */
   readonly batchSize?: number
   /** If another client has changed a node, skip that node and the steps that depend on it, instead of failing the command. */

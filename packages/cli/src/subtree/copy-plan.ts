@@ -4,10 +4,12 @@ import type { Stat, ZooKeeper } from '@tskeeper/client'
 import { type Acl, baseName, childPath, counterAfterName, Perm, PIN_NAME, parentPath, READ_ACL } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import type { ChangePlan, PlanStep } from './change-plan.ts'
+import { type AclCopyPolicy, aclForExistingNode } from './copied-acls.ts'
 import { dryRun } from './dry-run.ts'
 import { inheritedAcl } from './inherited-acl.ts'
 import { absolutePathUnder, guessSequenceCounter, type NodeRecord } from './node-record.ts'
 import {
+  COUNTER_INCREMENTS_MAX,
   type CounterRaiseContext,
   planCounterRaises,
   type RequiredCounter,
@@ -30,8 +32,9 @@ export interface NodeRef {
 export interface CopyDestination extends CounterRaiseContext {
   /** The path of the subtree's root at the destination. */
   readonly root: string
-  /** Whether existing nodes are overwritten with the subtree's data and ACLs. */
+  /** Whether existing nodes are overwritten. */
   readonly mayOverwrite: boolean
+  readonly acls: AclCopyPolicy
 }
 
 /** The nodes to write, and the existing nodes that they collide with. */
@@ -43,6 +46,8 @@ export interface SubtreeCopyPlan {
   /** Whether `/` is left unchanged although the subtree has data or an ACL for it. */
   readonly isTopKept: boolean
   readonly counters: readonly RequiredCounter[]
+  /** The existing nodes that keep their own ACL. */
+  readonly keptAcls: ReadonlySet<string>
 }
 
 /** A name of unknown type is assumed to be sequential if its number exceeds the parent's sequence counter by less than this. */
@@ -61,7 +66,7 @@ export async function planSubtreeCopy(
   const children = new Map<string, string[]>()
   for (const record of records) {
     const path = absolutePathUnder(target.root, record.path)
-    if (record.kind === 'persistent') wanted.set(path, record)
+    if (record.kind === 'persistent') wanted.set(path, target.acls === 'none' ? { ...record, acl: null } : record)
     if (record.path === '/') continue
     const siblings = children.get(parentPath(path)) ?? []
     siblings.push(path)
@@ -79,6 +84,14 @@ export async function planSubtreeCopy(
   // `/` always exists. It gets the data and ACL of the subtree's root if that overwrites nothing.
   const top = wanted.get('/')
   const isTopUntouched = top !== undefined && !target.mayOverwrite && (await isReplaceable(target, present.get('/'), top))
+  const keptAcls = new Set<string>()
+  if (target.acls === 'protective')
+    await forEachConcurrently([...wanted], async ([path, record]) => {
+      if (!present.has(path) || !(target.mayOverwrite || (path === '/' && isTopUntouched))) return
+      if ((await aclForExistingNode(target, path, record.acl)) !== null) return
+      wanted.set(path, { ...record, acl: null })
+      keptAcls.add(path)
+    })
   const steps: PlanStep[] = []
   const pins = target.mayOverwrite ? await findPins(target, wanted, present) : new Map<string, PlanStep>()
   for (const path of paths) {
@@ -94,7 +107,8 @@ export async function planSubtreeCopy(
     const node = { path, data: record.data, acl: record.acl }
     const pin = pins.get(path)
     if (pin !== undefined) steps.push(pin)
-    steps.push(stat === undefined ? { type: 'create', ...node } : { type: 'set', ...node, oldLength: stat.dataLength })
+    const kind = record.mode === undefined ? {} : { kind: record.mode }
+    steps.push(stat === undefined ? { type: 'create', ...node, ...kind } : { type: 'set', ...node, oldLength: stat.dataLength })
   }
   const isTopKept = top !== undefined && hasContent(top) && !isTopUntouched && !target.mayOverwrite
   const counters = Array.from(wanted, ([path, { counter, acl }]): RequiredCounter => {
@@ -117,13 +131,15 @@ export async function planSubtreeCopy(
       to: original - createdCount,
       least: least - createdCount,
       isOwn,
+      // An export omits no counter above this limit, so a higher one comes from names that may be account numbers.
+      isGuess: counter === null && source === null && original > COUNTER_INCREMENTS_MAX,
       mayVanish: path !== '/' && stat?.cversion === 0 && createdCount === 0,
     }
   })
   const parent = present.get(parentPath(target.root))
   if (parent !== undefined && !present.has(target.root) && wanted.has(target.root))
     counters.push(await parentCounter(target, sequenceCounterOf(parent), source))
-  return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters }
+  return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters, keptAcls }
 }
 
 /**
@@ -145,7 +161,7 @@ async function parentCounter(
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
   if (source === null || !source.path.endsWith(name.slice(-10)) || !/\d{10}$/.test(name))
-    return { ...counter, to: sequenceCounterAfterChild(name, from + NEAR_NUMBERS) - 1, least: 0 }
+    return { ...counter, to: sequenceCounterAfterChild(name, from + NEAR_NUMBERS) - 1, least: 0, isGuess: true }
   const stat = await source.client.exists(parentPath(source.path), operation).catch(ignoreErrorCodes('NO_AUTH'))
   const to = (stat == null ? counterAfterName(name) : sequenceCounterAfterChild(name, sequenceCounterOf(stat))) - 1
   return { ...counter, to, least: to }
@@ -153,7 +169,7 @@ async function parentCounter(
 
 /** Plans a pin (a child that prevents automatic deletion) for each container that gets new data. Keyed by container path. */
 async function findPins(
-  { client, operation, warn }: CopyDestination,
+  { client, operation }: CopyDestination,
   wanted: ReadonlyMap<string, NodeRecord>,
   present: ReadonlyMap<string, Stat>,
 ): Promise<Map<string, PlanStep>> {
@@ -166,10 +182,15 @@ async function findPins(
     if (now !== null && Buffer.compare(now.data, data) === 0) return
     if ((await client.children(container, { ...operation, withPin: true })).includes(PIN_NAME)) return
     const refusal = await dryRun(client, [{ type: 'create', path }])
-    // Warn if the pin cannot be created. Ignore NO_AUTH if the command replaces the ACL, because it then grants itself access.
+    // Ignore NO_AUTH if the command replaces the ACL, because it then grants itself access.
     if (refusal !== null && (refusal.code !== 'NO_AUTH' || acl === null))
-      return warn(
-        `${container} is a container, so its value ends with its last child: the servers refuse a pin (${refusal.code})`,
+      throw new ShellError(
+        `Nothing was changed: ${container} is a container, so its value would be deleted with its last child, and the servers refuse a pin (${refusal.code})`,
+        {
+          code: refusal.code,
+          path: container,
+          remedy: 'A pin is a child, so it needs the permission create and room in the quota',
+        },
       )
     const own = acl ?? (await inheritedAcl(client, container, operation)).acl ?? READ_ACL
     pins.set(container, { type: 'create', path, data: null, acl: own })
@@ -177,13 +198,14 @@ async function findPins(
   return pins
 }
 
-/** Adds the counter raises, without changing anything. Throws if `-counters all` is impossible. */
+/** Adds the counter raises, without changing anything. Throws if a counter cannot be raised. */
 export async function addSequenceCounterRaises(
   target: CopyDestination,
   { steps, counters }: SubtreeCopyPlan,
   nextStep: string,
 ): Promise<ChangePlan> {
-  const raises = await planCounterRaises(target, counters, steps.find(({ type }) => type === 'create')?.path ?? null, '-counters')
+  const firstNew = steps.find(({ type }) => type === 'create')?.path ?? null
+  const raises = await planCounterRaises({ ...target, refusesLowCounters: true }, counters, firstNew, '-counters')
   const report: ChangePlan['report'] = ({ done, isUnknown }) => {
     const paths = steps.map(({ path }) => path).filter((path) => baseName(path) !== PIN_NAME)
     const count = paths.filter((path) => done.has(path)).length
@@ -198,10 +220,10 @@ export async function addSequenceCounterRaises(
     if (isUnknown && next !== undefined) lines.push(`The answer to a request was lost: nodes from ${next} on may be there, too`)
     return lines
   }
-  const login = steps.some((step) => 'acl' in step && step.acl !== null)
+  const login = steps.some((step) => 'acl' in step && step.acl !== null && (target.acls === 'exact' || !isOpen(step.acl)))
     ? '. That needs the permission admin on the written nodes'
     : ''
-  return { steps, raises, report, nextStep: nextStep + login }
+  return { steps, raises, report, nextStep: nextStep + login, inheritsAcls: target.acls !== 'exact' }
 }
 
 /** Whether the record has data or a restrictive ACL, unlike `/` on a new server. */

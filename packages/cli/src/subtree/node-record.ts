@@ -18,12 +18,13 @@ import { rules } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { hasMaskedPasswordHash } from '../text/acl-text.ts'
 import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
+import type { CreateModeOptions } from './change-plan.ts'
 import { CLICKHOUSE_KEEPER_PATH, CLICKHOUSE_KEEPER_WARNING, detectClickHouseKeeperNodes } from './clickhouse-keeper.ts'
 import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 import { COUNTER_INCREMENTS_MAX, sequenceCounterOf } from './sequence-counters.ts'
 import { ignoreErrorCodes, type WalkedNode, walkTreeWithFetcher } from './tree-walk.ts'
 
-/** Servers do not reveal containers and TTL nodes to clients, so those count as persistent. */
+/** A Stat does not reveal containers and TTL nodes, so those count as persistent. */
 export type NodeKind = 'persistent' | 'ephemeral'
 
 /** The parts of a node that can be copied. */
@@ -33,6 +34,8 @@ export interface NodeRecord {
   /** Servers distinguish null data from empty data. */
   readonly data: Uint8Array | null
   readonly kind: NodeKind
+  /** Set for a container or TTL node that must stay one. */
+  readonly mode?: CreateModeOptions
   /** Null if the ACL was not requested. */
   readonly acl: readonly Acl[] | null
   /** The number of the next sequential child. Null if the names of the children imply it, or if it is unknown. */
@@ -173,7 +176,8 @@ export async function collectSubtree(
 function hiddenList(path: string, { scheme, id }: Acl): ShellError {
   const message =
     `Insufficient permission : ${path}\nIts access control list shows ${scheme}:${id}, not the hash of the password. ` +
-    'Reading the hash requires the admin permission: log in as a user who has it, or as the super user'
+    'Reading the hash requires the admin permission: log in as a user who has it, or as the super user. ' +
+    "With -noacl, the copy gets no ACLs, so everybody may read and change it unless it inherits its new parent's"
   return new ShellError(message, { code: 'NO_AUTH', path })
 }
 

@@ -6,7 +6,7 @@ import { type OperationOptions, type Stat, TransactionError, type TransactionOpe
 import { childPath, counterChildName, formatSequence, SEQUENCE_MAX } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { toShellError } from '../text/error-text.ts'
-import { forEachConcurrently } from './tree-walk.ts'
+import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 /** The default limit on create-delete pairs per command. A million take minutes, and over 100 MB of logs on each server. */
 export const COUNTER_INCREMENTS_MAX = 1_000_000
@@ -40,6 +40,8 @@ export interface RequiredCounter {
    * servers delete it.
    */
   readonly mayVanish?: boolean
+  /** The counter was estimated from names that may not be sequential, so leaving it lower never stops a command. */
+  readonly isGuess?: boolean
 }
 
 export interface CounterRaise extends RequiredCounter {
@@ -53,6 +55,8 @@ export interface CounterRaiseContext {
   readonly warn: (line: string) => void
   /** True if the command also deletes nodes, which may free enough quota to raise a counter. */
   readonly freesQuota?: boolean
+  /** Whether a counter that cannot be raised is an error instead of a warning. */
+  readonly refusesLowCounters?: boolean
 }
 
 /** Parses the value of the counters option. `name` is its spelling, for the error message. */
@@ -80,8 +84,8 @@ export function sequenceCounterAfterChild(name: string, counter: number): number
 }
 
 /**
- * Plans how far to raise each path's sequence counter, without changing anything. Skips a counter with a warning if raising it is forbidden
- * or too slow; with the policy `all`, throws if it is forbidden. `firstNew` is the first node to be created.
+ * Plans how far to raise each path's sequence counter, without changing anything. If raising one is forbidden or too slow, throws or
+ * warns, as `refusesLowCounters` says; the policy `all` always throws if it is forbidden. `firstNew` is the first node to be created.
  */
 export async function planCounterRaises(
   target: CounterRaiseContext,
@@ -93,11 +97,15 @@ export async function planCounterRaises(
   const needed = target.counters === 'none' ? [] : wanted.filter(({ from, to }) => to > from)
   const isAll = target.counters === 'all'
   const warnings: string[] = []
-  const leaveBehind = ({ path, least }: RequiredCounter, reached: number, reason: string): void => {
+  const leaveBehind = ({ path, least, isGuess }: RequiredCounter, reached: number, reason: string): void => {
     const risk =
       least > reached
         ? 'new sequential nodes may sort before its children, or fail because their name exists'
         : 'numbers may repeat'
+    if (target.refusesLowCounters === true && isGuess !== true) {
+      const message = `Nothing was changed: the sequence counter of ${path} would stay lower than the original's, so ${risk}: ${reason}`
+      throw new ShellError(message, { code: 'LOW_COUNTER', path, remedy: `To copy without the counters, add ${option} none` })
+    }
     warnings.push(`The sequence counter of ${path} stays lower than the original's, so ${risk}: ${reason}`)
   }
   const hasTrial = firstNew !== null && needed.some(({ isOwn }) => isOwn)
@@ -107,7 +115,7 @@ export async function planCounterRaises(
   const inNew = isLockedOut ? trial : trial === true
   await forEachConcurrently(needed, async (counter) => {
     const { path, from, to, isOwn, mayVanish = false } = counter
-    if (mayVanish && !isAll)
+    if (mayVanish && !isAll && (await mayBeContainer(target, path)))
       return leaveBehind(
         counter,
         from,
@@ -118,7 +126,7 @@ export async function planCounterRaises(
       if (!isAll) return leaveBehind(counter, from, `the servers refuse to create and delete a child (${outcome.code})`)
       const reason = toShellError(outcome, path).message
       const message = `Nothing was changed: the sequence counter of ${path} must rise from ${from} to ${to}, which takes creating and deleting a child`
-      throw new ShellError(`${message}\n${reason}\nWithout ${option} all, the counter stays lower`, { code: outcome.code, path })
+      throw new ShellError(`${message}\n${reason}\nWith ${option} none, the counter stays lower`, { code: outcome.code, path })
     }
     raises.set(path, { ...counter, canJump: outcome === true })
   })
@@ -146,6 +154,11 @@ export async function planCounterRaises(
   }
   for (const line of warnings.sort()) target.warn(line)
   return raises
+}
+
+/** Apache's servers do not identify containers. */
+async function mayBeContainer({ client, operation }: CounterRaiseContext, path: string): Promise<boolean> {
+  return (await client.isContainer(path, operation).catch(ignoreErrorCodes('NO_AUTH', 'NO_NODE'))) !== false
 }
 
 /**

@@ -25,7 +25,7 @@ test.each([
   [['getAcl', '/a', '--at', '0x100000008'], "'world,'anyone\n: r\n"],
   [['find', '-type', 'ephemeral', '--at', '0x100000004'], '/a/e\n'],
   [
-    ['export', '/a', '--at', '0x100000004'],
+    ['export', '-noacl', '/a', '--at', '0x100000004'],
     '{"path":"/","data":"world!","encoding":"utf8"}\n{"path":"/e","data":"x","encoding":"utf8","kind":"ephemeral"}\n',
   ],
 ])('%j shows the tree as it was', async (argv, stdout) => {

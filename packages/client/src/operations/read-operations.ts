@@ -86,6 +86,20 @@ export const isContainer: Operation<undefined, boolean | null> = {
   },
 }
 
+/** The same question as `isContainer`. Only the reply for a TTL node continues after the boolean. */
+export const getTtlMs: Operation<undefined, number | null> = {
+  op: Op.getACL,
+  name: 'getACL',
+  isWrite: false,
+  watchKind: null,
+  resultIfMissing: undefined,
+  encode: (out, request) => isContainer.encode(out, request),
+  decode: (input, request) => {
+    isContainer.decode(input, request)
+    return input.remaining() === 0 ? null : Number(input.readLong())
+  },
+}
+
 /** Reads after a sync return data at least as new as the sync. It is idempotent, so it counts as a read. */
 export const sync: Operation<undefined, undefined> = {
   op: Op.sync,

@@ -28,6 +28,7 @@ import {
   ErrorCode,
   FRAME_LENGTH_MAX_DEFAULT,
   Op,
+  ownerTtlMs,
   Perm,
   utf8Bytes,
   WatcherType,
@@ -271,8 +272,11 @@ export class ReadHandler {
     out.writeInt(visible.length)
     for (const acl of visible) writeAcl(out, acl)
     tree.nodes.writeStat(node, out)
-    if (input.remaining() === 4 && input.readInt() === CONTAINER_QUESTION)
-      out.writeBoolean(tree.nodes.kind(node) === NodeField.KIND_CONTAINER)
+    if (input.remaining() === 4 && input.readInt() === CONTAINER_QUESTION) {
+      const kind = tree.nodes.kind(node)
+      out.writeBoolean(kind === NodeField.KIND_CONTAINER)
+      if (kind === NodeField.KIND_TTL) out.writeLong(BigInt(ownerTtlMs(tree.nodes.getLong(node, NodeField.STORED_OWNER))))
+    }
     return ErrorCode.OK
   }
 

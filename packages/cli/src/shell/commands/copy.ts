@@ -5,22 +5,23 @@ import { runInterruptibly } from '../../subtree/signal-interruption.ts'
 import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
 import { withPartialChangeReport } from '../partial-change-report.ts'
 import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
-import { copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
+import { ACL_OPTIONS, copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
 
 export const copyCommand: ShellCommand = {
   name: 'cp',
-  synopsis: '[-r] [-f] [-a] [-c] [-counters all|none] source target',
-  purpose: 'Copies a node to a path that does not exist yet, here or on another server: zk://host:port/path.',
+  synopsis: '[-r] [-f] [-a|-noacl] [-c] [-counters all|none] source target',
+  purpose: 'Copies a node with its ACL to a path that does not exist yet, here or on another server: zk://host:port/path.',
   options: [
     { name: 'r', help: 'copies the whole subtree, except ephemeral nodes' },
     { name: 'f', help: 'overwrites the data of existing nodes' },
-    { name: 'a', help: 'includes the ACLs' },
+    ...ACL_OPTIONS,
     { name: 'c', help: 'compares source and target afterwards; exit code 1 if they differ' },
     { name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP },
   ],
   wordsMin: 2,
   wordsMax: 2,
   isExtra: true,
+  isSafeguard: true,
   run: copy,
 }
 
@@ -31,7 +32,8 @@ async function copy(call: CommandInvocation, outer: CommandContext): Promise<Com
   refuseTargetInSource(source, target, 'copied')
   return runInterruptibly(outer, async (context) => {
     const subtree = copyTargetOf(target, call, context)
-    const reading = { ...subtree, hasAcl: call.has('a'), hasCounters: subtree.counters !== 'none' }
+    const hasAcl = subtree.acls !== 'none'
+    const reading = { ...subtree, hasAcl, hasCounters: subtree.counters !== 'none' }
     const records: NodeRecord[] = []
     for await (const record of readSubtree(source.client, source.path, reading)) {
       records.push(record)
@@ -43,13 +45,17 @@ async function copy(call: CommandInvocation, outer: CommandContext): Promise<Com
     const closed = await writeCopy(subtree, plan, context)
     const skipped = records.filter(({ kind }) => kind === 'ephemeral').length
     const copied = records.length - skipped - Number(plan.isTopKept)
+    let differing = 0
     if (call.has('c')) {
-      await withPartialChangeReport(target.path, (recordChanges) => {
+      const { otherAclCount } = await withPartialChangeReport(target.path, (recordChanges) => {
         recordChanges(`copied ${copied} nodes\nTo finish, run it again with -f`)
-        return verifyCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r'), closed })
+        return verifyCopy(source, target, { context, hasAcl, isDeep: call.has('r'), closed })
       })
+      differing = otherAclCount
     }
-    const checked = call.has('c') ? `; source and target are equal${closed.size === 0 ? '' : ', except for inherited ACLs'}` : ''
+    const checked = call.has('c')
+      ? `; source and target are equal${differing === 0 ? '' : ', except for kept or inherited ACLs'}`
+      : ''
     const out = [`Copied ${copied} nodes${skipped === 0 ? '' : `, left ${skipped} ephemeral ones`}${checked}`]
     return { out, json: { source: from, target: to, copied, skipped } }
   })

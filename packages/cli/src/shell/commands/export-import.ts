@@ -16,35 +16,40 @@ import {
   type ShellCommand,
 } from '../command.ts'
 import { readExport, writeExport } from '../subtree/export-file.ts'
-import { copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
+import { ACL_OPTIONS, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
 export const exportCommand: ReadCommand = {
   name: 'export',
-  synopsis: '[-a] [-counters all|none] path [file]',
-  purpose: 'Writes a subtree as JSON lines, to a file or to the output. Its paths are relative to the root of the subtree.',
+  synopsis: '[-noacl] [-counters all|none] path [file]',
+  purpose:
+    'Writes a subtree with its ACLs as JSON lines, to a file or to the output. Its paths are relative to the root of the subtree.',
   options: [
-    { name: 'a', help: 'includes the ACLs' },
+    { name: 'a', group: 'acl', help: 'includes the ACLs, which is the default' },
+    { name: 'noacl', group: 'acl', help: 'omits the ACLs, so that an import is open to everybody' },
     { name: 'counters', value: 'all|none', help: 'with none, sequence counters are not exported' },
   ],
   wordsMin: 1,
   wordsMax: 2,
   textWord: 1,
   isExtra: true,
+  isSafeguard: true,
   run: exportSubtree,
 }
 
 export const importCommand: ShellCommand = {
   name: 'import',
-  synopsis: '[-f] [-n] [-counters all|none] file path',
+  synopsis: '[-f] [-n] [-a|-noacl] [-counters all|none] file path',
   purpose: 'Creates an exported subtree at the path. The file - is standard input, if the command is given on the command line.',
   options: [
     { name: 'f', help: 'overwrites the data of existing nodes' },
     { name: 'n', help: 'dry run: lists the nodes that already exist, and changes nothing' },
+    ...ACL_OPTIONS,
     { name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP },
   ],
   wordsMin: 2,
   wordsMax: 2,
   isExtra: true,
+  isSafeguard: true,
   run: importSubtree,
 }
 
@@ -56,7 +61,12 @@ async function exportSubtree(call: CommandInvocation, context: ReadCommandContex
   const [, file] = call.words
   const hasCounters = parseCounterPolicy('-counters', call.value('counters')) !== 'none'
   const warn = (line: string): void => context.warn(line)
-  const records = readSubtree(context.client, path, { operation: context.operation, warn, hasAcl: call.has('a'), hasCounters })
+  const records = readSubtree(context.client, path, {
+    operation: context.operation,
+    warn,
+    hasAcl: !call.has('noacl'),
+    hasCounters,
+  })
   if (file === undefined || file === STANDARD_OUTPUT) {
     for await (const record of records) {
       context.print(JSON.stringify(recordToJson(record)))

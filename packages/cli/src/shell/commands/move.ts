@@ -1,29 +1,32 @@
 import { parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
-import type { ChangePlan, PlanStep } from '../../subtree/change-plan.ts'
+import type { ChangePlan, CreateModeOptions, PlanStep } from '../../subtree/change-plan.ts'
 import { type NodeRef, planSubtreeCopy } from '../../subtree/copy-plan.ts'
 import { absolutePathUnder, collectSubtree, type NodeRecordWithStat } from '../../subtree/node-record.ts'
 import { COUNTERS_OPTION_HELP } from '../../subtree/sequence-counters.ts'
 import { runInterruptibly } from '../../subtree/signal-interruption.ts'
+import { forEachConcurrently, ignoreErrorCodes } from '../../subtree/tree-walk.ts'
 import type { CommandContext, CommandInvocation, CommandResult, ShellCommand } from '../command.ts'
 import { withPartialChangeReport } from '../partial-change-report.ts'
 import { connectToNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
-import { copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
+import { ACL_OPTIONS, copyTargetOf, verifyCopy, writeCopy } from '../subtree/write-copy.ts'
+import { planQuotaMove } from './quota.ts'
 
 /** Printed after a failed move. Completing it with `cp -f` leaves stale nodes in the target, such as already consumed queue jobs. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
 
 export const moveCommand: ShellCommand = {
   name: 'mv',
-  synopsis: '[-counters all|none] source target',
+  synopsis: '[-a|-noacl] [-counters all|none] source target',
   purpose:
-    'Moves a subtree with its access control lists, here or to another server (zk://host:port/path): copies it, compares both, and only then ' +
+    'Moves a subtree with its ACLs, quotas, containers and TTLs, here or to another server (zk://host:port/path): copies it, compares both, and only then ' +
     'deletes the source.',
-  options: [{ name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP }],
+  options: [...ACL_OPTIONS, { name: 'counters', value: 'all|none', help: COUNTERS_OPTION_HELP }],
   wordsMin: 2,
   wordsMax: 2,
   isExtra: true,
+  isSafeguard: true,
   run: move,
 }
 
@@ -32,22 +35,27 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
   const source = await connectToNodeRef(from, outer)
   const target = await connectToNodeRef(to, outer)
   if (source.path === '/')
-    throw new ShellError(`${from} cannot be deleted: copy it with cp -r -a -c`, { code: 'BAD_ARGUMENTS', path: '/' })
+    throw new ShellError(`${from} cannot be deleted: copy it with cp -r -c`, { code: 'BAD_ARGUMENTS', path: '/' })
   refuseTargetInSource(source, target, 'moved')
   await refuseSameNode(source, target, outer)
   const deleting = `deleteall ${word(source.path)}${source.isHere ? '' : " on the source's servers"}`
   const counters = call.has('counters') ? `-counters ${call.value('counters')} ` : ''
-  const copyingAgain = `run cp -r -a -f -c ${counters}${word(from)} ${word(to)}, and then ${deleting}`
+  const acls = ACL_OPTIONS.map(({ name }) => (call.has(name) ? `-${name} ` : '')).join('')
+  const copyingAgain = `run cp -r ${acls}-f -c ${counters}${word(from)} ${word(to)}, and then ${deleting}`
   return runInterruptibly(outer, async (context) => {
     const subtree = copyTargetOf(target, call, context)
     const hasCounters = subtree.counters !== 'none'
-    const nodes = await collectSubtree(source.client, source.path, { ...subtree, hasAcl: true, hasCounters })
+    const hasAcl = subtree.acls !== 'none'
+    const nodes = await collectSubtree(source.client, source.path, { ...subtree, hasAcl, hasCounters })
     refuseEphemerals(source, nodes)
-    const closed = await writeCopy(subtree, await planSubtreeCopy(subtree, nodes.values(), source), context, copyingAgain)
+    const quotas = await planQuotaMove(source, target, context)
+    const plan = await planSubtreeCopy(subtree, await withModes(source, nodes, context), source)
+    const closed = await writeCopy(subtree, plan, context, copyingAgain)
     const copied = await withPartialChangeReport(target.path, async (recordChanges) => {
       recordChanges(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
-      const again = await verifyCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
+      const { nodes: again } = await verifyCopy(source, target, { context, hasAcl, isDeep: true, closed })
       refuseChangedChildren(source, nodes, again, hasCounters)
+      await quotas.setOnTarget()
       return again
     })
     // A client may have created ephemeral nodes meanwhile. They stay, and so do their ancestors.
@@ -70,7 +78,31 @@ async function move(call: CommandInvocation, outer: CommandContext): Promise<Com
           ]
     }
     await applyPlan(source.client, { steps, mayOpenParents: true, report }, context)
+    await withPartialChangeReport(source.path, (recordChanges) => {
+      recordChanges(`moved ${copied.size} nodes\nTo finish, remove the source's quotas with delquota`)
+      return quotas.deleteFromSource()
+    })
     return { out: [`Moved ${copied.size} nodes`], json: { source: from, target: to, moved: copied.size } }
+  })
+}
+
+/** Marks the containers and TTL nodes, which would otherwise never be deleted. Apache's servers do not identify them. */
+async function withModes(
+  { client, path: root }: NodeRef,
+  nodes: ReadonlyMap<string, NodeRecordWithStat>,
+  { operation }: CommandContext,
+): Promise<NodeRecordWithStat[]> {
+  const modes = new Map<string, CreateModeOptions>()
+  await forEachConcurrently(nodes.keys(), async (each) => {
+    const path = absolutePathUnder(root, each)
+    const replies = Promise.all([client.isContainer(path, operation), client.getTtlMs(path, operation)])
+    const [isContainer, ttlMs] = (await replies.catch(ignoreErrorCodes('NO_NODE'))) ?? []
+    if (isContainer) modes.set(each, { mode: 'container' })
+    else if (ttlMs) modes.set(each, { mode: 'ttl', ttlMs })
+  })
+  return Array.from(nodes, ([path, node]) => {
+    const mode = modes.get(path)
+    return mode === undefined ? node : { ...node, mode }
   })
 }
 
@@ -95,7 +127,7 @@ function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, NodeRecord
     .map(({ path }) => absolutePathUnder(source.path, path))
   const [first] = paths
   if (first === undefined) return
-  const message = `${source.text} is in use: ${first} is ephemeral and belongs to a client. Stop the clients first, or copy with cp -r -a -c`
+  const message = `${source.text} is in use: ${first} is ephemeral and belongs to a client. Stop the clients first, or copy with cp -r -c`
   throw new ShellError(message, { code: 'BAD_ARGUMENTS', path: first, paths })
 }
 

@@ -4,6 +4,9 @@ import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { type Acl, childPath, OPEN_ACL, parentPath } from '@tskeeper/protocol'
 import { type OptionSpec, parserError } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
+import type { NodeRef } from '../../subtree/copy-plan.ts'
+import { dryRun } from '../../subtree/dry-run.ts'
+import { absolutePathUnder } from '../../subtree/node-record.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
 import { hasMaskedPasswordHash } from '../../text/acl-text.ts'
 import type { JsonValue } from '../../text/json-values.ts'
@@ -109,24 +112,28 @@ async function checkQuotaPath(client: ZooKeeper, path: string, context: CommandC
     throw new ShellError(`cannot set a quota under the path: ${path}`, { code: 'BAD_ARGUMENTS', path })
   if ((await client.exists(path, context.operation)) === null)
     throw new ShellError(`${path} does not exist.`, { code: 'NO_NODE', path })
-  for (let above = parentPath(path); above !== '/'; above = parentPath(above)) {
-    if ((await client.exists(limitsPath(above), context.operation)) !== null)
-      throw new ShellError(`${path} has a parent ${above} which has a quota`, { code: 'BAD_ARGUMENTS', path })
-  }
-  const below = await quotaBelow(client, path, context)
-  if (below !== null) throw new ShellError(`${path} has a child ${below} which has a quota`, { code: 'BAD_ARGUMENTS', path })
+  const above = await quotaAbove(client, path, context)
+  if (above !== null) throw new ShellError(`${path} has a parent ${above} which has a quota`, { code: 'BAD_ARGUMENTS', path })
+  const below = (await quotaPathsIn(client, path, context)).find((each) => each !== path)
+  if (below !== undefined) throw new ShellError(`${path} has a child ${below} which has a quota`, { code: 'BAD_ARGUMENTS', path })
 }
 
-async function quotaBelow(client: ZooKeeper, path: string, context: CommandContext): Promise<string | null> {
+async function quotaAbove(client: ZooKeeper, path: string, context: CommandContext): Promise<string | null> {
+  for (let above = parentPath(path); above !== '/'; above = parentPath(above))
+    if ((await client.exists(limitsPath(above), context.operation)) !== null) return above
+  return null
+}
+
+/** The paths at or below `path` that have a quota. */
+async function quotaPathsIn(client: ZooKeeper, path: string, context: CommandContext): Promise<string[]> {
+  const paths: string[] = []
   try {
-    for await (const node of walkTree(client, QUOTA_ROOT + path, context.operation)) {
-      const isLimits = node.path.endsWith(`/${LIMITS_NAME}`) && node.path !== limitsPath(path)
-      if (isLimits) return parentPath(node.path).slice(QUOTA_ROOT.length)
-    }
+    for await (const node of walkTree(client, QUOTA_ROOT + path, context.operation))
+      if (node.path.endsWith(`/${LIMITS_NAME}`)) paths.push(parentPath(node.path).slice(QUOTA_ROOT.length))
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_NODE')) throw error
   }
-  return null
+  return paths
 }
 
 /** Creates the limits node first, because the server computes the usage when the stats node appears. */
@@ -198,13 +205,67 @@ async function deleteQuota(call: CommandInvocation, context: CommandContext): Pr
     await client.set(limitsPath(path), formatQuotaLimits(limits), context.operation)
     return { json: quotaJson(path, limits, quota.usage) }
   }
-  await withPartialChangeReport(path, async (recordChanges) => {
-    await client.delete(limitsPath(path), { ...context.operation, missingOk: true })
-    recordChanges('deleted the limits')
-    await client.delete(statsPath(path), { ...context.operation, missingOk: true })
-    await pruneEmpty(client, path, context)
-  })
+  await withPartialChangeReport(path, (recordChanges) => removeQuota(client, path, context, recordChanges))
   return { json: { path, limits: null, usage: null } }
+}
+
+async function removeQuota(
+  client: ZooKeeper,
+  path: string,
+  context: CommandContext,
+  recordChanges: RecordChangesFn,
+): Promise<void> {
+  await client.delete(limitsPath(path), { ...context.operation, missingOk: true })
+  recordChanges('deleted the limits')
+  await client.delete(statsPath(path), { ...context.operation, missingOk: true })
+  await pruneEmpty(client, path, context)
+}
+
+/** The two steps that move the quotas of a subtree. */
+export interface QuotaMove {
+  setOnTarget(): Promise<void>
+  deleteFromSource(): Promise<void>
+}
+
+/** Reads the quotas at and below the source, without changing anything. Throws if the target cannot have them. */
+export async function planQuotaMove(source: NodeRef, target: NodeRef, context: CommandContext): Promise<QuotaMove> {
+  const [origin, destination] = [source.client, target.client]
+  const moves: { readonly path: string; readonly newPath: string; readonly limits: QuotaLimits }[] = []
+  // Below a chroot, the quota nodes are out of reach.
+  for (const path of origin.chroot === '' ? await quotaPathsIn(origin, source.path, context) : []) {
+    const quota = await readQuota(origin, path, context)
+    const newPath = absolutePathUnder(target.path, path.slice(source.path.length) || '/')
+    if (quota !== null) moves.push({ path, newPath, limits: quota.limits })
+  }
+  for (const { path, newPath } of moves) {
+    const obstacle = await quotaObstacle(destination, newPath, context)
+    if (obstacle === null) continue
+    const message = `Nothing was changed: the quota of ${path} cannot move with it, because ${obstacle}`
+    throw new ShellError(message, {
+      code: 'BAD_ARGUMENTS',
+      path,
+      remedy: `To move it without its quota, first run delquota ${path}`,
+    })
+  }
+  const unreported = (): void => undefined
+  return {
+    setOnTarget: async () => {
+      for (const { newPath, limits } of moves) await createQuota(destination, newPath, limits, context, unreported)
+    },
+    deleteFromSource: async () => {
+      for (const { path } of moves) await removeQuota(origin, path, context, unreported)
+    },
+  }
+}
+
+/** The reason why a new node at `path` cannot get a quota, or null. */
+async function quotaObstacle(client: ZooKeeper, path: string, context: CommandContext): Promise<string | null> {
+  if (client.chroot !== '') return 'the target is below a chroot'
+  if (path === '/') return '/ cannot have a quota'
+  const other = (await quotaAbove(client, path, context)) ?? (await quotaPathsIn(client, path, context))[0]
+  if (other !== undefined) return `${other} has a quota, and quotas cannot be nested`
+  const refusal = await dryRun(client, [{ type: 'create', path: childPath(QUOTA_ROOT, '_tskeeper_trial') }])
+  return refusal === null ? null : `the target's servers refuse a node in ${QUOTA_ROOT} (${refusal.code})`
 }
 
 /** Deletes the quota's node under /zookeeper/quota, and those of its ancestors that become empty. */

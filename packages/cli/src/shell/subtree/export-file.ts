@@ -1,11 +1,11 @@
 // Writes the file of `export`, and reads it for `import`.
 
-import { createWriteStream } from 'node:fs'
+import { createReadStream, createWriteStream } from 'node:fs'
 import { access, constants, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { shownText } from '@tskeeper/protocol/basics'
-import { textLines } from '@tskeeper/storage/disk/text-file'
+import { TextError, textLines } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
 import { type NodeRecord, recordFromJson } from '../../subtree/node-record.ts'
 import type { CommandContext } from '../command.ts'
@@ -16,12 +16,37 @@ export async function writeExport(file: string, text: AsyncIterable<string>): Pr
   try {
     const existing = await stat(file).catch(() => null)
     const location = existing === null ? file : await realpath(file)
+    if (existing?.isFile() === true && existing.size > 0 && !(await isExport(location))) {
+      const message = `${file} exists and is no export, so it is not replaced. Name another file, or delete it first`
+      throw new ShellError(message, { code: 'BAD_EXPORT' })
+    }
     if (existing === null || (existing.isFile() && (await isWritable(dirname(location)))))
       await writeAndRename(location, text, existing === null)
     // Write in place to pipes, devices, and files in read-only directories, which cannot be replaced.
     else await pipeline(text, createWriteStream(location))
   } catch (error) {
     throw error instanceof Error && 'syscall' in error ? toShellFileError(error) : error
+  }
+}
+
+/** Enough for the first line of an export, whose data may be large and escaped. */
+const FIRST_LINE_BYTES_MAX = 64 << 20
+
+/** Judges a file by its first node. Other JSON lines with a `path`, such as an access log, have unknown fields. */
+async function isExport(file: string): Promise<boolean> {
+  try {
+    for await (const { line } of textLines(createReadStream(file, { end: FIRST_LINE_BYTES_MAX }), file)) {
+      if (line.trim() === '' || SHELL_OUTPUT_LINE.test(line)) continue
+      let isKnown = true
+      recordFromJson(line, () => {
+        isKnown = false
+      })
+      return isKnown
+    }
+    return true
+  } catch (error) {
+    if (error instanceof ShellError || error instanceof TextError) return false
+    throw error
   }
 }
 

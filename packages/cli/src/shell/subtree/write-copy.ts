@@ -1,5 +1,6 @@
 // The parts that `cp`, `mv` and `import` share.
 
+import type { OptionSpec } from '../../command/option-parser.ts'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import { addSequenceCounterRaises, type CopyDestination, type NodeRef, type SubtreeCopyPlan } from '../../subtree/copy-plan.ts'
@@ -16,18 +17,24 @@ function shortened(lines: readonly string[]): string[] {
   return [...lines.slice(0, DISPLAYED_MAX), ...(lines.length > DISPLAYED_MAX ? [`and ${lines.length - DISPLAYED_MAX} more`] : [])]
 }
 
-/** Builds the destination of a copy from its path and the options `-f` and `-counters`. */
+export const ACL_OPTIONS: readonly OptionSpec[] = [
+  { name: 'a', group: 'acl', help: "gives every node exactly the source's ACL, even where that opens a protected target" },
+  { name: 'noacl', group: 'acl', help: 'drops the ACLs: new nodes are open to everybody, unless they inherit an ACL' },
+]
+
+/** Builds the destination of a copy from its path and the options `-f`, `-counters` and `ACL_OPTIONS`. */
 export function copyTargetOf(
   { client, path }: Pick<NodeRef, 'client' | 'path'>,
   call: CommandInvocation,
   { operation, warn }: SubtreeChangeContext,
 ): CopyDestination {
   const counters = parseCounterPolicy('-counters', call.value('counters'))
-  return { client, root: path, operation, warn, counters, mayOverwrite: call.has('f') }
+  const acls = call.has('a') ? 'exact' : call.has('noacl') ? 'none' : 'protective'
+  return { client, root: path, operation, warn, counters, acls, mayOverwrite: call.has('f') }
 }
 
 /**
- * Writes the copied nodes. Returns the paths that have a restrictive inherited ACL (`acl.inherit`) instead of the source's open ACL.
+ * Writes the copied nodes. Returns the paths that have kept their own ACL or inherited one (`acl.inherit`), instead of the source's.
  * Without `-f`, throws and lists the paths if any target node other than `/` already exists.
  */
 export async function writeCopy(
@@ -44,7 +51,8 @@ export async function writeCopy(
     throw new ShellError(`Node already exists: ${first}`, { code: 'NODE_EXISTS', path: first, paths: existing })
   }
   if (isTopKept) context.warn('/ keeps its own data and access control list: -f replaces them')
-  return (await applyPlan(target.client, await addSequenceCounterRaises(target, plan, nextStep), context)).closed
+  const { closed } = await applyPlan(target.client, await addSequenceCounterRaises(target, plan, nextStep), context)
+  return new Set([...closed, ...plan.keptAcls])
 }
 
 export interface CopyCheckOptions {
@@ -52,31 +60,33 @@ export interface CopyCheckOptions {
   readonly hasAcl: boolean
   /** Whether the descendants were copied, too. */
   readonly isDeep: boolean
-  /** The target paths whose ACL is inherited, and so is expected to differ from the source's. */
+  /** The target paths whose ACL is kept or inherited, and so is expected to differ from the source's. */
   readonly closed: ReadonlySet<string>
 }
 
 /**
  * Reads both subtrees again, and throws if a source node is missing or different in the target. Ephemeral nodes are ignored, and
- * so are extra nodes in the target. Returns the nodes of the source.
+ * so are extra nodes in the target. Returns the nodes of the source, and the number of expected ACL differences.
  */
 export async function verifyCopy(
   source: NodeRef,
   target: NodeRef,
   options: CopyCheckOptions,
-): Promise<ReadonlyMap<string, NodeRecordWithStat>> {
+): Promise<{ readonly nodes: ReadonlyMap<string, NodeRecordWithStat>; readonly otherAclCount: number }> {
   const { context, hasAcl, isDeep, closed } = options
   const reading = { operation: context.operation, hasAcl }
   const [sourceNodes, targetNodes] = await Promise.all([
     collectSubtree(source.client, source.path, reading),
     collectSubtree(target.client, target.path, closed.size === 0 ? reading : { ...reading, onHidden: () => undefined }),
   ])
-  const differences = diffSubtrees(sourceNodes, targetNodes).filter(({ sign, path, fields }) => {
-    if (fields.join() === 'acl' && closed.has(absolutePathUnder(target.path, path))) return false
+  const found = diffSubtrees(sourceNodes, targetNodes).filter(({ sign, path }) => {
     const isCopied = isDeep || path === '/'
     return sign !== '+' && isCopied && sourceNodes.get(path)?.kind !== 'ephemeral'
   })
-  if (differences.length === 0) return sourceNodes
+  const differences = found.filter(
+    ({ path, fields }) => fields.join() !== 'acl' || !closed.has(absolutePathUnder(target.path, path)),
+  )
+  if (differences.length === 0) return { nodes: sourceNodes, otherAclCount: found.length }
   const lines = [
     `${source.text} and ${target.text} are not equal after the copy: somebody else may have changed them meanwhile`,
     ...shortened(differences.map(differenceText)),
