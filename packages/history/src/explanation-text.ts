@@ -53,6 +53,7 @@ function markedText(explanation: NodeExplanation): string {
     if (created !== null && created.deed.type === 'created' && created.deed.kind === 'ephemeral')
       sentences.push(`It will be deleted when its session ${hexText(created.sessionId)} ends.`)
   }
+  if (explanation.earlierDeletion) sentences.push(earlierDeletionText(explanation.earlierDeletion))
   if (isPartlyHidden) sentences.push('Its ACL hides earlier changes from you.')
   else if (hasEarlierGap) sentences.push('Its earlier changes may be among transactions that these logs lack.')
   else if (
@@ -122,6 +123,13 @@ function deletion(explanation: NodeExplanation, { timeMs, deed }: Change, name: 
   return `${at} with ${sessionOf(explanation)}, which ${endReasonOf(explanation)}`
 }
 
+function earlierDeletionText(earlier: NonNullable<NodeExplanation['earlierDeletion']>): string {
+  const { change } = earlier
+  const isWithSession = change.deed.type === 'deleted' && change.deed.by === 'session'
+  const cause = isWithSession ? `when its session ${hexText(change.sessionId)} ended` : by(earlier, change)
+  return `An earlier node at this path was deleted at ${timeText(change.timeMs)} (${hexText(change.zxid)}) ${cause}.`
+}
+
 function whyServers({ created, set }: NodeExplanation): string {
   const kind = created?.deed.type === 'created' ? created.deed.kind : null
   if (kind === 'container') return 'it was a container, and its last child was gone'
@@ -136,9 +144,8 @@ function lastMutation({ deed }: Change): string {
 }
 
 /** Names the author of a change, as in `by 10.0.0.7:41680 (digest:app), with session 0x1000a4f7b1c0000`. */
-function by(explanation: NodeExplanation, change: Change | null): string {
+function by({ clients }: Pick<NodeExplanation, 'clients'>, change: Change | null): string {
   if (change === null || change.sessionId === 0n) return 'by the servers'
-  const { clients } = explanation
   const client = clients.findLast(({ sinceMs }) => sinceMs <= change.timeMs) ?? clients[0]
   const session = `session ${hexText(change.sessionId)}`
   if (client === undefined) return `by ${session}${unknownClient(change.sessionId)}`

@@ -116,7 +116,8 @@ function combineExplanations(left: NodeExplanation, right: NodeExplanation): Nod
   const [leftZxid = -1, rightZxid = -1] = [left.last?.zxid, right.last?.zxid]
   const isFuller = left.created === null && (right.created !== null || zxidOf(right.reach) < zxidOf(left.reach))
   const [story, other] = rightZxid > leftZxid || (rightZxid === leftZxid && isFuller) ? [right, left] : [left, right]
-  return { ...story, gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
+  const earlierDeletion = story.earlierDeletion ?? (rightZxid === leftZxid ? other.earlierDeletion : null) ?? null
+  return { ...story, earlierDeletion, gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
 }
 
 /** Merges two change lists, newest first. A transaction's changes are taken from whichever list has more of them. */

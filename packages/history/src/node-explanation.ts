@@ -2,6 +2,7 @@
 // time.
 
 import { epochStart, hexText, isSuccessor } from '@tskeeper/protocol/basics'
+import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ChangeAccessFilter, type Reader } from './change-access-filter.ts'
 import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import type { HistorySource } from './history-source.ts'
@@ -41,6 +42,8 @@ export interface NodeExplanation {
   readonly created: Change | null
   /** The last setData before `last`, if any. */
   readonly set: Change | null
+  /** The deletion of the previous node at this path. A client that recreates a node at once would otherwise hide the loss. */
+  readonly earlierDeletion?: { readonly change: Change; readonly clients: readonly SessionClient[] } | null
   /** True if `created` or `set` was removed because the reader could not read the node at that time. */
   readonly isPartlyHidden?: boolean
   /** A gap in the logs may hold `created` or `set`. */
@@ -133,12 +136,14 @@ export async function explainNode(
   if (last !== null && !isContradicted && changes.created === null && last.deed.type !== 'created' && !changes.hasEarlierGap)
     origin = await findOrigin(source, path, logsBegin)
   const session = last === null || isContradicted ? null : (history.sessions.get(last.sessionId) ?? null)
-  const id = session === null ? '' : hexText(session.id)
-  const entries = visibleJournalEntries(readJournals(source.disk, source.journalDirectories, new Set([id])), reader, path)
+  const deletion = isContradicted ? null : findEarlierDeletion(source, changes)
+  const earlierDeletion = deletion && { change: deletion, clients: [] }
+  const ids = new Set(sessionIdsOf({ session, earlierDeletion }))
+  const entries = visibleJournalEntries(readJournals(source.disk, source.journalDirectories, ids), reader, path)
   const explanation = {
     ...changes,
     ...(isContradicted ? { created: null, set: null, hasEarlierGap: false } : {}),
-    ...{ path, origin, session, gaps, isContradicted, ...NOTHING_RECORDED },
+    ...{ path, origin, session, earlierDeletion, gaps, isContradicted, ...NOTHING_RECORDED },
     replaced: last === null ? await findPreRestoreHistory(source, path, reader) : null,
     areTroublesHidden: reader?.journal === 'changes',
     reach,
@@ -176,6 +181,36 @@ async function lastChanges(
   return { last, set, created, hasEarlierGap: !isWhole && logGapsInRange(history.gaps, -1, last.zxid).length > 0 }
 }
 
+/**
+ * Finds the deletion that preceded the node's creation. For a node that is gone, only a client's deletion that the servers' cleanup
+ * would hide matters. This is a search of its own, so that its depth, which a hidden change may decide, does not show in `reach`.
+ */
+function findEarlierDeletion(source: HistorySource, { last, created }: Pick<NodeExplanation, 'last' | 'created'>): Change | null {
+  const birth = last?.deed.type === 'created' ? last : created
+  if (last === null || birth === null || (last.deed.type === 'deleted' && last.deed.by !== 'servers')) return null
+  const history = new NodeHistory({ source, path: birth.path, isRecursive: false, until: { zxid: birth.zxid } })
+  let isBeforeBirth = false
+  try {
+    for (const change of history.changes()) {
+      const { deed } = change
+      if (isBeforeBirth) {
+        const isRelevant = deed.type === 'deleted' && (deed.by === 'request' || last.deed.type !== 'deleted')
+        return isRelevant && logGapsInRange(history.gaps, change.zxid, birth.zxid).length === 0 ? change : null
+      }
+      isBeforeBirth = deed.type === 'created'
+    }
+  } catch (error) {
+    // A corrupt log from before the node's creation does not affect the rest of the explanation.
+    if (!(error instanceof CorruptLogError)) throw error
+  }
+  return null
+}
+
+/** The hexadecimal ids of the sessions whose journal entries `withJournal` needs. */
+export function sessionIdsOf({ session, earlierDeletion }: Pick<NodeExplanation, 'session' | 'earlierDeletion'>): string[] {
+  return [session?.id, earlierDeletion?.change.sessionId].flatMap((id) => (id ? hexText(id) : []))
+}
+
 /** Whether the node in a later snapshot matches the result of this change. */
 function leadsTo({ deed, zxid, timeMs }: Change, node: NodeInSnapshot | null): boolean {
   if (deed.type === 'deleted' || node === null) return deed.type === 'deleted' && node === null
@@ -190,7 +225,7 @@ export function isIncomplete({ isContradicted = false, gaps = [] }: NodeExplanat
 
 /** Adds journal entries to the explanation. Call it again to add the journals of further servers. */
 export function withJournal(explanation: NodeExplanation, entries: readonly ServerEntry[]): NodeExplanation {
-  const { path, session } = explanation
+  const { path, session, earlierDeletion = null } = explanation
   const last = explanation.lastLogged ?? explanation.last
   const id = session === null ? '' : hexText(session.id)
   const clients = [...explanation.clients, ...clientsOf(id, entries)].sort((left, right) => left.sinceMs - right.sinceMs)
@@ -203,9 +238,11 @@ export function withJournal(explanation: NodeExplanation, entries: readonly Serv
       (last === null || entry.ms >= last.timeMs) &&
       new EncodedPathMatcher(entry.path, true).includes(path),
   )
+  const deleters = earlierDeletion === null ? [] : clientsOf(hexText(earlierDeletion.change.sessionId), entries)
   return {
     ...explanation,
     clients,
+    earlierDeletion: earlierDeletion && deleters.length > 0 ? { ...earlierDeletion, clients: deleters } : earlierDeletion,
     troubles: [...explanation.troubles, ...troubles].sort((left, right) => left.fromMs - right.fromMs),
     journals: [...new Set([...(explanation.journals ?? []), ...entries.flatMap(({ writer }) => writer ?? [])])].sort(
       (a, b) => a - b,

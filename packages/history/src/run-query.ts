@@ -173,12 +173,13 @@ async function* queryExplanation(
     const last = story.last && (await readable.visible(story.last))
     const set = story.set && (await readable.visible(story.set))
     const created = story.created && (await readable.visible(story.created))
+    const earlierDeletion = story.earlierDeletion && (await readable.visible(story.earlierDeletion.change)) ? story.earlierDeletion : null
     const origin = await readable.visibleOrigin(story.origin)
     const isDenied = (story.last !== null && last === null) || (story.origin !== null && origin === null)
     const isPartlyHidden = (story.set !== null && set === null) || (story.created !== null && created === null)
     const told = story.isContradicted && last ? { last: null, lastLogged: { zxid: last.zxid, timeMs: last.timeMs } } : { last }
     if (isDenied) yield { item: 'denied', path }
-    else yield { item: 'story', story: { ...story, ...told, set, created, origin, isPartlyHidden } }
+    else yield { item: 'story', story: { ...story, ...told, set, created, earlierDeletion, origin, isPartlyHidden } }
   } finally {
     readable.close()
   }

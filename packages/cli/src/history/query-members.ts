@@ -3,7 +3,7 @@
 
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { combineAnswers, type HistoryResult, isWhole } from '@tskeeper/history/merge-member-results'
-import { withJournal } from '@tskeeper/history/node-explanation'
+import { sessionIdsOf, withJournal } from '@tskeeper/history/node-explanation'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { clientsOf } from '@tskeeper/history/session-clients'
@@ -51,11 +51,11 @@ export async function queryMembersForHistory(
   if (query.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(query, queryInTurn)) ?? response
   const entries: ServerEntry[] = []
   const sessions = response.flatMap(
-    (each) => (each.item === 'story' ? each.story.session : each.item === 'session' && each.session) || [],
+    (each) => (each.item === 'story' ? sessionIdsOf(each.story) : each.item === 'session' ? hexText(each.session.id) : []),
   )
   if (sessions.length > 0 || response.some(({ item }) => item === 'story')) {
     const path = ('path' in query && query.path) || '/'
-    const journal = { ask: 'journal', sessions: sessions.map(({ id }) => hexText(id)), path } as const
+    const journal = { ask: 'journal', sessions, path } as const
     const replies = await Promise.all(admins.filter((admin) => !absent.has(admin)).map((admin) => queryOne(admin, journal)))
     for (const reply of replies.flat()) if (reply?.item === 'journal') for (const entry of reply.entries) entries.push(entry)
     entries.sort((left, right) => left.ms - right.ms)

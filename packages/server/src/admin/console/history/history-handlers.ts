@@ -4,7 +4,7 @@
 import type { ChangePageRequest } from '@tskeeper/history/change-page'
 import { storyPieces } from '@tskeeper/history/explanation-text'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { withJournal } from '@tskeeper/history/node-explanation'
+import { sessionIdsOf, withJournal } from '@tskeeper/history/node-explanation'
 import { journalEntriesBySession } from '@tskeeper/history/session-clients'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
@@ -75,7 +75,7 @@ async function readExplanation(deps: ConsoleDeps, members: MemberQueryClient, ca
     { ask: 'story', path: pathParameter(query), until },
     call,
   )
-  const { entries } = await gatherJournals(members, call, story.session === null ? [] : [hexText(story.session.id)])
+  const { entries } = await gatherJournals(members, call, sessionIdsOf(story))
   // `entries` already includes this server's journal. Clear the journal data in the explanation, so that it does not appear twice.
   const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
   return {
