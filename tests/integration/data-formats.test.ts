@@ -24,6 +24,7 @@ import {
 import { generateDigest, NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { rotateBackups } from '../../packages/cli/src/backup/backup-files.ts'
+import { RunRecord } from '../../packages/cli/src/lock/once-per.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { openHistory } from '../../packages/history/src/history-source.ts'
@@ -328,8 +329,8 @@ test.each(WITH_MISHAPS)('a run that `lock --once-per` of %s has recorded uses up
   const { timeMs, nextMs } = JSON.parse((await zk.get('/hourly/record')).text())
   await using lease = await new Lock(zk, '/hourly').acquire()
   const lengthMs = 3_600_000
-  const claim = (startMs: number) => ScheduledJob.claim(zk, '/hourly', { startMs, lengthMs }, { lease, signal: lease.signal })
-  expect([await claim(nextMs - lengthMs), await claim(nextMs)]).toEqual([new Date(timeMs), null])
+  const claim = (startMs: number) => new RunRecord(zk, '/hourly').claim(startMs, lengthMs, { lease, signal: lease.signal })
+  expect([await claim(nextMs - lengthMs), await claim(nextMs)]).toEqual([timeMs, null])
 })
 
 test.each(WITH_MISHAPS)('an empty claim of %s holds its job until it is gone', async (format) => {

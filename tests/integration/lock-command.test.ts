@@ -10,6 +10,7 @@ import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
 import { startServer, type TestServer } from '@tskeeper/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { periodAt } from '../../packages/cli/src/lock/once-per.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { freePort } from '../support/server-process.ts'
@@ -18,6 +19,7 @@ import { until } from '../support/waiting.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { PROGRAM } from './installation.ts'
+import { ServerFixture } from './server-fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
@@ -194,10 +196,21 @@ test('--once-per runs the first call of a period, even if it fails, and locks th
   expect(await call()).toEqual({ code: 75, out: '', error: expect.stringMatching(/^\/periodic is skipped: it ran at/) })
   expect(await zk.children('/periodic')).toEqual(['record'])
   const periodMs = 366 * 86_400_000
-  await zk.set('/periodic/record', JSON.stringify({ timeMs: Math.floor(Date.now() / periodMs) * periodMs - 1 }))
+  await zk.set('/periodic/record', JSON.stringify({ timeMs: periodAt(Date.now(), periodMs).startMs - 1 }))
   expect((await call()).out).toBe('ran\n')
   await zk.set('/periodic/record', 'other data')
   expect(await call()).toEqual({ code: 125, out: '', error: expect.stringContaining('/periodic/record is not the record') })
+})
+
+test('--once-per gives the period back if the command cannot start', async () => {
+  const call = async (program: string) => {
+    using run = start(['/unused', '--once-per', '366d', '--', program])
+    return (await run.ended).code
+  }
+  expect([await call('no-such-program'), await zk.exists('/unused/record')]).toEqual([127, null])
+  await zk.create('/unused/record', '{"timeMs":5,"nextMs":6}', { withParents: true })
+  expect([await call(tmpdir()), (await zk.get('/unused/record')).text()]).toEqual([126, '{"timeMs":5,"nextMs":6}'])
+  expect([await call('true'), await call('no-such-program'), await call('true')]).toEqual([0, 75, 75])
 })
 
 test('--once-per counts a waiting call in the period in which it gets the lock', async () => {
@@ -290,6 +303,26 @@ test.concurrent('a missing login is named, TSKEEPER_AUTH provides it, and a clos
   await expect(zk.getAcl(`/private/job/${node}`)).rejects.toMatchObject({ code: 'NO_AUTH' })
   admitted.child.stdin.end()
   expect((await admitted.ended).code).toBe(0)
+})
+
+test.each([
+  ['its own identity', {}, ['bob']],
+  ['the ACL that the server passes on', { 'acl.inherit': '/team' }, ['bob', 'eve']],
+])('without the admin permission, the nodes of a lock get %s', async (_, properties, readers) => {
+  await using own = await ServerFixture.start(properties)
+  const address = `127.0.0.1:${own.port}`
+  const loginOf = (user: string) => ({ scheme: 'digest', auth: `${user}:secret` })
+  await using both = await connect(address, { auth: ['bob', 'eve'].map(loginOf) })
+  await both.create('/team', '', { acl: [{ scheme: 'auth', id: '', perms: 15 }] })
+  const variables = { TSKEEPER_SERVER: address, TSKEEPER_AUTH: 'digest bob:secret' }
+  using run = start(['/team/job', '--once-per', '1ms', '--', 'sh', '-c', 'echo $$; cat'], variables)
+  await run.started()
+  const names = await both.children('/team/job')
+  expect([await both.children('/team'), names.length]).toEqual([['job'], 2])
+  for (const path of ['/team/job', ...names.map((name) => `/team/job/${name}`)])
+    expect((await both.getAcl(path)).acl.map(({ id }) => id).sort()).toEqual(readers.map((user) => `${user}:x`))
+  run.child.stdin.end()
+  expect((await run.ended).code).toBe(0)
 })
 
 test('Ctrl-Z stops the command, and fg continues it', async () => {

@@ -3,9 +3,9 @@
 import { type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import { type Acl, isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
-import { type Lease, Lock, ScheduledJob } from '@tskeeper/recipes'
+import { type Lease, Lock } from '@tskeeper/recipes'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { inheritedFileDescriptors, stdioWithDescriptors } from '../command/caller-environment.ts'
 import { CommandError } from '../command/command-error.ts'
@@ -17,8 +17,9 @@ import { ShellError } from '../command/shell-error.ts'
 import { SESSION_CONNECT_OPTIONS } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { exitCodeForSignal } from './command-process.ts'
+import { lockAcl } from './lock-acl.ts'
+import { periodAt, RunRecord } from './once-per.ts'
 import { ProcessGroup } from './process-group.ts'
 import { withWaitingNotice } from './waiting-notice.ts'
 import {
@@ -65,7 +66,7 @@ Exit code: that of the command; 75 if the lock was not acquired or the command h
     },
     'once-per': {
       value: 'TIME',
-      help: 'run at most once in each period of this length, such as 1h or 1d. Periods begin at its multiples since 1970 (UTC)',
+      help: 'run at most once in each period of this length, such as 1h or 1d. Whole days begin at local midnight, other periods at their multiples since 1970 (UTC)',
     },
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
     ...SESSION_CONNECT_OPTIONS,
@@ -81,21 +82,6 @@ interface Job {
   /** The length of the periods of `--once-per`. */
   readonly periodMs: number | null
   readonly descriptors: readonly number[]
-}
-
-interface Period {
-  readonly startMs: number
-  readonly lengthMs: number
-}
-
-/** The type of `ScheduledJob.claim`, an internal method that the recipes' type declarations omit. */
-interface PeriodClaims {
-  claim(
-    zk: ZooKeeper,
-    path: string,
-    period: Period,
-    options: { lease: Lease; signal: AbortSignal; acl?: readonly Acl[] },
-  ): Promise<Date | null>
 }
 
 export async function runLock(args: readonly string[], environment: Environment): Promise<number> {
@@ -161,6 +147,8 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   // Construct a throwaway `Lock` to validate the path before connecting.
   const { path } = new Lock(new ZooKeeper(servers), job.path)
   let client: ZooKeeper | null = null
+  /** The record of `--once-per`, as long as the command has certainly not started. */
+  let unused: RunRecord | null = null
   signals.open()
   const { interrupted } = signals
   try {
@@ -169,20 +157,25 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     // Wait only briefly for member discovery, which a hung member can delay. It then finishes in the background.
     if (target.options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
       await Promise.race([addOtherMembers(client, servers, settings), environment.sleep(BEST_EFFORT_TIMEOUT_MS)])
-    const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
+    const access = await lockAcl(client, path, target.options.auth ?? [], { deadlineMs, signal: interrupted })
     const lock = new Lock(client, path, { data, ...access })
     const lease = await withWaitingNotice(acquire(lock, waitMs, interrupted), client, path, environment)
     interrupted.throwIfAborted()
-    const skipped = lease === null ? null : await claimPeriod(client, job, { lease, signal: interrupted, ...access })
+    unused = new RunRecord(client, path)
+    const skipped = lease === null ? null : await claimPeriod(unused, job, { lease, signal: interrupted, ...access })
     interrupted.throwIfAborted()
     const outcome = skipped ?? (await (lease === null ? refusal(lock) : supervise(client, lease, job, signals, environment)))
     const { exitCode, message } = outcome
     if (message !== undefined) environment.error(`${message}\n`)
+    // A watchdog that was killed may have started the command without reporting it.
+    if (outcome.ending === undefined && exitCode !== EXIT_LOCK_LOST) await giveBack(unused, path, environment)
+    unused = null
     // Release explicitly, because `close` does not wait for a reconnect: in a short outage the lock would stay held until session expiry.
     if (lease !== null && exitCode !== EXIT_LOCK_LOST && !interrupted.aborted)
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
     return outcome
   } catch (error) {
+    if (unused !== null) await giveBack(unused, path, environment)
     if (interrupted.aborted) return { exitCode: exitCodeForSignal(interrupted.reason as NodeJS.Signals) }
     throw error
   } finally {
@@ -250,25 +243,32 @@ async function acquire(lock: Lock, waitMs: number | null, signal: AbortSignal): 
 
 /** Claims the `--once-per` period that is current after the wait for the lock. Returns null if the command may run. */
 async function claimPeriod(
-  client: ZooKeeper,
+  record: RunRecord,
   { path, periodMs }: Job,
-  options: Parameters<PeriodClaims['claim']>[3],
+  options: Parameters<RunRecord['claim']>[2],
 ): Promise<CommandOutcome | null> {
   if (periodMs === null) return null
-  const period = { startMs: Math.floor(Date.now() / periodMs) * periodMs, lengthMs: periodMs }
   const skip = (reason: string): CommandOutcome => ({
     exitCode: EXIT_LOCK_NOT_ACQUIRED,
     message: shownText(`${path} is skipped: ${reason}`),
   })
   try {
-    const last = await (ScheduledJob as unknown as PeriodClaims).claim(client, path, period, options)
-    if (last === null) return null
-    const nextMs = (Math.floor(last.getTime() / period.lengthMs) + 1) * period.lengthMs
-    return skip(`it ran at ${last.toISOString()}, and the next period begins at ${new Date(nextMs).toISOString()}`)
+    const signal = AbortSignal.any([options.signal, options.lease.signal])
+    const lastMs = await record.claim(Date.now(), periodMs, { ...options, signal })
+    if (lastMs === null) return null
+    const [last, next] = [lastMs, periodAt(lastMs, periodMs).endMs].map((timeMs) => new Date(timeMs).toISOString())
+    return skip(`it ran at ${last}, and the next period begins at ${next}`)
   } catch (error) {
     if (options.lease.signal.aborted) return skip('the lock was lost before the command started')
     throw error
   }
+}
+
+/** Frees the period for the next call, which may run on a machine that has the command. */
+async function giveBack(record: RunRecord, path: string, environment: Environment): Promise<void> {
+  await record.giveBack(AbortSignal.timeout(CONNECT_MS_MIN)).catch(() => {
+    environment.error(`The period may count as used, although nothing ran. To free it, delete ${shownText(path)}/record\n`)
+  })
 }
 
 async function refusal(lock: Lock): Promise<CommandOutcome> {
@@ -345,8 +345,9 @@ async function confirm(
 
 function failureText({ code, path, message }: ZooKeeperError): string {
   const login = "set TSKEEPER_AUTH='digest user:password'"
-  if (code === 'NO_AUTH')
-    return `No permission for ${shownText(path ?? 'the lock')}: ${login}, or choose a path below a node in which you may create nodes`
+  // The ACL is invalid if it must name the caller, who has not logged in.
+  if (code === 'NO_AUTH' || code === 'INVALID_ACL')
+    return `No permission for ${shownText(path ?? 'the lock')}: ${login}, or choose a path below a node in which you may create nodes. Users who share a lock need all permissions on its directory`
   const isLogin = code === 'AUTH_FAILED' || code === 'SESSION_CLOSED_REQUIRE_SASL_AUTH'
   return isLogin
     ? `The server requires another login: ${login} or 'sasl user:password' (${message})`

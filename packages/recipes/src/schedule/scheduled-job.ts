@@ -162,27 +162,6 @@ export class ScheduledJob {
     })
   }
 
-  /**
-   * For `tskeeper lock --once-per`, which holds the lock itself. Records a run that starts now, unless the record is at or after the
-   * period's start. Returns the record's time in that case, and otherwise null.
-   *
-   * @internal
-   */
-  static async claim(
-    zk: ZooKeeper,
-    path: string,
-    period: { readonly startMs: number; readonly lengthMs: number },
-    { lease, signal, ...access }: AccessOptions & { readonly lease: Lease; readonly signal: AbortSignal },
-  ): Promise<Date | null> {
-    const job = new ScheduledJob(zk, path, { schedule: period.lengthMs, ...access })
-    using ending = combineAbortSignals(lease.signal, signal)
-    const last = await job.#read(ending.signal)
-    if (last !== null && last.timeMs >= period.startMs) return dateOf(last.timeMs)
-    const timeMs = Math.max(period.startMs, Math.floor(zk.runtime.clock.nowMs()))
-    await unlessAborted(ending.signal, job.#write(timeMs, lease, ending.signal))
-    return null
-  }
-
   /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */
   async #lead(handler: (period: Period) => unknown, lease: Lease, shutdown: AbortSignal): Promise<boolean> {
     using ending = combineAbortSignals(lease.signal, shutdown)

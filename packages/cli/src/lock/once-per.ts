@@ -1,0 +1,95 @@
+// The periods of `tskeeper lock --once-per`, and the record of the last run.
+//
+// The record has the format of a `ScheduledJob`'s. It holds the time of the run and not the period, so machines that disagree
+// on where periods begin can share it.
+
+import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { childPath } from '@tskeeper/protocol'
+import { shownText } from '@tskeeper/protocol/basics'
+import type { Lease } from '@tskeeper/recipes'
+import { CommandError } from '../command/command-error.ts'
+import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
+
+const DAY_MS = 86_400_000
+
+export interface Period {
+  readonly startMs: number
+  /** The start of the next period. */
+  readonly endMs: number
+}
+
+/** Periods of whole days begin at local midnight, because cron follows the local clock through daylight saving. */
+export function periodAt(timeMs: number, lengthMs: number): Period {
+  const startOf = (ms: number): number => Math.floor(ms / lengthMs) * lengthMs
+  if (lengthMs % DAY_MS !== 0) return { startMs: startOf(timeMs), endMs: startOf(timeMs) + lengthMs }
+  const date = new Date(timeMs)
+  const firstDayMs = startOf(Date.UTC(date.getFullYear(), date.getMonth(), date.getDate()))
+  const midnightOf = (dayMs: number): number => new Date(1970, 0, 1 + dayMs / DAY_MS).getTime()
+  return { startMs: midnightOf(firstDayMs), endMs: midnightOf(firstDayMs + lengthMs) }
+}
+
+/** One call's use of `<path>/record`. */
+export class RunRecord {
+  private readonly client: ZooKeeper
+  private readonly path: string
+  /** Set once a write may have been applied. `previous` is null if there was no record. */
+  private written: { readonly text: string; readonly previous: string | null } | null = null
+
+  constructor(client: ZooKeeper, lockPath: string) {
+    this.client = client
+    this.path = childPath(lockPath, 'record')
+  }
+
+  /** Records a run at `nowMs` and returns null, unless the period has had one. Then it returns the time of that run. */
+  async claim(
+    nowMs: number,
+    lengthMs: number,
+    { lease, signal, ...access }: { readonly lease: Lease; readonly signal: AbortSignal; readonly acl?: readonly Acl[] },
+  ): Promise<number | null> {
+    const { client, path } = this
+    const { startMs, endMs } = periodAt(nowMs, lengthMs)
+    const text = JSON.stringify({ timeMs: nowMs, nextMs: endMs })
+    for (;;) {
+      try {
+        const node = await client.get(path, { linearizable: true, signal }).catch(ignoreErrorCodes('NO_NODE'))
+        const previous = node?.text() ?? null
+        if (previous === this.written?.text) return null
+        const lastMs = previous === null ? null : this.timeOf(previous)
+        if (lastMs !== null && lastMs >= startMs) return lastMs
+        this.written = { text, previous }
+        const fenced = client.transaction().check(lease.path, -1)
+        await (node === undefined ? fenced.create(path, text, access) : fenced.set(path, text)).commit({ signal })
+        return null
+      } catch (error) {
+        // After a lost reply, the next read shows whether the write was applied.
+        if (!isZooKeeperError(error, 'CONNECTION_LOSS')) throw error
+      }
+    }
+  }
+
+  /** Undoes `claim` for a command that never started. It needs no lock, because it leaves any other call's record alone. */
+  async giveBack(signal: AbortSignal): Promise<void> {
+    const { client, path, written } = this
+    while (written !== null) {
+      try {
+        const node = await client.get(path, { linearizable: true, signal }).catch(ignoreErrorCodes('NO_NODE'))
+        if (node?.text() !== written.text) return
+        const options = { version: node.stat.version, signal }
+        await (written.previous === null ? client.delete(path, options) : client.set(path, written.previous, options))
+        return
+      } catch (error) {
+        if (!isZooKeeperError(error, 'CONNECTION_LOSS')) throw error
+      }
+    }
+  }
+
+  private timeOf(text: string): number {
+    try {
+      const { timeMs } = JSON.parse(text)
+      if (Number.isInteger(timeMs) && !Number.isNaN(new Date(timeMs).getTime())) return timeMs
+    } catch {
+      // Reported below, like JSON without a time.
+    }
+    throw new CommandError(`${shownText(this.path)} is not the record of a scheduled job: delete it, or use another path`)
+  }
+}

@@ -1,0 +1,46 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import { periodAt } from '../../src/lock/once-per.ts'
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+
+afterEach(() => vi.unstubAllEnvs())
+
+// Santiago and Havana change their clocks at midnight, and Lord Howe by half an hour.
+test.each([
+  ['Europe/London', 0],
+  ['America/New_York', 300],
+  ['America/Santiago', 180],
+  ['America/Havana', 300],
+  ['Australia/Lord_Howe', -660],
+  ['Pacific/Auckland', -780],
+])('in %s, a job at any local time has a period of its own on each day of its schedule', (zone, januaryOffset) => {
+  vi.stubEnv('TZ', zone)
+  expect(new Date(2027, 0, 1).getTimezoneOffset()).toBe(januaryOffset)
+  const faults: string[] = []
+  for (const days of [1, 2, 7]) {
+    for (let minute = 0; minute < 24 * 60; minute += 30) {
+      let previousEndMs: number | undefined
+      for (let day = 1; day < 380; day += days) {
+        const time = new Date(2027, 0, day, 0, minute)
+        const { startMs, endMs } = periodAt(time.getTime(), days * DAY_MS)
+        const isInside = startMs <= time.getTime() && time.getTime() < endMs
+        if (!isInside || startMs !== (previousEndMs ?? startMs)) faults.push(`${days}d at ${time}`)
+        previousEndMs = endMs
+      }
+    }
+  }
+  expect(faults).toEqual([])
+})
+
+test.each([
+  ['UTC', DAY_MS],
+  ['UTC', 7 * DAY_MS],
+  ['Asia/Kolkata', HOUR_MS],
+  ['Europe/London', 36 * HOUR_MS],
+])('in %s, periods of %d ms begin at their multiples since 1970', (zone, lengthMs) => {
+  vi.stubEnv('TZ', zone)
+  const startMs = Math.floor(Date.UTC(2027, 6, 1) / lengthMs) * lengthMs
+  for (const timeMs of [startMs, startMs + lengthMs - 1])
+    expect(periodAt(timeMs, lengthMs)).toEqual({ startMs, endMs: startMs + lengthMs })
+})
