@@ -113,6 +113,19 @@ test('a running server gives the same history as its directory, limited to what 
   ])
 })
 
+test('why names the deletion of an earlier node only to callers who could read that node', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const client = await server.connect()
+  await client.auth('digest', 'app:secret')
+  await client.create('/app')
+  await client.setAcl('/app', [{ perms: 31, scheme: 'auth', id: '' }])
+  await client.delete('/app')
+  await client.create('/app')
+  const why = (login: string) => run('why', '/app', '--admin', server.adminUrl, '--auth', login)
+  expect(await why('digest app:secret')).toMatch(/^An earlier node at this path was deleted at .* by .*session 0x/m)
+  expect(await why('digest other:secret')).toMatch(/^\/app exists: .*\n$/)
+})
+
 test('the journals of other members identify their clients', async () => {
   await using ensemble = await EnsembleFixture.start(3, { properties: { tickTime: 200 } })
   const leader = await ensemble.whenServing()

@@ -128,11 +128,12 @@ test('get, why, history, diff and revert need only the client address, and respe
     steps: [{ type: 'set', path: '/app/db' }],
     doneCount: 1,
     skipped: [],
+    leftOut: [],
   })
   expect((await run(port, 'get', '/db')).out).toBe('old\n')
 })
 
-test('without a data directory, get asks the server of the local zoo.cfg', async () => {
+test.each(['absent', 'conf'])('without --at, get asks the server of the local zoo.cfg, whose dataDir is %s', async (dataDir) => {
   await using server = await ServerFixture.start()
   await (await server.connect()).create('/db', 'live')
   const directory = createServerDirectory('one-address')
@@ -140,7 +141,7 @@ test('without a data directory, get asks the server of the local zoo.cfg', async
   mkdirSync(join(directory, 'conf'))
   writeFileSync(
     join(directory, 'conf/zoo.cfg'),
-    `dataDir=${directory}/absent\nclientPortAddress=127.0.0.1\nclientPort=${server.port}\n`.replaceAll('\\', '/'),
+    `dataDir=${directory}/${dataDir}\nclientPortAddress=127.0.0.1\nclientPort=${server.port}\n`.replaceAll('\\', '/'),
   )
   const environment = new FakeEnvironment({ ZOOCFGDIR: join(directory, 'conf') }, directory)
   expect([await runCommand(['get', '/db'], environment), environment.stdout]).toEqual([0, 'live\n'])

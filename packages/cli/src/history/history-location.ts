@@ -33,7 +33,7 @@ const SOURCE_OPTIONS = {
   },
   server: {
     value: 'HOST:PORT,...',
-    help: "the client port of a member: query the running servers. ACLs apply (default: TSKEEPER_SERVER, or else the dataDir of zoo.cfg, or else this machine's server)",
+    help: "the client port of a member: query the running servers. ACLs apply (default: TSKEEPER_SERVER, or else for the past the dataDir of zoo.cfg, or else this machine's server)",
   },
   admin: {
     value: 'HOST:ADMINPORT,...',
@@ -66,16 +66,24 @@ export function singlePathArgument([path, ...more]: readonly string[], syntax: C
   return path
 }
 
-/** The connect string of the servers to query; null if the history comes from `--admin` or from a data directory. */
-export async function serversToQuery(location: HistoryLocation, environment: Environment): Promise<string | null> {
+/**
+ * The connect string of the servers to query; null if the history comes from `--admin` or from a data directory. `isPresent` is for
+ * reads of the present tree, which this machine's files cannot answer: its server may be stopped or behind.
+ */
+export async function serversToQuery(
+  location: HistoryLocation,
+  environment: Environment,
+  isPresent = false,
+): Promise<string | null> {
   const { server, admin, data, logs, journal } = location
   if (admin !== undefined && (data ?? logs ?? journal) !== undefined)
-    environment.error('Warning: with --admin, the options --data, --logs and --journal are ignored\n')
+    throw new CommandError('Name one source: --admin, or directories with --data, --logs and --journal')
   if ((admin ?? data ?? logs ?? journal) !== undefined) {
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isLocal = explicitConnectString(location, environment) === undefined && hasReadableLocalDataDirectory(environment)
+  const isLocal =
+    !isPresent && explicitConnectString(location, environment) === undefined && hasReadableLocalDataDirectory(environment)
   return isLocal ? null : new ConnectSettings(location, environment).servers()
 }
 

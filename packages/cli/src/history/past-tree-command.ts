@@ -67,7 +67,7 @@ function withoutWatches(command: ReadCommand): ReadCommand {
 
 async function runPast(command: ReadCommand, args: readonly string[], environment: Environment): Promise<number> {
   const description = [
-    `${command.purpose} Reads the snapshots and logs, or without --at asks a running server if there is no data directory.`,
+    `${command.purpose} Asks a running server, or with --at or --data reads the snapshots and logs.`,
     ...optionHelpLines(command.options).map((line) => ` ${line}`),
     `MOMENT is ${POINT_IN_TIME_HELP}.`,
   ].join('\n')
@@ -83,7 +83,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     const run = async (client: ReadOnlyTreeClient): Promise<number> =>
       print(await command.run(call, oneShotContext(client, isJson, printLine, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
-    const servers = await serversToQuery(given.values, environment)
+    const servers = await serversToQuery(given.values, environment, moment === null)
     if (servers !== null && moment === null) {
       await using client = await liveClient(servers, given.values, environment)
       return await run(client)

@@ -50,8 +50,8 @@ export async function queryMembersForHistory(
   let response = await queryInTurn(query)
   if (query.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(query, queryInTurn)) ?? response
   const entries: ServerEntry[] = []
-  const sessions = response.flatMap(
-    (each) => (each.item === 'story' ? sessionIdsOf(each.story) : each.item === 'session' ? hexText(each.session.id) : []),
+  const sessions = response.flatMap((each) =>
+    each.item === 'story' ? sessionIdsOf(each.story) : each.item === 'session' ? hexText(each.session.id) : [],
   )
   if (sessions.length > 0 || response.some(({ item }) => item === 'story')) {
     const path = ('path' in query && query.path) || '/'
