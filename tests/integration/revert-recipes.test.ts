@@ -1,4 +1,4 @@
-// Tests what `revert` says about queues, pauses, schedules and counters, and how `--except` spares them.
+// Tests how `revert` spares queues, pauses, schedules and counters, and what it says when it reverts them.
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -7,11 +7,10 @@ import { SeededRandom } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { jobIdOf } from '@tskeeper/protocol/recipe-state'
 import { AtomicCounter, DelayQueue, FifoQueue, PriorityQueue } from '@tskeeper/recipes'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
-import { ADMIN } from './admin-properties.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 async function start(properties = {}) {
@@ -24,12 +23,13 @@ async function start(properties = {}) {
     const code = await runCommand(args, environment)
     const { stdout: out, stderr: error } = environment
     const effects = [...(out + error).matchAll(/^This revert (.*)\.$/gm)].map(([, text]) => text)
-    return { code, out, error, effects, command: /^ {2}(tskeeper revert .*)$/m.exec(out)?.[1] }
+    return { code, out, error, effects, advice: /too, add (--include .*)$/m.exec(out)?.[1] }
   }
   return {
     zk,
     run,
-    admin: () => new URL(server.adminUrl).host,
+    address,
+    data: join(server.directory, 'data'),
     /** Returns the present moment, and then spoils the setting. */
     mistake: async (): Promise<string> => hexText((await zk.set('/app/config', 'bad')).mzxid - 1n),
     argsOf: (path: string, to: string, ...more: string[]) => {
@@ -42,9 +42,9 @@ async function start(properties = {}) {
   }
 }
 
-/** The arguments that a shell passes for a printed command. */
-function wordsOf(command = ''): string[] {
-  return execFileSync('sh', ['-c', `tskeeper() { printf '%s\\n' "$@"; }; ${command}`], { encoding: 'utf8' })
+/** The arguments that a shell passes for printed options. */
+function wordsOf(options = ''): string[] {
+  return execFileSync('sh', ['-c', `printf '%s\\n' ${options}`], { encoding: 'utf8' })
     .trimEnd()
     .split('\n')
 }
@@ -80,13 +80,13 @@ test('the plan says what happens to the jobs of each kind of queue', async () =>
   await urgent.take()
   await later.put('job', { delayMs: 3_600_000 })
   await zk.create('/app/kazoo/entry-100-', '', { mode: 'persistent-sequential', withParents: true })
-  const { code, effects } = await stage.run(stage.argsOf('/app', to, '--json'))
+  const { code, effects } = await stage.run(stage.argsOf('/app', to, '--json', '--include', '/app'))
   expect([code, ...effects]).toEqual([
     0,
     'deletes 1 delayed job of /app/eu/later',
     'deletes 2 waiting, 1 running and 1 failed jobs of /app/failed',
     'deletes 1 waiting job of /app/kazoo',
-    'deletes 1 waiting job of /app/mails, brings back 1 failed one that had been discarded or rerun, brings back 2 finished ones, ' +
+    'deletes 1 waiting job of /app/mails, brings back 1 failed one that had been discarded or rerun, brings back 2 finished or cancelled ones, ' +
       'moves 1 requeued one back to failed, requeues 1 failed one, and resets the attempts of 1 retried one',
   ])
 })
@@ -120,16 +120,126 @@ test('the numbers of deleted and returning jobs are those of the revert, whateve
   }
 })
 
-test('the printed command also spares a queue that was empty when the plan was made', async () => {
+test('a revert of the parent changes no job, whatever the jobs went through', async () => {
   await using stage = await start()
-  const [idle, busy] = [new FifoQueue(stage.zk, '/app/idle'), new FifoQueue(stage.zk, '/app/busy')]
-  await idle.put('done')
-  await (await idle.take()).acknowledge()
+  const { zk } = stage
+  const random = new SeededRandom(2)
+  const queues = [new FifoQueue(zk, '/app/mails'), new FifoQueue(zk, '/app/eu/failed'), new FifoQueue(zk, '/app/config')]
+  const work = async (): Promise<void> => {
+    for (let step = 0; step < 20; step++) {
+      const [queue, choice] = [queues[Math.floor(random.next() * 3)], Math.floor(random.next() * 6)]
+      if (choice < 3) await queue?.put('job')
+      else if (choice === 3) await (await queue?.poll())?.acknowledge()
+      else if (choice === 4) await (await queue?.poll())?.fail()
+      else await (await queue?.poll())?.retry({ delayMs: 0 })
+    }
+  }
+  for (let round = 0; round < 4; round++) {
+    const to = await stage.mistake()
+    await work()
+    await zk.create('/app/mails/setting', '', { withParents: true })
+    const jobs = await jobsOf(zk, '/app')
+    expect(await stage.run(stage.argsOf('/app', to))).toMatchObject({ code: 0, effects: [], error: '' })
+    expect([(await zk.get('/app/config')).text(), await zk.exists('/app/mails/setting')]).toEqual(['good', null])
+    expect(await jobsOf(zk, '/app')).toEqual(jobs)
+  }
+})
+
+test.each(['receipts', 'entries', 'failed', 'queue-1700000000'])(
+  'a queue called %s does not make its parent a queue',
+  async (name) => {
+    await using stage = await start()
+    const to = await stage.mistake()
+    await new FifoQueue(stage.zk, `/app/config/${name}`).put('job')
+    await stage.run(stage.argsOf('/app/config', to))
+    expect([
+      (await stage.zk.get('/app/config')).text(),
+      (await jobsOf(stage.zk, '/app')).some((path) => path.includes('-entry-')),
+    ]).toEqual(['good', true])
+  },
+)
+
+test('pauses, schedules and counters keep their state but not a wrong ACL, and a plain number is reverted', async () => {
+  await using stage = await start()
+  const { zk } = stage
+  const count = async (path: string): Promise<void> => {
+    await using counter = new AtomicCounter(zk, path)
+    await counter.increment()
+  }
+  await count('/app/numbers')
+  await zk.create('/app/limit', '5')
+  await zk.create('/app/hourly/record', record(0), { withParents: true })
   const to = await stage.mistake()
-  await busy.put('job')
-  const { effects, command } = await stage.run(stage.argsOf('/app', to))
-  expect(effects).toEqual(['deletes 1 waiting job of /app/busy'])
-  expect(command).toMatch(/ --except \/app\/busy --except \/app\/idle$/)
+  for (const path of ['/app/numbers', '/app/new/numbers']) await count(path)
+  await zk.setAcl('/app/numbers', [{ scheme: 'world', id: 'anyone', perms: 19 }])
+  await Promise.all([zk.set('/app/limit', '6'), zk.set('/app/hourly/record', record(5000))])
+  await zk.create('/app/mails/_tskeeper_paused', '', { withParents: true })
+  const { code, out } = await stage.run(stage.argsOf('/app', to, '--json'))
+  expect([code, ...JSON.parse(out).leftOut.map(({ kind, path }: Record<string, string>) => `${kind} ${path}`)]).toEqual([
+    0,
+    'schedule /app/hourly',
+    'queue /app/mails',
+    'counter /app/new/numbers',
+    'counter /app/numbers',
+  ])
+  const paths = ['limit', 'numbers', 'new/numbers', 'hourly/record', 'mails/_tskeeper_paused']
+  const texts = await Promise.all(paths.map(async (path) => (await zk.get(`/app/${path}`)).text()))
+  expect(texts).toEqual(['5', '2', '1', record(5000), ''])
+  expect((await zk.getAcl('/app/numbers')).acl).toMatchObject([{ perms: 31 }])
+})
+
+test('deleted recipes come back without repeating work, and a drained queue stays away', async () => {
+  await using stage = await start({ 'znode.container.checkIntervalMs': 50 })
+  const { zk } = stage
+  // A container could vanish in the middle of its recursive delete.
+  await zk.create('/app/lost')
+  const worker = await connect(stage.address)
+  const [lost, drained] = [new FifoQueue(worker, '/app/lost'), new FifoQueue(worker, '/app/drained')]
+  const counter = new AtomicCounter(worker, '/app/numbers')
+  for (const queue of [lost, lost, drained]) await queue.put('job')
+  await counter.add(2n)
+  await zk.create('/app/hourly/record', record(0), { withParents: true })
+  const to = await stage.mistake()
+  for (const queue of [lost, drained]) await (await queue.take()).acknowledge()
+  await Promise.all([counter.add(5n), zk.set('/app/hourly/record', record(5000))])
+  await worker.close()
+  await vi.waitFor(async () => expect(await zk.exists('/app/drained')).toBeNull(), 30_000)
+  const jobs = await jobsOf(zk, '/app')
+  for (const name of ['lost', 'numbers', 'hourly']) await zk.delete(`/app/${name}`, { recursive: true })
+  expect((await stage.run(stage.argsOf('/app', to))).effects).toEqual([
+    expect.stringContaining('brings back the schedule /app/hourly'),
+    'brings back 1 deleted job of /app/lost',
+    'brings back the counter /app/numbers at 7',
+  ])
+  expect([await jobsOf(zk, '/app'), await zk.exists('/app/drained')]).toEqual([jobs, null])
+  expect((await zk.get('/app/hourly/record')).text()).toBe(record(5000))
+})
+
+test('why and the plan tell of a queue that was deleted and created again', async () => {
+  await using stage = await start()
+  await using operator = await connect(stage.address, { auth: [{ scheme: 'digest', auth: 'operator:secret' }] })
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  for (const job of 'ab') await queue.put(job)
+  const to = await stage.mistake()
+  await operator.delete('/app/mails', { recursive: true })
+  await queue.put('new')
+  const why = async (): Promise<string> => (await stage.run(['why', '/app/mails', '--data', stage.data])).out
+  await vi.waitFor(async () => expect(await why()).toMatch(/^An earlier node .* deleted .* \(digest:operator\)/m), 30_000)
+  expect((await stage.run(stage.argsOf('/app', to))).out).toMatch(/^Unfinished jobs were deleted .*: \/app\/mails$/m)
+  expect((await stage.run(stage.argsOf('/app/mails', to))).effects).toEqual([
+    'deletes 1 waiting job of /app/mails, and brings back 2 deleted ones',
+  ])
+})
+
+test('the plan is short with 200 queues, whether it leaves them out or not', async () => {
+  await using stage = await start()
+  const queues = Array.from({ length: 200 }, (_, index) => new FifoQueue(stage.zk, `/app/queue-${index}`))
+  const to = await stage.mistake()
+  await Promise.all(queues.map((queue) => queue.put('job')))
+  expect((await stage.run(stage.argsOf('/app', to))).out.length).toBeLessThan(1500)
+  const { out } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
+  expect(out).toContain('Jobs that it deletes in all: 200.')
+  expect(out.length).toBeLessThan(4000)
 })
 
 test('the plan says what happens to pauses, schedules and counters, and nothing about nodes that only share their names', async () => {
@@ -141,31 +251,24 @@ test('the plan says what happens to pauses, schedules and counters, and nothing 
   await Promise.all([create('/app/a/_tskeeper_paused'), create('/app/hourly/record', record(0)), counter.add(2n)])
   const to = await stage.mistake()
   await Promise.all([zk.delete('/app/a/_tskeeper_paused'), zk.set('/app/hourly/record', record(5000)), counter.add(5n)])
-  for (const path of [
-    '/app/b/_tskeeper_paused',
-    '/app/empty/_tskeeper_paused',
-    '/app/_tskeeper_paused',
-    '/app/blog/entries/first',
-  ])
-    await create(path)
+  for (const path of ['/app/b/_tskeeper_paused', '/app/empty/_tskeeper_paused', '/app/blog/entries/first']) await create(path)
   await Promise.all([create('/app/new/record', record(0)), create('/app/music/record', '{"title":""}')])
-  const { effects, command } = await stage.run(stage.argsOf('/app', to))
+  const { effects } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
   expect(effects).toEqual([
     'pauses the queue /app/a',
     'resumes the queue /app/b',
-    'resumes /app/empty, if that is a queue',
+    'resumes the queue /app/empty',
     expect.stringMatching(/^sets the schedule \/app\/hourly back to 19.*, so the jobs of the periods since then may run again$/),
     'erases the record of the schedule /app/new, so it forgets which jobs have run and which are overdue',
     'sets the counter /app/numbers back from 7 to 2, so its numbers may repeat',
   ])
-  expect(command?.split(' --except /app/').slice(1).join()).toBe('a,b,empty,hourly/record,new/record,numbers')
 })
 
 test.each([
-  ['', 'deletes 1 waiting job of /app/mails, and brings back 1 finished one'],
-  ['/entries', 'deletes 1 waiting or running job of /app/mails, and brings back 1 finished or failed one'],
+  ['', 'deletes 1 waiting job of /app/mails, and brings back 1 finished or cancelled one'],
+  ['/entries', 'deletes 1 waiting or running job of /app/mails, and brings back 1 one that may have run or been deleted'],
   ['/entries/NEW', 'deletes 1 waiting or running job of /app/mails'],
-])('a revert of /app/mails%s says what it does, and suggests no empty revert', async (part, effect) => {
+])('a revert of /app/mails%s says what it does', async (part, effect) => {
   await using stage = await start()
   const queue = new FifoQueue(stage.zk, '/app/mails')
   await queue.put('old')
@@ -173,38 +276,21 @@ test.each([
   const path = await queue.put('new')
   await (await queue.take()).acknowledge()
   const result = await stage.run(stage.argsOf(part.endsWith('NEW') ? (path ?? '') : `/app/mails${part}`, to))
-  expect(result).toMatchObject({ code: 0, effects: [effect], command: undefined })
+  expect(result).toMatchObject({ code: 0, effects: [effect], advice: undefined })
 })
 
-test.each(['', '/app'])('a shell runs the printed command, which spares the jobs, with the chroot "%s"', async (chroot) => {
-  await using stage = await start()
-  const { zk } = stage
-  const to = await stage.mistake()
-  // The second queue shares its node with a setting.
-  const queues = ["/app/new/it's $(exit) `a` *\u202e", '/app/mixed']
-  for (const path of queues) await new FifoQueue(zk, path).put('job')
-  await zk.create('/app/mixed/setting')
-  await zk.create('/app/new/setting')
-  const jobs = await jobsOf(zk, '/app')
-  const [root, later] = [chroot === '' ? '/app' : '/', hexText((await zk.set('/app/config', 'bad')).mzxid)]
-  const { command, out } = await stage.run(stage.argsOf(root, to, '--auth', 'digest app:secret'), chroot)
-  expect(out).toContain('Add your --auth to it')
-  expect(out).not.toMatch(/secret|\u202e/)
-  await stage.run(stage.argsOf(root, later), chroot)
-  expect(await stage.run(wordsOf(command), chroot)).toMatchObject({ code: 0, effects: [], error: '' })
-  expect([(await zk.get('/app/config')).text(), await jobsOf(zk, '/app')]).toEqual(['good', jobs])
-  expect([await zk.exists('/app/mixed/setting'), await zk.exists('/app/new/setting')]).toEqual([null, null])
-})
-
-test.each(['app:secret@', 'http://app:secret@', 'app:sec ret@', 'http://:secret@'])(
-  'the printed command has no password from --admin %sHOST',
-  async (login) => {
-    await using stage = await start(ADMIN)
+test.each(['', '/app'])(
+  'a shell passes the advice for --include, which reverts one queue, with the chroot "%s"',
+  async (chroot) => {
+    await using stage = await start()
+    const { zk } = stage
     const to = await stage.mistake()
-    await new FifoQueue(stage.zk, '/app/mails').put('job')
-    const { out } = await stage.run(['revert', '/app', '--to', to, '--yes', '--admin', login + stage.admin()])
-    expect(out).toContain('Add your --admin to it')
-    expect(out).not.toMatch(/sec ?ret/)
+    for (const path of ["/app/it's $(exit) `a` *\u202e", '/app/other']) await new FifoQueue(zk, path).put('job')
+    const args = stage.argsOf(chroot === '' ? '/app' : '/', to)
+    const { advice, out } = await stage.run(args, chroot)
+    expect(out).not.toContain('\u202e')
+    expect((await stage.run([...args, ...wordsOf(advice)], chroot)).code).toBe(0)
+    expect(await jobsOf(zk, '/app')).toEqual([expect.stringMatching(/^\/app\/other\//)])
   },
 )
 
@@ -215,9 +301,12 @@ test('--except needs no permission for what it leaves out, recreates nothing the
   await zk.create('/app/secret', 'old', { acl: CREATOR_ALL_ACL })
   const to = await stage.mistake()
   await Promise.all([zk.delete('/app/gone'), zk.set('/app/secret', 'new'), zk.set('/app', 'bad'), zk.create('/app/gone2')])
-  const args = stage.argsOf('/app', to, ...['gone', 'secret', 'typo'].flatMap((name) => ['--except', `/app/${name}`]))
-  const error = 'Warning: --except /app/typo names no node, now or at that moment. Check its spelling\n'
-  expect(await stage.run(args)).toMatchObject({ code: 0, error })
+  const args = stage.argsOf('/app', to, ...['gone', 'secret'].flatMap((name) => ['--except', `/app/${name}`]))
+  for (const option of ['--except', '--include']) {
+    const error = expect.stringContaining(`Nothing was changed: ${option} /app/typo names no node`)
+    expect(await stage.run([...args, option, '/app/typo'])).toMatchObject({ code: 1, error })
+  }
+  expect(await stage.run(args)).toMatchObject({ code: 0, error: '' })
   expect((await zk.children('/app')).sort()).toEqual(['config', 'secret'])
   expect([(await zk.get('/app')).text(), (await zk.get('/app/secret')).text()]).toEqual(['', 'new'])
   expect((await stage.run(args)).out).toMatch(/^\/app, except \/app\/gone, .*, is what it was after/)

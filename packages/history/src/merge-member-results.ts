@@ -117,7 +117,11 @@ function combineExplanations(left: NodeExplanation, right: NodeExplanation): Nod
   const isFuller = left.created === null && (right.created !== null || zxidOf(right.reach) < zxidOf(left.reach))
   const [story, other] = rightZxid > leftZxid || (rightZxid === leftZxid && isFuller) ? [right, left] : [left, right]
   const earlierDeletion = story.earlierDeletion ?? (rightZxid === leftZxid ? other.earlierDeletion : null) ?? null
-  return { ...story, earlierDeletion, gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]) }
+  return {
+    ...story,
+    earlierDeletion,
+    gaps: intersectLogGaps(story.gaps ?? [], [...(other.gaps ?? []), before(zxidOf(other.reach))]),
+  }
 }
 
 /** Merges two change lists, newest first. A transaction's changes are taken from whichever list has more of them. */

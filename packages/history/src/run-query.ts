@@ -173,7 +173,8 @@ async function* queryExplanation(
     const last = story.last && (await readable.visible(story.last))
     const set = story.set && (await readable.visible(story.set))
     const created = story.created && (await readable.visible(story.created))
-    const earlierDeletion = story.earlierDeletion && (await readable.visible(story.earlierDeletion.change)) ? story.earlierDeletion : null
+    const earlierDeletion =
+      story.earlierDeletion && (await readable.visible(story.earlierDeletion.change)) ? story.earlierDeletion : null
     const origin = await readable.visibleOrigin(story.origin)
     const isDenied = (story.last !== null && last === null) || (story.origin !== null && origin === null)
     const isPartlyHidden = (story.set !== null && set === null) || (story.created !== null && created === null)

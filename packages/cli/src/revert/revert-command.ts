@@ -2,13 +2,12 @@
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
-import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
+import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { BufferedOutput } from '../command/buffered-output.ts'
 import { CommandError } from '../command/command-error.ts'
 import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { withoutSecrets } from '../command/redact-secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { withoutChroot } from '../connect/options.ts'
 import { connectTo, preflightTls } from '../connect/session.ts'
@@ -38,23 +37,32 @@ import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
-import { type RevertEffects, revertEffects } from './revert-effects.ts'
-import { planRevert, type RevertPlan, type RevertStep, revertStepText } from './revert-plan.ts'
-import { checkException, RevertScope } from './revert-scope.ts'
+import { effectsText, leftOutText } from './revert-effects.ts'
+import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
+import { checkScopePath, RevertScope } from './revert-scope.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
+import { type LeftOutRecipe, spareRecipes } from './spare-recipes.ts'
+
+/** The number of lines about nodes of queues, schedules and counters in a plan. Sentences summarize all of them. */
+const RECIPE_LINES_MAX = 10
 
 const SYNTAX = {
   command: 'tskeeper revert',
   operands: 'PATH',
   description:
-    'Returns a subtree to an earlier state while its clients keep working. It first shows the changes, says what they ' +
-    `do to queues and schedules, and asks for confirmation.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
+    'Returns a subtree to an earlier state while its clients keep working. It first shows the changes, and asks for confirmation. ' +
+    `It leaves out the queues, schedules and counters below PATH, unless they were deleted.\nMOMENT is ${POINT_IN_TIME_HELP}.`,
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment to return to' },
     except: {
       value: 'PATH',
       multiple: true,
       help: 'leave this node and all below it as they are, and delete none of its ancestors. May be repeated',
+    },
+    include: {
+      value: 'PATH',
+      multiple: true,
+      help: 'also revert the queues, schedules and counters at or below this path. May be repeated',
     },
     json: { help: 'print the steps and the result as JSON, and all other text to stderr' },
     yes: { help: 'do not ask for confirmation' },
@@ -80,7 +88,8 @@ export async function runRevert(args: readonly string[], environment: Environmen
   if (given === null) return 0
   const { values } = given
   const typed = singlePathArgument(given.positionals, SYNTAX)
-  for (const each of values.except ?? []) checkException(each, typed)
+  for (const each of values.except ?? []) checkScopePath('--except', each, typed)
+  for (const each of values.include ?? []) checkScopePath('--include', each, typed)
   const moment = parsePointInTime('--to', values.to, Date.now())
   const settings = new ConnectSettings(values, environment)
   const [servers, session] = [await settings.servers(), await settings.session()]
@@ -93,6 +102,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const scope = new RevertScope(
       path,
       (values.except ?? []).map((each) => absolutePathUnder(chroot, each)),
+      (values.include ?? []).map((each) => absolutePathUnder(chroot, each)),
     )
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
@@ -100,12 +110,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, scope, moment, isTrusted: values['trust-history'] === true, environment: forText }
     const source = await readRevertSource(await historyLocation(values, servers, environment), request)
-    const commandWithout = (paths: readonly string[]): string => {
-      const except = [...(values.except ?? []), ...paths.map((each) => (chroot === '/' ? each : each.slice(chroot.length)))]
-      // A moment such as `10m` would mean a later state when the command is run again.
-      return commandText(typed, { ...values, to: hexText(source.zxid), except })
-    }
-    const { exitCode, ...report } = await revert(request, source, { counters, isAgreed: values.yes === true, commandWithout })
+    const { exitCode, ...report } = await revert(request, source, { counters, isAgreed: values.yes === true, chroot })
     if (values.json) environment.out(`${JSON.stringify({ path, zxid: hexText(source.zxid), ...report })}\n`)
     return exitCode
   } catch (error) {
@@ -116,20 +121,6 @@ export async function runRevert(args: readonly string[], environment: Environmen
   } finally {
     await client?.close()
   }
-}
-
-/** The command line for a shell. It omits passwords and keys, because the output may end up in a log. */
-function commandText(path: string, values: ParsedOptionValues<typeof SYNTAX.options>): string {
-  const [words, secret] = [[path], new Set<string>()]
-  for (const [name, given] of Object.entries(values)) {
-    for (const value of [given ?? []].flat()) {
-      if (typeof value === 'boolean') words.push(`--${name}`)
-      else if (name === 'auth' || (name === 'admin' && value.includes('@')) || withoutSecrets(value) !== value)
-        secret.add(`--${name}`)
-      else words.push(`--${name}`, value)
-    }
-  }
-  return `${SYNTAX.command} ${words.map(shellQuote).join(' ')}\n${secret.size === 0 ? '' : `Add your ${[...secret].join(' and ')} to it.\n`}`
 }
 
 /** Chooses the history source. Local data takes precedence over `--server`, because Apache's servers cannot serve history. */
@@ -153,13 +144,14 @@ interface Report {
   readonly doneCount: number
   /** The nodes that a client's change, an ephemeral node or a missing permission kept from being reverted. */
   readonly skipped: readonly string[]
+  readonly leftOut: readonly LeftOutRecipe[]
 }
 
 interface RevertOptions {
   readonly counters: CounterCopyPolicy
   readonly isAgreed: boolean
-  /** Returns the user's command with more paths for `--except`. */
-  readonly commandWithout: (paths: readonly string[]) => string
+  /** `/` if there is none. */
+  readonly chroot: string
 }
 
 async function revert(request: RevertRequest, source: RevertSource, options: RevertOptions): Promise<Report> {
@@ -168,11 +160,14 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   environment.progress?.('Reading the present nodes')
   await client.sync()
   const now = await readLiveSubtree(client, path, {}, scope.exceptions)
-  await warnOfUnknownExceptions(request, source)
+  await refuseUnknownPaths(request, source, now)
   warnOfFastClock(request, now)
-  const plan = planRevert(source.nodes, now, (each) => scope.isAboveException(each))
+  const found = await spareRecipes(source, now, request)
+  const { target, spared, staying, leftOut } = found
+  const plan = planRevert(target, now, (each) => scope.isAboveException(each) || staying.has(each))
   await checkRevertSteps(client, plan, await withParent(request, now, plan))
-  const wanted = counters === 'none' ? [] : await requiredSequenceCounters(source, now, plan, request)
+  const nodes = new Map([...target].filter(([each]) => !spared.has(each)))
+  const wanted = counters === 'none' ? [] : await requiredSequenceCounters({ ...source, nodes }, now, plan, request)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
@@ -180,17 +175,21 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   const skipped = [...plan.blocked, ...plan.locked]
   const subject = shownText(path) + (scope.exceptions.size === 0 ? '' : `, except ${truncatedPathList([...scope.exceptions])},`)
   const isComplete = skipped.length === 0
-  const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }
+  const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped, leftOut }
   if (plan.steps.length === 0 && raises.size === 0) {
-    show(plan, raises, environment)
+    show(plan, raises, found.recipes, environment)
+    environment.out(leftOutText(leftOut, options.chroot))
     const state = now.size === 0 && source.nodes.size === 0 ? 'does not exist now, and did not exist' : 'is what it was'
-    environment.out(isComplete ? `${subject} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n')
+    environment.out(
+      isComplete && leftOut.length === 0
+        ? `${subject} ${state} after ${source.momentText}. Nothing to do.\n`
+        : 'Nothing was changed.\n',
+    )
     return { ...undone, exitCode: isComplete ? 0 : 1 }
   }
   environment.out(`Reverting ${subject} to what it was after ${source.momentText}:\n`)
-  show(plan, raises, environment)
-  const found = revertEffects(plan.steps, { past: source.nodes, now, includes: (each) => scope.includes(each) }, Date.now())
-  if (found.effects.length > 0) environment.out(effectsText(found, request, plan, options))
+  show(plan, raises, found.recipes, environment)
+  environment.out(effectsText(plan.steps, found, Date.now()) + leftOutText(leftOut, options.chroot))
   if (!isAgreed) {
     if (!(await askConfirmation('Go on?', environment))) {
       environment.out('Nothing was changed.\n')
@@ -207,12 +206,18 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }
 }
 
-/** Warns of a likely typo. It is no error, because the servers delete the nodes of an empty queue. */
-async function warnOfUnknownExceptions({ client, environment }: RevertRequest, source: RevertSource): Promise<void> {
-  for (const path of source.absentExceptions) {
-    if ((await client.exists(path).catch(ignoreErrorCodes('NO_AUTH'))) === null)
-      environment.error(`Warning: --except ${shownText(path)} names no node, now or at that moment. Check its spelling\n`)
-  }
+/** Throws for a likely typo, which would revert what the user wants to keep, or the reverse. */
+async function refuseUnknownPaths(
+  { client, scope }: RevertRequest,
+  source: RevertSource,
+  now: ReadonlyMap<string, LiveNode>,
+): Promise<void> {
+  const refusal = (option: string, path: string): CommandError =>
+    new CommandError(`Nothing was changed: ${option} ${shownText(path)} names no node, now or at that moment. Correct or omit it`)
+  for (const path of source.absentExceptions)
+    if ((await client.exists(path).catch(ignoreErrorCodes('NO_AUTH'))) === null) throw refusal('--except', path)
+  for (const path of scope.inclusions)
+    if (scope.includes(path) && !source.nodes.has(path) && !now.has(path)) throw refusal('--include', path)
 }
 
 /**
@@ -263,11 +268,22 @@ async function refuseOutdated(client: ZooKeeper, { steps }: RevertPlan): Promise
   )
 }
 
-function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, environment: Environment): void {
+function show(
+  plan: RevertPlan,
+  raises: ReadonlyMap<string, CounterRaise>,
+  recipes: ReadonlyMap<string, unknown>,
+  environment: Environment,
+): void {
   const output = new BufferedOutput(environment)
-  for (const step of plan.steps) output.write(`${revertStepText(step)}\n`)
+  let recipeLineCount = 0
+  const write = (path: string, line: string): void => {
+    if (!recipes.has(path) || ++recipeLineCount <= RECIPE_LINES_MAX) output.write(`${line}\n`)
+  }
+  for (const step of plan.steps) write(step.path, revertStepText(step))
   for (const [path, to] of [...sequenceCountersAfterRevert(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1)))
-    output.write(`# ${shownText(path)}  sequence counter to ${to}\n`)
+    write(path, `# ${shownText(path)}  sequence counter to ${to}`)
+  if (recipeLineCount > RECIPE_LINES_MAX)
+    output.write(`... and ${recipeLineCount - RECIPE_LINES_MAX} more in queues, schedules and counters. --json lists all steps\n`)
   const notes = [
     ['Kept, since they belong to current clients', plan.kept],
     ['Kept, since they prevent containers from being deleted', plan.pins],
@@ -277,22 +293,6 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
   ] as const
   for (const [note, paths] of notes) if (paths.length > 0) output.write(`${note}: ${truncatedPathList(paths)}\n`)
   output.flush()
-}
-
-function effectsText(
-  { effects, idlePaths }: RevertEffects,
-  { path, scope }: RevertRequest,
-  { steps }: RevertPlan,
-  { commandWithout }: RevertOptions,
-): string {
-  const sentences = effects.map(({ text }) => `This revert ${text}.\n`).join('')
-  const paths = [...new Set([...effects.flatMap((effect) => effect.paths), ...idlePaths])]
-  const rest = new RevertScope(path, [...scope.exceptions, ...paths])
-  const isLeft = (step: RevertStep): boolean =>
-    rest.includes(step.path) && (step.type !== 'delete' || !rest.isAboveException(step.path))
-  // If the user reverts a queue or a part of one, nothing else is left to revert.
-  if (paths.some((each) => !scope.includes(each)) || !steps.some(isLeft)) return sentences
-  return `${sentences}To leave that out, run instead:\n  ${commandWithout(paths)}`
 }
 
 function outcomeText({ doneCount, changed, overwritten }: PlanOutcome): string {

@@ -1,4 +1,4 @@
-// The part of the tree that a revert covers: a subtree, without the paths of `--except`.
+// The part of the tree that a revert covers: a subtree, without the paths of `--except`. `--include` adds recipes in it.
 
 import { parentPath, validatePath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
@@ -7,9 +7,11 @@ import { CommandError } from '../command/command-error.ts'
 export class RevertScope {
   readonly root: string
   readonly exceptions: ReadonlySet<string>
+  readonly inclusions: readonly string[]
   private readonly ancestors = new Set<string>()
 
-  constructor(root: string, exceptions: readonly string[]) {
+  constructor(root: string, exceptions: readonly string[], inclusions: readonly string[] = []) {
+    this.inclusions = inclusions
     this.root = root
     this.exceptions = new Set(exceptions)
     for (let path of exceptions) while (path !== '/') this.ancestors.add((path = parentPath(path)))
@@ -23,18 +25,27 @@ export class RevertScope {
     return false
   }
 
+  /** Whether `--include` covers this node. It covers the ancestors of its path too, which may have to be created. */
+  isIncluded(path: string): boolean {
+    return this.inclusions.some((each) => isAtOrBelow(path, each) || isAtOrBelow(each, path))
+  }
+
   /** Whether a path of `--except` is below this node, which must therefore not be deleted. */
   isAboveException(path: string): boolean {
     return this.ancestors.has(path)
   }
 }
 
-/** Throws a `CommandError` unless `path` is below `root`. */
-export function checkException(path: string, root: string): void {
+export function isAtOrBelow(path: string, top: string): boolean {
+  return top === '/' || path === top || path.startsWith(`${top}/`)
+}
+
+/** Throws a `CommandError` unless `path` is below `root`. `--include` may also name `root`. */
+export function checkScopePath(option: '--except' | '--include', path: string, root: string): void {
   const problem = validatePath(path)
-  if (problem !== null) throw new CommandError(`--except: ${problem}`)
-  if (path !== root && (root === '/' || path.startsWith(`${root}/`))) return
+  if (problem !== null) throw new CommandError(`${option}: ${problem}`)
+  if (isAtOrBelow(path, root) && (path !== root || option === '--include')) return
   const fault = path === root ? 'would leave nothing to revert' : `is not below ${shownText(root)}`
   const example = shownText(`${root === '/' ? '' : root}/mails`)
-  throw new CommandError(`--except ${shownText(path)} ${fault}. Give the full path of a node in the subtree, such as ${example}`)
+  throw new CommandError(`${option} ${shownText(path)} ${fault}. Give the full path of a node in the subtree, such as ${example}`)
 }

@@ -25,7 +25,7 @@ test.each([
         const time = new Date(2027, 0, day, 0, minute)
         const { startMs, endMs } = periodAt(time.getTime(), days * DAY_MS)
         const isInside = startMs <= time.getTime() && time.getTime() < endMs
-        if (!isInside || startMs !== (previousEndMs ?? startMs)) faults.push(`${days}d at ${time}`)
+        if (!isInside || startMs !== (previousEndMs ?? startMs)) faults.push(`${days}d at ${time.toString()}`)
         previousEndMs = endMs
       }
     }

@@ -1,0 +1,112 @@
+// Recognises the nodes of queues, schedules and counters in a subtree, by their names and data.
+
+import { decodeText } from '@tskeeper/client'
+import type { PastNode } from '@tskeeper/history/past-tree'
+import { baseName, childPath, parentPath } from '@tskeeper/protocol'
+import * as layouts from '@tskeeper/protocol/layouts'
+import { isQueuePartName } from '@tskeeper/protocol/recipe-state'
+import type { LiveNode } from '../subtree/node-record.ts'
+
+/** The reverted subtree at the target moment and now. */
+export interface RevertedTrees {
+  readonly past: ReadonlyMap<string, PastNode>
+  readonly now: ReadonlyMap<string, LiveNode>
+  /** False for a path of which the two maps say nothing. */
+  includes(path: string): boolean
+}
+
+export interface Recipe {
+  readonly kind: 'queue' | 'schedule' | 'counter'
+  readonly path: string
+}
+
+export interface JobNode {
+  readonly queue: string
+  /** The same in all nodes that a job has in its life. */
+  readonly identity: string
+  readonly isFailed: boolean
+  /** Null in the queues of Curator and in kazoo's `Queue`, which have no directories and no claims. */
+  readonly entry: layouts.EntryName | null
+}
+
+const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, FLAT_JOB, PAUSE_NODE } = layouts
+const QUEUE_DIRECTORIES = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
+/** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
+export const WRITER_MARKER: RegExp = /^_u_[\da-f-]{36}$/
+/** Longer data is neither a schedule's record nor a counter. */
+const STATE_BYTES_MAX = 200
+
+/**
+ * Maps each node that holds a recipe's state to that recipe. Other nodes in a recipe's directory, and data in the directory itself,
+ * are settings. `containers` are live containers. `marked` are further nodes that had a `WRITER_MARKER`.
+ */
+export function findRecipeNodes(
+  trees: RevertedTrees,
+  containers: ReadonlySet<string>,
+  marked: ReadonlySet<string>,
+): Map<string, Recipe> {
+  const { past, now } = trees
+  // Sorted, so that parents precede their children.
+  const paths = [...new Set([...past.keys(), ...now.keys()])].sort()
+  const isInQueue = (path: string): boolean => isQueuePartName(baseName(path)) || isFlatJob(path, trees)
+  const holders = new Set(paths.filter(isInQueue).map(parentPath))
+  const shared = new Set(paths.filter((path) => !isInQueue(path)).map(parentPath))
+  const [queues, schedules, counters] = [new Set<string>(), new Set<string>(), new Set(marked)]
+  // The present data decides, so that a record or a counter that was overwritten by mistake is reverted.
+  const hasNumber = (path: string, kind: Recipe['kind']): boolean =>
+    stateNumberOf(kind, (now.get(path) ?? past.get(path))?.data ?? null) !== null
+  for (const path of paths) {
+    const [name, parent, job] = [baseName(path), parentPath(path), jobNodeAt(path, trees)]
+    const isContainer = containers.has(path) || past.get(path)?.kind === 'container'
+    // A whole queue may be called `receipts`, too.
+    const isDirectory = QUEUE_DIRECTORIES.includes(name) && isContainer && !holders.has(path)
+    if (job !== null) queues.add(job.queue)
+    else if (name === PAUSE_NODE || (isDirectory && !shared.has(parent))) queues.add(parent)
+    else if (name === 'record' && hasNumber(path, 'schedule')) schedules.add(parent)
+    else if (WRITER_MARKER.test(name)) counters.add(parent)
+  }
+  const nodes = new Map<string, Recipe>()
+  /** The nodes whose whole subtree belongs to a queue. */
+  const parts = new Set<string>()
+  for (const path of paths) {
+    const parent = parentPath(path)
+    const isBare = !shared.has(path) && !past.get(path)?.data?.length && !now.get(path)?.data?.length
+    if (parts.has(parent) || (queues.has(parent) && isInQueue(path))) {
+      parts.add(path)
+      nodes.set(path, { kind: 'queue', path: parts.has(parent) ? (nodes.get(parent)?.path ?? parent) : parent })
+    } else if (queues.has(path) && isBare) nodes.set(path, { kind: 'queue', path })
+    else if (schedules.has(parent) && baseName(path) === 'record') nodes.set(path, { kind: 'schedule', path: parent })
+    else if (counters.has(path) && hasNumber(path, 'counter')) nodes.set(path, { kind: 'counter', path })
+  }
+  return nodes
+}
+
+/** A node with children is no job, but may be a queue with a name such as `queue-1700000000`. */
+function isFlatJob(path: string, { past, now }: RevertedTrees): boolean {
+  return FLAT_JOB.test(baseName(path)) && !past.get(path)?.stat.numChildren && !now.get(path)?.stat.numChildren
+}
+
+export function jobNodeAt(path: string, trees: RevertedTrees): JobNode | null {
+  const { past, now } = trees
+  const [name, directory] = [baseName(path), parentPath(path)]
+  const entry = baseName(directory) === ENTRIES_DIRECTORY ? layouts.parseEntryName(name) : null
+  if (entry === null) return isFlatJob(path, trees) ? { queue: directory, identity: path, isFailed: false, entry } : null
+  const [holder, formerName] = [parentPath(directory), layouts.nameBeforeFailure(entry)]
+  const exists = (sibling: string): boolean => [past, now].some((nodes) => nodes.has(childPath(parentPath(holder), sibling)))
+  // An ordinary queue may be called `failed`, too.
+  const isFailed = baseName(holder) === DEAD_LETTER_DIRECTORY && (formerName !== null || QUEUE_DIRECTORIES.some(exists))
+  const queue = isFailed ? parentPath(holder) : holder
+  return { queue, identity: childPath(queue, formerName ?? entry.firstName), isFailed, entry }
+}
+
+/** The node that a worker has while it runs the entry at `path`. */
+export function claimOf(path: string): string {
+  return childPath(parentPath(parentPath(path)), `${CLAIMS_DIRECTORY}/${baseName(path)}`)
+}
+
+/** A counter's value, or the time in a schedule's record. Null for other data. */
+export function stateNumberOf(kind: Recipe['kind'], data: Uint8Array | null): bigint | null {
+  if (data === null || data.length > STATE_BYTES_MAX) return null
+  const digits = (kind === 'schedule' ? /^\{"timeMs":(\d{1,15}),"nextMs":/ : /^(-?\d+)$/).exec(decodeText(data))?.[1]
+  return digits === undefined ? null : BigInt(digits)
+}
