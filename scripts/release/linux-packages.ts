@@ -24,7 +24,6 @@ try {
   execFileSync('npx', ['tsx', 'scripts/release/add-kerberos.ts', program], { cwd: ROOT, stdio: 'inherit' })
   // The configuration is in /etc.
   renameSync(join(program, 'conf'), samples)
-  rmSync(join(samples, 'zoo.cfg'))
   // The manual's links follow the samples, from /opt/tskeeper/docs/PART to /usr/share/tskeeper.
   for (const name of readdirSync(join(program, 'docs'), { recursive: true, encoding: 'utf8' })) {
     const page = join(program, 'docs', name)

@@ -47,8 +47,8 @@ function packStandAlone(): void {
     for (const path of ['bin', 'conf', 'docs', 'LICENSE', ...reachableFrom(ROOT, 'docs/README.md')]) {
       cpSync(join(ROOT, path), join(directory, path), { recursive: true })
     }
-    // So that the first start finds a configuration.
-    cpSync(join(ROOT, 'conf', 'zoo_sample.cfg'), join(directory, 'conf', 'zoo.cfg'))
+    // A checkout may have its own configuration.
+    rmSync(join(directory, 'conf', 'zoo.cfg'), { force: true })
     cpSync(join(ROOT, 'packages', 'cli', 'dist', 'bundle'), join(directory, 'bundle'), { recursive: true })
     writeFileSync(join(directory, 'bundle', 'package.json'), '{ "type": "module" }\n')
     cpSync(join(ROOT, 'packages', 'cli', 'THIRD-PARTY-LICENSES.md'), join(directory, 'THIRD-PARTY-LICENSES.md'))

@@ -44,7 +44,7 @@ test('npm installs the command from its package, and it starts a server and a sh
   await useServer(machine, [command, 'server'], [command, 'shell'], configPath)
 })
 
-test('the unpacked archive starts with its included configuration', async () => {
+test('the unpacked archive starts with a copy of its sample configuration', async () => {
   using machine = new CleanMachine()
   const archive = released(/^tskeeper-[\d.]+\.tar\.gz$/)
   await machine.must('tar', '-xzf', archive, '-C', machine.home)
@@ -69,6 +69,9 @@ test('the unpacked archive starts with its included configuration', async () => 
   expect((await machine.must(join(directory, 'bin', 'tskeeper'), 'help')).stdout).toContain(join(directory, 'docs'))
   const [server, shell] = [join(directory, 'bin', 'zkServer.sh'), join(directory, 'bin', 'zkCli.sh')]
   const configPath = join(directory, 'conf', 'zoo.cfg')
+  const refused = await machine.run(server, 'start')
+  const [, program = '', ...words] = / cannot be read. Create it, for example: (\S+) (\S+) (\S+)\n/.exec(refused.stderr) ?? []
+  await machine.must(program, ...words)
   await useServer(machine, [server], [shell], configPath)
   // Without an argument the command uses this configuration, too.
   expect((await machine.must(server, 'stop')).stderr).toContain(`Using config: ${directory}/bin/../conf/zoo.cfg`)

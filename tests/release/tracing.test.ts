@@ -1,4 +1,4 @@
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { TraceCollector } from '../support/trace-collector.ts'
@@ -11,6 +11,7 @@ test("the archive's server names the missing exporter package, and sends traces 
   const { home } = machine
   await machine.must('tar', '-xzf', released(/^tskeeper-[\d.]+\.tar\.gz$/), '--strip-components=1')
   const [server, configPath] = [join(home, 'bin/zkServer.sh'), join(home, 'conf/zoo.cfg')]
+  copyFileSync(join(home, 'conf/zoo_sample.cfg'), configPath)
   const port = await makePrivate(configPath, join(home, 'data'))
   appendFileSync(configPath, `admin.enableServer=false\ntracing.endpoint=${await collector.listen()}\ntracing.thresholdMs=0\n`)
 
