@@ -91,14 +91,11 @@ export const bitnamiImageStyle: ImageStyle = {
 }
 
 /**
- * Disables the admin server by default, or binds it to loopback if it is enabled, as Bitnami's image does. A container that uses
- * neither Bitnami's volume nor logins is exempt: it may be configured for an earlier version of our image, whose probes need the
- * admin server. The defaults go into `lines`, not `settings`, so that a user's own zoo.cfg is not required to have them.
+ * Disables the admin server by default, or binds it to loopback if it is enabled, as Bitnami's image does. The defaults go into `lines`,
+ * not `settings`, so that a user's own zoo.cfg is not required to have them.
  */
 function closeAdminServer(variables: ContainerEnvVariables, { settings, lines, notes }: ContainerSetup): void {
-  const hasLogins = ['ZOO_ENABLE_AUTH', 'ZOO_ENABLE_QUORUM_AUTH'].some((name) => variables.isYes(name))
-  const hasVolume = settings.get('dataDir') === DATA_DIR && variables.peek('ZOO_DATA_DIR') !== DATA_DIR
-  if ((!hasVolume && !hasLogins) || variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
+  if (variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
   if (!settings.has('admin.enableServer')) lines.push('admin.enableServer=false')
   else if (settings.get('admin.enableServer') === 'true' && !settings.has('admin.serverAddress')) {
     lines.push('admin.serverAddress=127.0.0.1')

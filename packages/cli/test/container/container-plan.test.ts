@@ -164,7 +164,8 @@ describe("Bitnami's variables", () => {
     [{ ZOO_ENABLE_AUTH: 'yes', ZOO_SERVER_USERS: 'a', ZOO_SERVER_PASSWORDS: 'b' }, {}, ['admin.enableServer=false']],
     [{ ZOO_ENABLE_ADMIN_SERVER: 'yes' }, VOLUME, ['admin.serverAddress=127.0.0.1']],
     [{ ZOO_ENABLE_ADMIN_SERVER: 'yes', ZOO_ADMIN_SERVER_ADDRESS: '0.0.0.0' }, VOLUME, []],
-    [{ ALLOW_ANONYMOUS_LOGIN: 'yes' }, {}, []],
+    [{ ALLOW_ANONYMOUS_LOGIN: 'yes' }, {}, ['admin.enableServer=false']],
+    [{ ZOO_ENABLE_ADMIN_SERVER: 'yes' }, {}, ['admin.serverAddress=127.0.0.1']],
   ])('the variables %j and the volumes %j produce the admin server settings %j', (given, machine, lines) => {
     expect(plan(given, machine).lines).toEqual(lines)
   })
