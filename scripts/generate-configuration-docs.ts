@@ -20,13 +20,13 @@ autopurge.purgeInterval=1
 ## File format
 
 - Each line is \`key=value\`, \`key : value\` or \`key value\`, as in Java's properties files. Keys are case-sensitive. Spaces around keys and values have no effect.
-- \`#\` or \`!\` at the start of a line starts a comment. After a value they are part of the value. Quotes are part of the value, too, and variables are not expanded. The server warns if a path seems to contain a comment, quotes or a variable.
+- \`#\` or \`!\` at the start of a line starts a comment. After a value they are part of the value. Quotes are part of the value, too, and variables are not expanded. If \`dataDir\` or \`dataLogDir\` seems to contain a comment, quotes or a variable, the server starts only if that directory exists.
 - A backslash at the end continues a line. \`\\t\`, \`\\n\`, \`\\uXXXX\` and \`\\\\\` are escapes, so double the backslashes of a Windows path.
 - The encoding is UTF-8, or UTF-16 with a byte-order mark, and lines end with LF, CRLF or CR. This also holds for \`myid\`, the oracle's file, and password, JAAS and PEM files. Properties files, such as this one, may also be in Java's ISO-8859-1. Outside comments, any other encoding or a mix is an error that names the file and the line. The launchers convert \`java.env\` and \`zookeeper-env.sh\` by these rules if they have CRLF or a byte-order mark.
 - If a key appears several times, the last line counts, and the server logs a warning.
 - Whole numbers are decimal digits with an optional sign. In settings with a property, \`0x\` starts a hexadecimal and \`0\` an octal number. Boolean values are \`true\` and \`false\`.
-- Relative paths start at the server's working directory.
-- For an unknown key the server logs a warning with the most similar known key, and sets the system property \`zookeeper.<key>\`. If the key concerns TLS or authentication, [the server does not start](security.md#unknown-keys).
+- Relative paths start at the server's working directory. The server records where a relative \`dataDir\` or \`dataLogDir\` led in \`zoo.cfg.location\`, if it may write there, and starts no empty database elsewhere while that directory has data. To start one anyway, create its \`version-2\`.
+- For an unknown key the server logs a warning with the most similar known key, and sets the system property \`zookeeper.<key>\`. If the line asks for a protection, [the server does not start](security.md#unknown-keys).
 - An invalid value prevents startup with exit code 2. If the setting has a property, the server uses the default instead, like Apache's. The log shows the key, the value and the valid values.
 
 **System properties.** You can also set many settings as \`-Dname=value\`, in the environment variables \`SERVER_JVMFLAGS\` and \`JVMFLAGS\` or as arguments of the server. The server also reads Java's \`JAVA_TOOL_OPTIONS\`, \`JDK_JAVA_OPTIONS\` and \`_JAVA_OPTIONS\`, which have the lowest precedence, but no \`@\` files named in them. The column *property* has the name. If the file and a property set the same thing, the file wins, and the server logs this.

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -14,9 +14,6 @@ test.runIf(process.platform !== 'win32')(
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const at = (name: string) => join(directory, name)
     writeFileSync(at('zoo.cfg'), `dataDir=${at('data')}\nclientPort=2181\n`)
-    // The disk of Apache's server, which obeys the flag for IPv4.
-    mkdirSync(at('data/version-2'), { recursive: true })
-    writeFileSync(at('data/version-2/snapshot.0'), '')
     writeFileSync(at('java.env'), 'false && JVMFLAGS=-Dzookeeper.skipACL=yes\n. "$ZOOCFGDIR/security.env"\n')
     writeFileSync(at('security.env'), 'SERVER_JVMFLAGS="-Dzookeeper.maxCnxns=7 -Djava.net.preferIPv4Stack=true"\n')
     const words = ['init', at('new'), '--members', '127.0.0.1', '--from', at('zoo.cfg')]

@@ -17,7 +17,6 @@ import {
   type LaunchArguments,
   logLevelOf,
   parseLaunchArguments,
-  warnOfIpv4Flag,
   warnOfJavaAgents,
   warnOfJavaLogging,
 } from './config/system-properties.ts'
@@ -111,7 +110,6 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
       return 0
     }
     warnOfJavaAgents(launch.agents, config, logger)
-    warnOfIpv4Flag(config, logger)
     warnOfJavaLogging(launch, process.env, logger)
     announceRole(config, logger, isQuickstart)
     // Not awaited, because a slow name server must not delay the start.

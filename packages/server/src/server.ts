@@ -8,6 +8,7 @@ import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { RecentLogBuffer } from './admin/recent-log-buffer.ts'
+import { checkDataLocation, recordDataLocation } from './config/data-location.ts'
 import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { SERVER_VERSION } from './config/version.ts'
@@ -17,6 +18,7 @@ import { startQuorumPeer } from './ensemble/quorum-peer.ts'
 import type { Runtime, StartOptions } from './runtime/runtime.ts'
 import { startSaslIfConfigured, whyClientSaslUnavailable } from './security/sasl/start-sasl.ts'
 import type { PeerTls } from './security/tls/peer-tls.ts'
+import { checkTrustStores } from './security/tls/trust-store-check.ts'
 import type { RunningServer, ServerDeps } from './serving/running-server.ts'
 import { startStandaloneServer } from './standalone-server.ts'
 import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
@@ -33,16 +35,27 @@ export async function startServer(config: ServerConfig, options: StartOptions): 
   try {
     const server = await startRole(config, options, auditLog)
     auditLog.writeServerEvent('serverStart', 'success')
-    void server.closed.then(() => {
+    return withCleanup(server, () => {
       auditLog.writeServerEvent('serverStop', 'invoked')
-      auditLog.close()
+      return auditLog.close()
     })
-    return server
   } catch (error) {
     auditLog.writeServerEvent('serverStart', 'failure')
-    auditLog.close()
+    await auditLog.close()
     throw error
   }
+}
+
+/** Delays `closed` and `stop` until `cleanUp` has finished, because the process may exit as soon as they resolve. */
+function withCleanup(server: RunningServer, cleanUp: () => Promise<void>): RunningServer {
+  const closed = server.closed.finally(cleanUp)
+  const own: Partial<RunningServer> = { closed, stop: () => server.stop().finally(() => closed) }
+  return new Proxy(server, {
+    get(_, name: keyof RunningServer) {
+      const value = own[name] ?? server[name]
+      return typeof value === 'function' ? value.bind(server) : value
+    },
+  })
 }
 
 async function auditLogOf({ isAuditEnabled, logDirectory }: ServerConfig, options: StartOptions): Promise<AuditLog | null> {
@@ -55,6 +68,8 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   // Report problems with keys and certificates now, before the slow loading of the data.
   if (hasClientTls(config))
     (await import('./connections/client-tls.ts')).checkClientTlsKeys(config.clientTls, options.runtime.disk)
+  checkTrustStores(config)
+  checkDataLocation(config, options.runtime.disk)
   const hasConsole = config.isConsoleEnabled && config.admin.isEnabled && options.runtime.http !== undefined
   const logger = hasConsole ? new RecentLogBuffer(options.logger, options.runtime.clock) : options.logger
   const sasl = await startSaslIfConfigured(config, { ...options, logger })
@@ -93,6 +108,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     journal?.recordRun({ event: 'start', server, version: SERVER_VERSION })
     const running = await (config.isDistributed ? startQuorumPeer(deps) : startStandaloneServer(deps))
     if (slowRequests !== null) slowRequests.role = () => running.mode
+    recordDataLocation(config, disk, logger)
     journal?.open()
     void running.closed.then((error) => {
       journal?.recordRun({ event: 'stop', why: error?.message ?? null })

@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { directoryNames, parseProperties } from '@tskeeper/server/internal/config/index'
+import { directoryNames, parseProperties, strayDirectoryProblem } from '@tskeeper/server/internal/config/index'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
 import { type LaunchSettings, nonEmptyOrNull } from './launch-settings.ts'
@@ -32,6 +32,16 @@ export function configuredValue({ configPath }: LaunchSettings, key: string): st
 export function configuredDirectory(settings: LaunchSettings, key: 'dataDir' | 'dataLogDir'): string | null {
   const text = configuredValue(settings, key)
   return text === null ? null : directoryNames(text, existsSync, readdirSync)[0]
+}
+
+/** The server's reason to refuse a missing data directory, or null. A launcher must not create such a directory for it. */
+export function strayDirectoryRefusal(settings: LaunchSettings): string | null {
+  for (const key of ['dataDir', 'dataLogDir'] as const) {
+    const directory = configuredDirectory(settings, key)
+    const problem = directory === null || existsSync(directory) ? null : strayDirectoryProblem(key, directory)
+    if (problem !== null) return problem
+  }
+  return null
 }
 
 /**

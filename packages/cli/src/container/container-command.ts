@@ -8,7 +8,12 @@
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
+import {
+  type LauncherLog,
+  parseLaunchArguments,
+  parseProperties,
+  strayDirectoryProblem,
+} from '@tskeeper/server/internal/config/index'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -50,6 +55,11 @@ function containerLog(directory: string, { variables }: Environment): LauncherLo
 function setUp(mode: string | undefined, directory: string, environment: Environment): number {
   const variables = new ContainerEnvVariables(environment.variables, readTextFile)
   const placement = chooseContainerLayout(variables, { mountPoints: mountPoints(), hasData, wasUsed })
+  // The entry point creates the directories. Docker's `--env-file` keeps quotes, which would put the data outside its volume.
+  for (const key of ['dataDir', 'dataLogDir'] as const) {
+    const problem = existsSync(placement[key]) ? null : strayDirectoryProblem(key, placement[key])
+    if (problem !== null) throw new CommandError(problem)
+  }
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
   if (mode === '--leave-root') {
     // Remove the generated files, which an earlier command may have written as root.

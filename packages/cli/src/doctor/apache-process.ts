@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'n
 import { SocketAddress } from 'node:net'
 import { endianness, uptime } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
-import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
+import { addJavaVariables, parseProperties } from '@tskeeper/server/internal/config/index'
 
 /** The unit of the times in /proc/PID/stat. */
 const TICKS_PER_SECOND = 100
@@ -50,12 +50,12 @@ export function readApacheProcess(pid: string): ApacheProcess {
     throw new Error('Java got options from an argument file, which may have changed since')
   // In a JVM, _JAVA_OPTIONS overrides the command line.
   const properties = new Map([
-    ...parseLaunchArguments([], { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS }).properties,
+    ...addJavaVariables(new Map(), { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS }),
     ...args.slice(0, main).flatMap((word): [string, string][] => {
       const [, name, value = ''] = /^-D([^=]+)(?:=(.*))?$/s.exec(word) ?? []
       return name === undefined ? [] : [[name, value]]
     }),
-    ...parseLaunchArguments([], { _JAVA_OPTIONS }).properties,
+    ...addJavaVariables(new Map(), { _JAVA_OPTIONS }),
   ])
   const workingDirectory = readlinkSync(`${proc}/cwd`)
   const path = `${proc}/root${resolve(workingDirectory, configFile)}`

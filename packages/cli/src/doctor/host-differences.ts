@@ -31,7 +31,7 @@ export function compareAddressFamilies(apache: ApacheProcess, config: ServerConf
     ]
   if (!config.isIpv4Only || apache.isIpv4Only || !apache.listensOnIpv6) return []
   const closed = findingFactory('error', 'Clients that use IPv6 could not connect.', 'Remove it, or add it after the switch.')
-  return [closed("Apache's server listens on IPv6, which listenOnIPv4Only would close.")]
+  return [closed("Apache's server listens on IPv6, which listenOnIPv4Only or -Djava.net.preferIPv4Stack would close.")]
 }
 
 /** Apache's server binds one address of a host name, and tskeeper all of them. Reports the ports that would gain an address family. */
@@ -161,7 +161,7 @@ export function checkRelativePaths(settings: ServerSettingsMap, directory: strin
     return {
       severity: isData ? severity : 'note',
       problem: `${key} is a relative path, so it depends on the working directory.`,
-      meaning: `A server that starts in another directory ${key === 'dataDir' ? 'finds no data, and serves an empty tree' : 'uses other files'}.`,
+      meaning: `A server that starts in another directory ${key === 'dataDir' ? 'finds no data, and refuses to start or serves an empty tree' : 'uses other files'}.`,
       remedy: `Make it absolute${isData ? advice : '.'}`,
     }
   })

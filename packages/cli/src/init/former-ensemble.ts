@@ -1,13 +1,12 @@
 // `tskeeper init --from`: what a new ensemble inherits from the configuration of an archive or a member of the one that it replaces.
 // Every setting is kept unless it is listed here, so that a protection that we have not thought of is kept, too.
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
-import { formatProperty, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
+import { formatProperty, isIpv6Wildcard, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
-import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { readText, SHELL_COMMENTS } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
@@ -57,7 +56,9 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   const { properties, problem, debianFlags, debianNote, prefersIpv4 } = readSystemPropertyFlags(path, environment.variables)
   if (problem !== null) throw new CommandError(problem)
   const settings = readInheritableSettings(path, properties)
-  if (prefersIpv4 && !settings.has('listenOnIPv4Only')) inheritIpv4Flag(path, settings, environment)
+  // The new members get no flags. Unlike the flag, the setting would also narrow an explicit `::`.
+  if (prefersIpv4 && !settings.has('listenOnIPv4Only') && !BIND_ADDRESS_KEYS.some((key) => isIpv6Wildcard(settings.get(key))))
+    settings.set('listenOnIPv4Only', 'true')
   if (debianNote !== null) environment.error(`Warning: ${debianNote}\n`)
   if (!settings.has('dataDir'))
     throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)
@@ -91,31 +92,6 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   }
   const saslLogin = /(?<!\S)sasl \S+/.exec(environment.variables['TSKEEPER_AUTH'] ?? '')?.[0]
   return { settings, ports, digestAlgorithm, auth, saslLogin, report }
-}
-
-/** Apache's server obeys `-Djava.net.preferIPv4Stack`, and ours does not. So the clients of any other source may be using IPv6. */
-function inheritIpv4Flag(path: string, settings: Map<string, string>, environment: Environment): void {
-  const flag = '-Djava.net.preferIPv4Stack=true'
-  if (hasOnlyApacheFiles(resolve(environment.workingDirectory, settings.get('dataDir') ?? '', 'version-2'))) {
-    settings.set('listenOnIPv4Only', 'true')
-    environment.error(
-      `Note: the data directory of ${path} looks like that of Apache's server, which obeys ${flag}. So the members get listenOnIPv4Only=true. Set it to false if clients use IPv6.\n`,
-    )
-  } else {
-    environment.error(
-      `Warning: tskeeper ignores ${flag}, so the members also listen on IPv6. If ${path} belonged to Apache's server, or no client uses IPv6, add listenOnIPv4Only=true to each new zoo.cfg.\n`,
-    )
-  }
-}
-
-/** False if the directory is lost or unreadable. */
-function hasOnlyApacheFiles(directory: string): boolean {
-  try {
-    const names = readdirSync(directory)
-    return names.some((name) => name.startsWith('snapshot.')) && !names.includes('diskRecord') && !names.includes(LOCK_NAME)
-  } catch {
-    return false
-  }
 }
 
 function readIfPresent(path: string): string | null {

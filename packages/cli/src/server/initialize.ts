@@ -13,7 +13,7 @@ import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
-import { configuredDirectory, readPropertiesFile } from '../command/config-values.ts'
+import { configuredDirectory, readPropertiesFile, strayDirectoryRefusal } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 import { locatePidFile, readRunningServerPid } from './pid-file.ts'
@@ -56,6 +56,8 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
     return refuse(`Unable to find config file at ${settings.configPath}`, environment)
   if (dataDir === null) return refuse(`Unable to determine dataDir from ${settings.configPath}`, environment)
   const dataLogDir = configuredDirectory(settings, 'dataLogDir') ?? dataDir
+  const refusal = strayDirectoryRefusal(settings)
+  if (refusal !== null) return refuse(refusal, environment)
   if (isServerRunning(settings, environment)) return refuse(RUNNING, environment)
   if (options.isForced) environment.out('Force enabled, data/txnlog directories will be re-initialized\n')
   else if (existsSync(join(dataDir, 'version-2'))) return refuse(occupied('data', dataDir), environment)

@@ -1,21 +1,17 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { directoryNames } from '@tskeeper/server/internal/config/index'
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { isPidAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
-import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, nonEmptyOrNull } from '../command/launch-settings.ts'
 
-/** Returns the path of the PID file, and creates its directory. Null if the configuration has no data directory. */
+/** Returns the path of the PID file. Null if the configuration has no data directory. */
 export function locatePidFile(settings: LaunchSettings, environment: Environment): string | null {
-  const path = nonEmptyOrNull(environment.variables['ZOOPIDFILE']) ?? usualPidFile(settings, environment)
-  if (path === null) return null
-  new NodeDisk().makeDirectory(dirname(path))
-  return path
+  return nonEmptyOrNull(environment.variables['ZOOPIDFILE']) ?? usualPidFile(settings, environment)
 }
 
 /**

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { asError, messageOf } from '@tskeeper/protocol/basics'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { createFile } from '@tskeeper/storage/disk/node-file-access'
-import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
+import { configuredValue, readPropertiesFile, strayDirectoryRefusal } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, serverCommandLine, serverOutputPath } from '../command/launch-settings.ts'
 import { programDirectory } from '../command/program-paths.ts'
@@ -29,6 +29,9 @@ export async function start(settings: LaunchSettings, environment: Environment):
     environment.out(`already running as process ${runningPid}.\n`)
     return 1
   }
+  const refusal = strayDirectoryRefusal(settings)
+  if (refusal !== null) return fail('FAILED TO START', refusal, environment)
+  new NodeDisk().makeDirectory(dirname(pidFile))
   const logFile = serverOutputPath(settings, environment)
   const child = launch(settings, logFile, environment)
   if (child instanceof Error) return fail('SERVER DID NOT START', child.message, environment)

@@ -147,28 +147,23 @@ test("groups, weights, observers, unknown flags and those in Debian's environmen
 })
 
 const IPV4 = '-Djava.net.preferIPv4Stack=true'
-const APACHE_DISK = { 'data/version-2/snapshot.0': '' }
 
 test.each([
   [`JAVA_OPTS="-Xmx1g ${IPV4}"`, true],
   ['JAVA_OPTS=-Djava.net.preferIPv4Stack=false', false],
   [`# JAVA_OPTS=${IPV4}`, false],
 ])("with %s in Debian's environment, listenOnIPv4Only is kept: %s", async (text, isKept) => {
-  const { code, out } = await init('clientPort=2181 dataDir=data', { files: { ...APACHE_DISK, 'old/environment': text } })
+  const { code, out } = await init('clientPort=2181 dataDir=data', { files: { 'old/environment': text } })
   expect([code, out.includes('listenOnIPv4Only')]).toEqual([0, isKept])
 })
 
 test.each([
-  ["Apache's disk", '', APACHE_DISK, true, 'Note'],
-  ["Apache's disk and a setting", 'listenOnIPv4Only=false', APACHE_DISK, false, undefined],
-  ['our disk', '', { ...APACHE_DISK, 'data/version-2/diskRecord': '' }, false, 'Warning'],
-  ['the disk of an early release', '', { ...APACHE_DISK, 'data/version-2/tskeeper.lock': '' }, false, 'Warning'],
-  ['a lost disk', '', {}, false, 'Warning'],
-  ['an emptied disk', '', { 'data/myid': '1' }, false, 'Warning'],
-  ['a lost disk and a setting', 'listenOnIPv4Only=true', {}, true, undefined],
-])("the JVM's flag closes IPv6 only if the former server obeyed it: %s", async (_name, line, files, isIpv4Only, remark) => {
-  const { config, error } = await init(`clientPort=2181 dataDir=data ${line}`, { files, variables: { SERVER_JVMFLAGS: IPV4 } })
-  expect([config?.isIpv4Only, /^(\w+): .*preferIPv4Stack.*listenOnIPv4Only/m.exec(error)?.[1]]).toEqual([isIpv4Only, remark])
+  ['', true],
+  ['listenOnIPv4Only=false', false],
+  ['admin.serverAddress=::', false],
+])("with the JVM's flag and %j, the members listen only on IPv4: %s", async (line, isIpv4Only) => {
+  const { config } = await init(`clientPort=2181 dataDir=data ${line}`, { variables: { SERVER_JVMFLAGS: IPV4 } })
+  expect(config?.isIpv4Only).toBe(isIpv4Only)
 })
 
 test.each([

@@ -1,10 +1,9 @@
-// Aborts startup if the server would ignore a TLS or authentication setting, and so admit more clients than intended. Other unknown keys
-// only cause a warning, because existing files contain them. A known security setting that has no effect also only causes a warning,
-// because Apache's server starts with it, and a rolling switch to TLS or SASL passes through such states.
+// Aborts startup if a setting asks for a protection that would not be in effect. Other unknown keys only cause a warning, because
+// existing files contain them. So do the steps of a rolling switch to TLS or SASL, and protections that another line turns off on purpose.
 
-import { ConfigError } from '@tskeeper/core'
+import { ConfigError, isAnyAddress } from '@tskeeper/core'
 import { editDistance, type Logger, nearestName } from '@tskeeper/protocol/basics'
-import { PROPERTY_PREFIX } from './config-entry.ts'
+import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import { configEntries, entryOfFileKey } from './config-table.ts'
 import type { ServerConfig } from './server-config.ts'
 import { fileKeys, type IgnoredKey, isIgnoredSetting, type Settings } from './settings.ts'
@@ -14,12 +13,26 @@ import type { TlsSettings } from './tls-settings.ts'
 const SWITCHES = anyOf(
   String.raw`sslQuorum(ReloadCertFiles)?|client\.certReload|sessionRequireClientSASLAuth|enforce\.auth\.enabled`,
   String.raw`quorum\.auth\.\w+Sasl|admin\.(forceHttps|needClientAuth)|metricsProvider\.ssl\.need\.client\.auth`,
-  String.raw`ssl\.(quorum\.)?((clientH|h)ostnameVerification|crl|ocsp)`,
+  String.raw`ssl\.(quorum\.)?((clientH|h)ostnameVerification|crl|ocsp)|audit\.enable|listenOnIPv4Only`,
 )
+
+/** The settings that protect a server when they are false. */
+const OFF_SWITCHES = anyOf(String.raw`admin\.(enableServer|(snapshot|restore|history)\.enabled)|console\.(edit\.)?enabled`)
+
+/** The settings that protect a server unless they are a wildcard address. */
+const BIND_ADDRESSES = anyOf(String.raw`(secureC|c)lientPortAddress|admin\.serverAddress|metricsProvider\.httpHost`)
+
+/** Plausible names for a protection that are too far from its key to count as a typo. */
+const GUESSED_NAMES: readonly (readonly [guess: RegExp, key: string])[] = [
+  [anyOf(String.raw`admin\.?(server\.?)?enabled?|enable\.?admin(\.?server)?`), 'admin.enableServer'],
+  [anyOf(String.raw`audit\.?(log\.?)?enabled?|enable\.?audit(\.?log)?`), 'audit.enable'],
+  [anyOf(String.raw`client(Port)?\.?(bind)?(Address|Host)`), 'clientPortAddress'],
+  [anyOf(String.raw`admin\.(server)?(bind)?(Address|Host)`), 'admin.serverAddress'],
+]
 
 /** The other settings that protect a server, as `key=value`. */
 const RESTRICTIONS = anyOf(
-  String.raw`(secureClientPort(Address)?|metricsProvider\.httpsPort|console\.password|enforce\.auth\.schemes|ensembleAuthName)=.+`,
+  String.raw`(secureClientPort|metricsProvider\.httpsPort|console\.password|enforce\.auth\.schemes|ensembleAuthName)=.+`,
   String.raw`(java\.security\.auth\.login\.config|sasl\.serverconfig|security\.auth_to_local|quorum\.auth\.server\.\w+)=.+`,
   String.raw`.*ssl\..*(trustStore\.location|protocol|enabledProtocols|ciphersuites|authProvider)=.+|ssl\..*clientAuth=(?!none$).+`,
   String.raw`(DigestAuthenticationProvider\.enabled|allowSaslFailedClients|(client\.)?portUnification|skipACL)=(false|no)`,
@@ -42,36 +55,56 @@ const HARMLESS = anyOf(
 const SECURITY_WORDS =
   /sasl|kerberos|(trust|key) ?store|\b(ssl|m?tls|https|x ?509|cert(ificate)?s?|ciphers?|crl|ocsp|secure|security|auth|auth[nz]|authenticat\w+|authoriz\w+|login|jaas|krb5?|gssapi)\b/
 
-/** Throws `ConfigError` for the first line or flag that asks for TLS or authentication but would be ignored. */
+/** Throws `ConfigError` for the first line or flag that asks for a protection but would be ignored. */
 export function rejectIgnoredSecuritySettings(settings: Settings, config: ServerConfig): void {
   for (const ignored of settings.ignored) checkIgnoredKey(ignored, settings, config)
   checkSwitches(settings, config)
   checkJavaSettings(settings, config)
 }
 
-/** Warns of each valid security setting that has no effect because of another setting, or a missing one. */
-export function warnOfIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
+/** Throws `ConfigError` for a valid security setting that has no effect because of another setting, or warns if that may be intended. */
+export function checkIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
+  const isQuorumTlsDecided = ['sslQuorum', 'admin.forceHttps', 'admin.portUnification'].some((key) => settings.isSet(key))
   const cases: IneffectiveSettingRule[] = [
     [
       String.raw`ssl\.(?!quorum\.|client\.).+`,
       !hasClientTls,
       'no client port has TLS. Set secureClientPort or client.portUnification=true',
+      true,
     ],
-    ['ssl.(crl|clientHostnameVerification)', hasClientTls && clientTls.clientCertificate === 'none', 'ssl.clientAuth is none'],
-    ['ssl.clientHostnameVerification', hasClientTls && !clientTls.isServerNameChecked, 'ssl.hostnameVerification is false'],
+    [
+      'ssl.(crl|clientHostnameVerification)',
+      hasClientTls && clientTls.clientCertificate === 'none',
+      'ssl.clientAuth is none. Set it to need',
+    ],
+    [
+      'ssl.clientHostnameVerification',
+      hasClientTls && !clientTls.isServerNameChecked,
+      'ssl.hostnameVerification is false. Set it to true',
+    ],
     [
       String.raw`ssl\.quorum\..+`,
       isDistributed && !isInUse('ssl.quorum.', config),
-      'the members talk in plain text. Set sslQuorum=true',
+      'the members talk in plain text. Set sslQuorum=true, or portUnification=true for a rolling change',
+      isQuorumTlsDecided,
     ],
-    ['ssl.quorum.clientHostnameVerification', peerTls?.clientCertificate === 'none', 'ssl.quorum.clientAuth is none'],
-    ['ssl.quorum.clientHostnameVerification', peerTls?.isServerNameChecked === false, 'ssl.quorum.hostnameVerification is false'],
+    [
+      'ssl.quorum.clientHostnameVerification',
+      peerTls?.clientCertificate === 'none',
+      'ssl.quorum.clientAuth is none. Set it to need',
+    ],
+    [
+      'ssl.quorum.clientHostnameVerification',
+      peerTls?.isServerNameChecked === false,
+      'ssl.quorum.hostnameVerification is false. Set it to true',
+    ],
     [
       'admin.needClientAuth',
       admin.isEnabled && admin.tls?.isPlainAccepted !== false,
       'the admin port accepts HTTP, which needs no certificate. Set admin.forceHttps=true',
+      admin.tls !== null,
     ],
     [
       String.raw`metricsProvider\.ssl\..+`,
@@ -82,59 +115,70 @@ export function warnOfIneffectiveSecuritySettings(settings: Settings, config: Se
       String.raw`quorum\.auth\..+`,
       isDistributed && config.sasl.quorum?.serverRequires !== true,
       'this server still admits members without a login. That needs quorum.auth.serverRequireSasl=true',
+      true,
     ],
     [
       'enforce.auth.schemes',
       !config.isEnforceAuthEnabled && !config.sessionRequireClientSaslAuth,
-      'enforce.auth.enabled is not true',
+      'enforce.auth.enabled is not true. Set it to true',
+      settings.isSet('enforce.auth.enabled'),
     ],
     [
       'enforce.auth.enabled',
       config.enforceAuthSchemes.includes('ip') && !config.sessionRequireClientSaslAuth,
       'every client has the scheme ip. Remove it from enforce.auth.schemes',
     ],
-    ['acl.inherit', config.skipAcl, 'skipACL=yes turns all ACLs off'],
+    ['acl.inherit', config.skipAcl, 'skipACL=yes turns all ACLs off', true],
   ]
   const requested = configEntries.filter(({ key }) => {
     const text = settings.given(key) ?? ''
     return text !== '' && (protects(key, text) || key.endsWith('keyStore.location'))
   })
-  for (const [keys, isIdle, reason] of cases) {
+  for (const [keys, isIdle, reason, isTolerated] of cases) {
     const names = isIdle ? requested.map(({ key }) => key).filter((key) => anyOf(keys).test(key)) : []
-    if (names.length > 0) logger.warn(`${names.join(', ')} ${names.length > 1 ? 'protect' : 'protects'} nothing: ${reason}`)
+    if (names.length === 0) continue
+    const problem = `${names.join(', ')} ${names.length > 1 ? 'protect' : 'protects'} nothing`
+    if (!isTolerated) throw new ConfigError(problem, `${reason}. Otherwise remove ${names.join(', ')}`)
+    logger.warn(`${problem}: ${reason}`)
   }
-  for (const path of config.inheritingPaths.filter((each) => /[*?[\]{}$%|^<>"'\s]|:\/|\/\.{3}$/.test(each)))
-    logger.warn(
-      `acl.inherit takes ${path} as the name of one node, not as a pattern or a list. A path such as /app covers all nodes below it`,
+  const pattern = config.inheritingPaths.find((each) => /[*?[\]{}$%|^<>"']|:\/|\/\.{3}$/.test(each))
+  if (pattern !== undefined && !config.skipAcl)
+    throw new ConfigError(
+      `acl.inherit takes ${pattern} as the name of one node, not as a pattern or a list`,
+      'name the parent: a path such as /app covers all nodes below it',
     )
+  // A blank is usual enough in a name to be intended.
+  for (const path of config.inheritingPaths.filter((each) => /\s/.test(each)))
+    logger.warn(`acl.inherit takes ${path} as the name of one node. Separate several paths with commas`)
 }
 
-/** A pattern of keys, whether they have no effect, and why. */
-type IneffectiveSettingRule = readonly [keys: string, isIdle: boolean, reason: string]
+/** A pattern of keys, whether they have no effect, why, and whether that only causes a warning. */
+type IneffectiveSettingRule = readonly [keys: string, isIdle: boolean, reason: string, isTolerated?: boolean]
 
 function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
   const { key, hasPrefix } = withoutPrefix(name)
   // Accept a misplaced `authProvider=x509`: x509 is the only scheme for certificates, so it is in effect anyway.
   if (text === '' || HARMLESS.test(key) || /authProvider=x509$/i.test(`${key}=${text}`)) return
-  const nearest = isIgnoredSetting(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
+  const guessed = isFromFile || hasPrefix ? GUESSED_NAMES.find(([guess]) => guess.test(key))?.[1] : undefined
+  const nearest = isIgnoredSetting(entryOfFileKey(key)) ? (guessed ?? nearestName(key, fileKeys())) : key
   const meant = nearest === null ? null : entryOfFileKey(nearest)
-  const isProtection = meant !== null && protects(meant.key, text)
+  const isLacking =
+    meant !== null && protects(meant.key, text) && isInUse(meant.key, config) && !isInEffect(meant, text, settings, config)
   const refusal = (remedy: string): ConfigError =>
     new ConfigError(`${origin} would have no effect, and the server could admit more clients than you intend`, remedy)
 
-  if (nearest !== null && meant !== null && isTypo(key, nearest)) {
-    const effective = settings.given(meant.key) ?? meant.defaultText ?? ''
-    if (!isProtection || !isInUse(meant.key, config) || effective.toLowerCase() === text.toLowerCase()) return
+  if (nearest !== null && meant !== null && (nearest === guessed || isTypo(key, nearest))) {
+    if (!isLacking) return
     const locationText = isFromFile ? '' : ' in the configuration file'
     const spelling = isFromFile || meant.property === null ? `${meant.key}${locationText}` : `-D${meant.property}`
     throw refusal(`write ${spelling}, or remove it`)
   }
   // Any other flag without the prefix belongs to Java or to another program.
   if (!isFromFile && !hasPrefix) return
-  if (!isProtection && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)) && !turnsProtectionOff(key, text))) return
+  if (!isLacking && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)) && !turnsProtectionOff(key, text))) return
   if (isDetailOfUnusedTls(key, config)) return
   const guess = meant === null || meant.type === 'pattern' || nearest === key ? '' : ` Did you mean ${meant.key}?`
-  throw refusal(`this version does not know that setting for TLS or logins: correct it or remove it.${guess}`)
+  throw refusal(`this version does not know that setting: correct it or remove it.${guess}`)
 }
 
 /** Removes `zookeeper.`, also if it is misspelt, and the `-D` of a flag that was pasted into the file. */
@@ -150,7 +194,17 @@ function isTypo(key: string, known: string): boolean {
 }
 
 function protects(key: string, text: string): boolean {
+  if (OFF_SWITCHES.test(key)) return /^\W*(false|no?|off|0|disabled?)\b/i.test(text)
+  if (BIND_ADDRESSES.test(key)) return !isAnyAddress(text.replace(/^\[(.*)\]$/, '$1'))
   return SWITCHES.test(key) ? meansTrue(text) : RESTRICTIONS.test(`${key}=${text}`)
+}
+
+/** Whether the server has the protection that `text` asks for, from the right key, a default or its `server.N` line. */
+function isInEffect({ key, defaultText }: ConfigEntry, text: string, settings: Settings, config: ServerConfig): boolean {
+  if (key === 'clientPortAddress' || key === 'secureClientPortAddress') return config[key] === text.replace(/^\[(.*)\]$/, '$1')
+  const effective = (settings.given(key) ?? defaultText ?? '').toLowerCase()
+  if (OFF_SWITCHES.test(key)) return effective !== 'true'
+  return effective === (SWITCHES.test(key) ? 'true' : text.toLowerCase())
 }
 
 function meansTrue(text: string): boolean {
@@ -194,6 +248,8 @@ function isInUse(key: string, config: ServerConfig): boolean {
     return isInUse('ssl.', config) && clientTls.clientCertificate !== 'none' && !isReplaced
   }
   if (/^(ssl\.|client\.certReload)/.test(key)) return config.secureClientPort !== null || clientTls.isPortUnified
+  if (key === 'clientPortAddress') return config.clientPort !== null
+  if (key === 'secureClientPortAddress') return config.secureClientPort !== null
   if (/^(sslQuorum|portUnification|quorum\.)/.test(key)) return config.isDistributed
   if (/^(admin|console)\./.test(key)) return admin.isEnabled
   if (key.startsWith('metricsProvider.ssl.')) return metricsEndpoint.isEnabled && metricsEndpoint.secure !== null

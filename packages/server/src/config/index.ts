@@ -2,6 +2,8 @@
 
 export { rules } from '@tskeeper/protocol/basics'
 export { entryOfFileKey, entryOfProperty } from './config-table.ts'
+export { strayDirectoryProblem } from './data-location.ts'
+export { isIpv6Wildcard } from './ipv4-settings.ts'
 export { listeningPorts } from './listening-ports.ts'
 export { type ConfigSources, directoryNames, loadConfig } from './load-config.ts'
 export type { LauncherLog } from './log-format.ts'
@@ -10,4 +12,4 @@ export { decodeProperties, formatProperty, parseProperties } from './properties-
 export { redactFlagName, shownLine, shownValue } from './secret-redaction.ts'
 export type { ServerConfig, SnapshotCompression } from './server-config.ts'
 export { decodeJavaInteger, fileKeys, mergeSettings } from './settings.ts'
-export { type LaunchArguments, parseLaunchArguments } from './system-properties.ts'
+export { addJavaVariables, type LaunchArguments, parseLaunchArguments } from './system-properties.ts'

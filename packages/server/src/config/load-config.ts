@@ -1,9 +1,9 @@
 // Builds a validated `ServerConfig` from a configuration file. The checks run in the same order as in Apache's server, so the
 // same mistake produces the same message.
 
-import { isAbsolute } from 'node:path'
+import { dirname, isAbsolute } from 'node:path'
 import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseRole } from '@tskeeper/core'
-import { type Logger } from '@tskeeper/protocol/basics'
+import { type Logger, shellQuote } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
 import { type Disk } from '@tskeeper/storage/disk/disk'
@@ -23,19 +23,19 @@ import {
   withoutOverriddenAddresses,
   withoutUnusableClientPorts,
 } from './client-addresses.ts'
-import { entryOfFileKey } from './config-table.ts'
 import { type DuplicateKey, findDuplicateKeys, rejectAccidentalSingleVoter, warnOfDuplicateKeys } from './duplicate-keys.ts'
 import { formerMember } from './former-member.ts'
-import { rejectIgnoredSecuritySettings, warnOfIneffectiveSecuritySettings } from './ignored-security-settings.ts'
+import { checkIneffectiveSecuritySettings, rejectIgnoredSecuritySettings } from './ignored-security-settings.ts'
+import { readIpv4Settings } from './ipv4-settings.ts'
 import { logFormatOf } from './log-format.ts'
 import { activeMembershipRecord } from './membership-fallback-file.ts'
-import { decodeProperties, lastValueByKey, type Property, readPropertyLines } from './properties-file.ts'
+import { decodeProperties, lastValueByKey, readPropertyLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { readMembership, validateIsEnsemble } from './read-membership.ts'
 import { readSaslSettings } from './sasl-settings.ts'
-import { shownLine } from './secret-redaction.ts'
 import { type ServerConfig, type SnapshotCompression } from './server-config.ts'
 import { Settings } from './settings.ts'
+import { warnOfStrayText } from './stray-text.ts'
 import { readClientTls, readPeerTls } from './tls-settings.ts'
 import { readTracingSettings } from './tracing-settings.ts'
 
@@ -58,7 +58,7 @@ export function loadConfig(path: string, sources: ConfigSources): ServerConfig {
     sources.logger.info(`Reading configuration from: ${path}`)
     const absolutePath = resolveGiven(path, sources)
     if (!sources.disk.exists(absolutePath)) {
-      throw new ConfigError(`${path} file is missing`, 'give the path of an existing file; serve --quickstart needs none')
+      throw new ConfigError(`${path} file is missing`, remedyForMissingFile(absolutePath, sources.disk))
     }
     const bytes = sources.disk.readFile(absolutePath)
     const text = decodeProperties(bytes, path).text
@@ -72,6 +72,12 @@ export function loadConfig(path: string, sources: ConfigSources): ServerConfig {
   } catch (cause) {
     throw new StartupError(`Error processing ${path}`, EXIT_BAD_CONFIG, { cause })
   }
+}
+
+function remedyForMissingFile(path: string, disk: Disk): string {
+  const sample = resolvePath(dirname(path), 'zoo_sample.cfg')
+  if (!disk.exists(sample)) return 'give the path of an existing file; serve --quickstart needs none'
+  return `run cp ${shellQuote(sample)} ${shellQuote(path)}, and set dataDir to a permanent directory`
 }
 
 /** Like `loadConfig`, but from keys and values. For embedded servers, tests and command-line arguments. */
@@ -148,6 +154,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     )
   }
 
+  const autopurgePurgeIntervalHours = settings.hours('autopurge.purgeInterval')
   const config: ServerConfig = {
     configPath: origin.path,
     configText: origin.text,
@@ -158,7 +165,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     clientPortAddress: client.host,
     secureClientPort: secure.port,
     secureClientPortAddress: secure.host,
-    isIpv4Only: settings.boolean('listenOnIPv4Only'),
+    ...readIpv4Settings(settings, line ?? former, logger),
     clientPortListenBacklog: settings.integer('clientPortListenBacklog'),
     maxClientCnxns: settings.integer('maxClientCnxns'),
     maxCnxns: settings.integer('maxCnxns'),
@@ -180,7 +187,8 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     forceSync: settings.yesNo('forceSync'),
     fsyncWarningThresholdMs: settings.long('fsync.warningthresholdms'),
     autopurgeSnapRetainCount,
-    autopurgePurgeIntervalHours: settings.hours('autopurge.purgeInterval'),
+    autopurgePurgeIntervalHours,
+    isPurgingForbidden: settings.isSet('autopurge.purgeInterval') && autopurgePurgeIntervalHours <= 0,
     setAsideRetainDays: settings.integer('autopurge.setAsideRetainDays'),
     isJournalKept: settings.boolean('history.journal'),
     historyRetainHours: settings.hours('history.retain'),
@@ -247,7 +255,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   }
   settings.checkUnread()
   rejectIgnoredSecuritySettings(settings, config)
-  warnOfIneffectiveSecuritySettings(settings, config, logger)
+  checkIneffectiveSecuritySettings(settings, config, logger)
   checkArchiveSettings(config, logger)
   return config
 }
@@ -481,35 +489,4 @@ function readTransactionLimits(settings: Settings, properties: ReadonlyMap<strin
 function apacheMaxBuffer(properties: ReadonlyMap<string, string>): number {
   const value = Number(properties.get('jute.maxbuffer') ?? '')
   return Number.isInteger(value) && value > 0 ? value : FRAME_LENGTH_MAX_DEFAULT
-}
-
-const COMMENT_ADVICE = 'A comment needs a line of its own'
-const COMMENT_REASON = `the text from # on is a part of the value. ${COMMENT_ADVICE}`
-const REASONS: readonly (readonly [RegExp, string])[] = [
-  [/(?:^|\s)#/, COMMENT_REASON],
-  [/^(["']).*\1$/, 'the quotes are a part of the value. Remove them'],
-]
-/** Paths get stricter checks: any text is a valid path, so the server would silently start with a new, empty directory. */
-const REASONS_FOR_PATHS: typeof REASONS = [
-  ...REASONS,
-  [/#/, COMMENT_REASON],
-  [/\$[{(\w]|%\w+%|^~/, 'variables and ~ are not expanded. Write the path itself'],
-  // Allow spaces in parent directories, as in "Program Files (x86)".
-  [/\s(?:[^/\\]*$|[/;!<-]|[([].*[)\]]$)/, `the text after the blank is a part of the path. ${COMMENT_ADVICE}`],
-  [/["';,]$/, 'the last character is a part of the path. Remove it'],
-]
-
-/**
- * Warns about text that was probably not meant as part of a value, such as quotes or a trailing comment. Properties files support
- * neither. The value is still used as written, as in Apache's server, because it may be a real directory name.
- */
-function warnOfStrayText(lines: readonly Property[], fileName: string, logger: Logger): void {
-  for (const { key, value } of lines) {
-    const entry = entryOfFileKey(key)
-    // Skip secrets, because a password may contain any characters.
-    if (entry?.isSecret === true) continue
-    const reasons = entry?.type === 'path' ? REASONS_FOR_PATHS : REASONS
-    const reason = reasons.find(([pattern]) => pattern.test(value.trim()))?.[1]
-    if (reason !== undefined) logger.warn(`${shownLine({ key, value })} in ${fileName}: ${reason}`)
-  }
 }

@@ -21,6 +21,8 @@ const SETTINGS: ReadonlyMap<string, string> = new Map([
   ['clientPortAddress', '127.0.0.1'],
   ['dataDir', DATA_DIRECTORY],
   ['tickTime', '2000'],
+  ['autopurge.purgeInterval', '1'],
+  ['history.retain', '7d'],
   ['4lw.commands.whitelist', '*'],
   ['admin.serverAddress', '127.0.0.1'],
   ['admin.bindFailure', 'warn'],

@@ -36,6 +36,8 @@ export interface ServerConfig {
   readonly secureClientPortAddress: string
   /** Applies to all ports: see `ListenOptions`. */
   readonly isIpv4Only: boolean
+  /** The listeners that keep IPv6 despite `isIpv4Only`. `peers` keep it only while a member has no IPv4 address. */
+  readonly ipv4Exemptions: readonly ('client' | 'secureClient' | 'admin' | 'metrics' | 'peers')[]
   /** -1 means the system's default. */
   readonly clientPortListenBacklog: number
   /** The connection limit per client address; 0 or less means no limit. */
@@ -72,6 +74,8 @@ export interface ServerConfig {
   readonly autopurgeSnapRetainCount: number
   /** 0 or less turns purging off. */
   readonly autopurgePurgeIntervalHours: number
+  /** Purging is turned off explicitly, so even a full disk deletes nothing. */
+  readonly isPurgingForbidden: boolean
   readonly setAsideRetainDays: number
   /** Whether the server writes a journal of session and election events. */
   readonly isJournalKept: boolean

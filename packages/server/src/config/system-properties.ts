@@ -4,6 +4,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import { type LogLevel, parseLogLevel } from '../runtime/node/console-logger.ts'
 import { PROMETHEUS_PROVIDER } from './admin-settings.ts'
+import { IPV4_PROPERTY } from './ipv4-settings.ts'
 import type { ServerConfig } from './server-config.ts'
 
 /** The result of parsing a process's arguments and environment. */
@@ -28,9 +29,9 @@ export function parseLaunchArguments(
   // Apache's launch script passes ZOO_LOG_DIR as this property.
   const logDirectory = environment['ZOO_LOG_DIR'] ?? ''
   if (logDirectory !== '') properties.set('zookeeper.log.dir', logDirectory)
-  for (const name of JAVA_VARIABLES) {
-    for (const item of splitQuoted(environment[name] ?? '')) addProperty(properties, item)
-  }
+  addJavaVariables(properties, environment)
+  // Java's own variables often apply to a whole machine, so this flag may be meant for another program.
+  properties.delete(IPV4_PROPERTY)
   for (const name of SCRIPT_VARIABLES) {
     for (const item of (environment[name] ?? '').split(/\s+/)) addProperty(properties, item)
   }
@@ -43,6 +44,17 @@ export function parseLaunchArguments(
     ...(environment['JMXPORT'] ? ['JMXPORT'] : []),
   ]
   return { properties, agents, rest }
+}
+
+/** Adds the properties in the variables that Java itself reads, and returns the map. */
+export function addJavaVariables(
+  properties: Map<string, string>,
+  environment: Readonly<Record<string, string | undefined>>,
+): Map<string, string> {
+  for (const name of JAVA_VARIABLES) {
+    for (const item of splitQuoted(environment[name] ?? '')) addProperty(properties, item)
+  }
+  return properties
 }
 
 /** The variables that Apache's launch script passes to Java, in its order: JVMFLAGS wins. */
@@ -84,15 +96,6 @@ function unquote(value: string): string {
  */
 export function warnOfJavaAgents(agents: readonly string[], config: ServerConfig, logger: Logger): void {
   for (const agent of agents) logger.warn(`${agent} has no effect: this server has no JVM and no JMX. ${metricsAdvice(config)}`)
-}
-
-/** The flag is not obeyed, because earlier releases ignored it, and their clients may have come to use IPv6. */
-export function warnOfIpv4Flag({ systemProperties }: ServerConfig, logger: Logger): void {
-  if (systemProperties.get('java.net.preferIPv4Stack')?.toLowerCase() !== 'true') return
-  if (systemProperties.has('zookeeper.listenOnIPv4Only')) return
-  logger.warn(
-    '-Djava.net.preferIPv4Stack=true has no effect: ports on all addresses are also open on IPv6. Set listenOnIPv4Only=true to close them, or false to keep them',
-  )
 }
 
 /** The log level from `ZOO_LOG_LEVEL` or the logging properties; null if no valid level is set. */

@@ -111,7 +111,8 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     const network = peerTls?.network ?? runtime.network
     const isForeign = (address: string): boolean =>
       this.election.screening.foreignServers.some((server) => server.isDialled && server.address === address)
-    this.addresses = new DnsCachingNetwork({ ...runtime, network, lookUp, isIpv4Only: config.isIpv4Only }, logger, isForeign)
+    const families = { isIpv4Only: config.isIpv4Only, keepsIpv6ForMembers: config.ipv4Exemptions.includes('peers') }
+    this.addresses = new DnsCachingNetwork({ ...runtime, network, lookUp, ...families }, logger, isForeign)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberPacketLimits(config)
@@ -295,7 +296,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
       return members.flatMap(({ addresses }) => addresses.map(({ host }) => host))
     }
     sasl?.peers?.followMembers(hostsOf)
-    if (peerTls !== null) this.addresses.followMembers(hostsOf)
+    if (peerTls !== null || this.start.deps.config.ipv4Exemptions.includes('peers')) this.addresses.followMembers(hostsOf)
   }
 
   private makeEnsembleRestore(): EnsembleRestore {

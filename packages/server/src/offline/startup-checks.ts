@@ -9,16 +9,11 @@ import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-dat
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { listenersConflict } from '../config/client-addresses.ts'
+import { checkDataLocation } from '../config/data-location.ts'
 import { listeningPorts } from '../config/listening-ports.ts'
 import { localMember } from '../config/local-member.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
-import {
-  logLevelOf,
-  parseLaunchArguments,
-  warnOfIpv4Flag,
-  warnOfJavaAgents,
-  warnOfJavaLogging,
-} from '../config/system-properties.ts'
+import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from '../config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from '../config/tls-settings.ts'
 import { threadLauncherOf } from '../connections/threads/io-threads.ts'
 import { isNonLocalAddress } from '../runtime/node/listen-errors.ts'
@@ -32,6 +27,7 @@ import { startSaslIfConfigured, whyClientSaslUnavailable } from '../security/sas
 import { CertificateExpiryMonitor, type CertificateUse } from '../security/tls/certificate-expiry-monitor.ts'
 import { loadTlsOptions } from '../security/tls/key-material.ts'
 import { openSecureNetwork } from '../security/tls/tls-network-setup.ts'
+import { checkTrustStores } from '../security/tls/trust-store-check.ts'
 import { SecurityMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** Returns the errors of the checks that have failed. */
@@ -44,13 +40,13 @@ export async function logStartWarnings(
   const launch = parseLaunchArguments([], variables)
   logLevelOf(launch, variables, (message) => logger.warn(message))
   warnOfJavaAgents(launch.agents, config, logger)
-  warnOfIpv4Flag(config, logger)
   warnOfJavaLogging(launch, variables, logger)
   if (config.ioThreads) await threadLauncherOf(config, runtime, logger)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   return errorsOf([
     () => checkAuthentication(config, logger),
     () => (config.isDistributed ? localMember(config) : checkForMisplacedData({ disk: runtime.disk, directories, logger })),
+    () => checkTrustStores(config),
     ...tlsChecks(config, runtime, logger),
   ])
 }
@@ -128,6 +124,7 @@ async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Run
 }
 
 function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void {
+  checkDataLocation(config, disk)
   const { dataDir, dataLogDir, isDistributed } = config
   const directories = locateDirectories(dataDir, dataLogDir)
   const paths = [directories.snapshotDirectory, directories.logDirectory]

@@ -1,4 +1,5 @@
-// Frees space on a full disk. The history that `history.retain` has kept goes first, and then the quarantine folders.
+// Frees space on a full disk. Snapshots and logs beyond `autopurge.snapRetainCount` go first. The quarantine folders go last, because they
+// may hold the only copy of a write.
 
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
@@ -10,6 +11,7 @@ import { parseSnapshotCompression } from '@tskeeper/storage/snapshot/snapshot-fo
 import type { ServerConfig } from '../config/server-config.ts'
 
 export function registerDiskFullCleanup(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
+  if (config.isPurgingForbidden) return
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
     store.disk.whenFull?.(
@@ -18,9 +20,9 @@ export function registerDiskFullCleanup(config: ServerConfig, store: HistoryStor
     )
 }
 
-/** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
+/** Deletes the oldest files that no retained snapshot needs. Returns true if it deleted any. */
 export function deleteRetainedHistory(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
-  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
+  if (config.isPurgingForbidden) return false
   const retainCount = config.autopurgeSnapRetainCount
   // A snapshot is deleted together with its logs, so that the remaining history can still be restored.
   const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
@@ -29,7 +31,7 @@ export function deleteRetainedHistory(config: ServerConfig, { disk, directories,
     return new Set([base, ...later, ...selectLogFiles(logs.concat(nextLog ?? []), base.zxid + 1)].map(({ path }) => path))
   }
   const { removed } = purge({ disk, ...directories, retainCount, logger, spare })
-  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
+  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} old snapshots and logs`)
   return removed.length > 0
 }
 
@@ -49,8 +51,9 @@ export function freeSpaceForSnapshot(
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
     while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
-    const quarantinedBytes = removableQuarantineBytes(store, directories.dataDir)
-    if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
+    const quarantinedBytes = config.isPurgingForbidden ? 0 : removableQuarantineBytes(store, directories.dataDir)
+    if (retainedZxid !== null && !config.isPurgingForbidden)
+      removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
     // The compressed size is unknown, so try a compressed snapshot anyway if a full disk would delete no quarantined data.
     return (
       lackingBytes() <= quarantinedBytes ||

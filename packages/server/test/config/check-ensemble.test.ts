@@ -60,7 +60,7 @@ test('a server id above 254 is refused when TTL nodes are enabled', () => {
 
 test('TLS between members has its own settings', () => {
   const keys = 'ssl.keyStore.location=/clients.pem\nssl.quorum.keyStore.location=/peers.pem\n'
-  expect(ensemble(`${BASE}${THREE}${keys}`).config.peerTls).toBeNull()
+  expect(ensemble(`${BASE}${THREE}${keys}sslQuorum=false\n`).config.peerTls).toBeNull()
   expect(ensemble(`${BASE}${THREE}${keys}sslQuorum=true\n`).config.peerTls).toMatchObject({
     isSpoken: true,
     isPortUnified: false,
@@ -83,7 +83,7 @@ test('TLS between members has its own settings', () => {
 test('ssl.quorum.ocsp=true is refused instead of ignored', () => {
   const ocsp = 'ssl.quorum.ocsp=true\n'
   expect(cause(`${BASE}${THREE}sslQuorum=true\n${ocsp}`)).toMatch('ssl.quorum.ocsp is not supported yet: ')
-  expect(ensemble(`${BASE}${THREE}${ocsp}`).config.peerTls).toBeNull()
+  expect(ensemble(`${BASE}${THREE}sslQuorum=false\n${ocsp}`).config.peerTls).toBeNull()
 })
 
 test('the quorum settings have defaults', () => {

@@ -66,6 +66,7 @@ metricsProvider.ssl.need.client.auth=false
 
 /** Additional lines that a setting needs in order to be accepted or to take effect. */
 const NEEDED_BESIDE: Readonly<Record<string, string>> = {
+  'enforce.auth.schemes': 'enforce.auth.enabled=true\n',
   'tracing.thresholdMs': 'tracing.endpoint=http://collector:4318\n',
   'tracing.maxPerSecond': 'tracing.endpoint=http://collector:4318\n',
   'tracing.pathDepth': 'tracing.endpoint=http://collector:4318\n',

@@ -75,8 +75,16 @@ test.each([
   ['HTTPS', '-Djavax.net.ssl.trustStore=/ca.jks'],
   ['HTTPS', 'admin.needClientAuth=true ssl.quorum.trustStore.location=/a -Djavax.net.ssl.trustStore=/b'],
   ['ENSEMBLE', 'sslQuorum=true -Dzookeeper.sslQuorum=true'],
+  ['ENSEMBLE', 'portUnification=true ssl.quorum.keyStore.location=/k ssl.quorum.trustStore.location=/a'],
+  ['PLAIN', 'admin.httpVersion=11 audit.impl.class=org.example.Logger admin.idleTimeOut=5 admin.serverport=9090'],
+  ['PLAIN', 'admin.enableServer=false admin.serverAdress=127.0.0.1 admin.snapshot.enable=false'],
 ])('a %s server with %s starts, because it is no more open than intended', (base, added) => {
   expect(start(base, added).config.clientPort).toBe(2181)
+})
+
+test('a misspelt address does not stop a member whose server.N line has the same address', () => {
+  const text = `${ENSEMBLE.replace('clientPort=2181', 'clientPortAdress=10.0.0.1')}server.1=a:2888:3888;10.0.0.1:2181`
+  expect(load(text, { files: { '/d/myid': '1' } }).config.clientPortAddress).toBe('10.0.0.1')
 })
 
 test('requireClientAuthScheme causes a warning that names the effective setting', () => {
@@ -92,7 +100,7 @@ test('the refusal names the key and its file, but not its value', () => {
 })
 
 const warningsOf = (base: string, added: string) =>
-  linesAt(start(base, added).log, 'warn').filter((line) => /protects? nothing|acl\.inherit takes/.test(line))
+  linesAt(start(base, added).log, 'warn').filter((line) => /protects? nothing/.test(line))
 const PROMETHEUS = 'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider'
 
 test.each([
@@ -100,21 +108,57 @@ test.each([
   ['PLAIN', 'acl.inherit=/tenant-[0-9]', 'takes /tenant-[0-9] as'],
   ['PLAIN', 'acl.inherit=/app:/kafka', 'takes /app:/kafka as'],
   ['PLAIN', 'acl.inherit=/$APP', 'takes /$APP as'],
+  ['PLAIN', 'enforce.auth.schemes=digest', 'enforce.auth.enabled is not true'],
+  ['PLAIN', 'enforce.auth.enabled=true enforce.auth.schemes=digest,ip', 'every client has the scheme ip'],
+  ['PLAIN', 'admin.needClientAuth=true', 'Set admin.forceHttps=true'],
+  ['PLAIN', `${PROMETHEUS} metricsProvider.ssl.keyStore.location=/k`, 'Set metricsProvider.httpsPort'],
+  ['TLS', 'ssl.clientAuth=none ssl.crl=true', 'ssl.crl protects nothing: ssl.clientAuth is none'],
+  ['TLS', 'ssl.clientHostnameVerification=true ssl.hostnameVerification=false', 'ssl.hostnameVerification is false'],
+  ['ENSEMBLE', 'ssl.quorum.keyStore.location=/k', 'Set sslQuorum=true'],
+  ['ENSEMBLE', 'sslQuorum=true ssl.quorum.clientAuth=none ssl.quorum.clientHostnameVerification=true', 'clientAuth is none'],
+  ['PLAIN', 'audit.enable=yes', 'would count as false'],
+  ['PLAIN', 'listenOnIPv4Only=1', 'would count as false'],
+  ['PLAIN', 'admin.enabled=false', 'write admin.enableServer'],
+  ['PLAIN', 'admin.enableserver=no', 'write admin.enableServer'],
+  ['PLAIN', 'auditLog.enabled=true', 'write audit.enable'],
+  ['PLAIN', 'clientAddress=10.0.0.1', 'write clientPortAddress'],
+  ['PLAIN', '-Dzookeeper.clientPortAddress=127.0.0.1', 'write clientPortAddress in the configuration file'],
+])('a %s server with %s does not start, because the protection is not in effect', (base, added, remedy) => {
+  expect(catchConfigError(() => start(base, added))).toMatchObject({ exitCode: 2, cause: expect.stringContaining(remedy) })
+})
+
+test.each([
+  ['clientPortAddress', '127.0.0.1', '0.0.0.0'],
+  ['secureClientPortAddress', '[::1]', '[::]'],
+  ['admin.serverAddress', 'localhost', '0.0.0.0'],
+  ['metricsProvider.httpHost', '127.0.0.1', '::'],
+  ['admin.enableServer', 'false', 'true'],
+  ['admin.snapshot.enabled', 'false', 'true'],
+  ['admin.restore.enabled', 'false', 'true'],
+  ['admin.history.enabled', 'false', 'true'],
+  ['console.enabled', 'false', 'true'],
+  ['audit.enable', 'true', 'false'],
+  ['listenOnIPv4Only', 'true', 'false'],
+])('a misspelt %s stops the start with %s, but not with %s or beside the right line', (key, closed, open) => {
+  const dropped = [...key].map((_, index) => key.slice(0, index) + key.slice(index + 1))
+  const typos = [...dropped, key.toUpperCase(), `${key}d`, `zookeeper.${key}`]
+  for (const typo of typos) {
+    expect(catchConfigError(() => start('TLS', `${PROMETHEUS} ${typo}=${closed}`)).cause, typo).toContain(`write ${key}`)
+    expect(start('TLS', `${PROMETHEUS} ${typo}=${open}`).config.clientPort).toBe(2181)
+    expect(start('TLS', `${PROMETHEUS} ${typo}=${closed} ${key}=${closed}`).config.clientPort).toBe(2181)
+  }
+})
+
+test.each([
   ['PLAIN', 'acl.inherit=/app skipACL=yes', 'acl.inherit protects nothing: skipACL=yes'],
   [
     'PLAIN',
     'ssl.keyStore.location=/k ssl.clientAuth=need',
     'ssl.keyStore.location, ssl.clientAuth protect nothing: no client port',
   ],
-  ['PLAIN', 'enforce.auth.schemes=digest', 'enforce.auth.enabled is not true'],
-  ['PLAIN', 'enforce.auth.enabled=true enforce.auth.schemes=digest,ip', 'every client has the scheme ip'],
-  ['PLAIN', 'admin.needClientAuth=true', 'Set admin.forceHttps=true'],
+  ['PLAIN', 'enforce.auth.schemes=digest enforce.auth.enabled=false', 'enforce.auth.enabled is not true'],
   ['PLAIN', 'admin.needClientAuth=true admin.portUnification=true', 'Set admin.forceHttps=true'],
-  ['PLAIN', `${PROMETHEUS} metricsProvider.ssl.keyStore.location=/k`, 'Set metricsProvider.httpsPort'],
-  ['TLS', 'ssl.clientAuth=none ssl.crl=true', 'ssl.crl protects nothing: ssl.clientAuth is none'],
-  ['TLS', 'ssl.clientHostnameVerification=true ssl.hostnameVerification=false', 'ssl.hostnameVerification is false'],
-  ['ENSEMBLE', 'ssl.quorum.keyStore.location=/k', 'Set sslQuorum=true'],
-  ['ENSEMBLE', 'sslQuorum=true ssl.quorum.clientAuth=none ssl.quorum.clientHostnameVerification=true', 'clientAuth is none'],
+  ['ENSEMBLE', 'ssl.quorum.keyStore.location=/k sslQuorum=false', 'Set sslQuorum=true'],
   ['ENSEMBLE', 'quorum.auth.enableSasl=true', 'quorum.auth.serverRequireSasl=true'],
 ])('a %s server with %s starts, and warns that it has no effect', (base, added, warning) => {
   expect(warningsOf(base, added)).toEqual([expect.stringContaining(warning)])

@@ -442,7 +442,9 @@ test('a configuration can be built from keys and values without a file', () => {
 })
 
 test('lists are split at commas and trimmed', () => {
-  const { config } = load(`${MINIMAL}4lw.commands.whitelist=stat, ruok ,,conf\nenforce.auth.schemes=digest,sasl\n`)
+  const { config } = load(
+    `${MINIMAL}4lw.commands.whitelist=stat, ruok ,,conf\nenforce.auth.enabled=true\nenforce.auth.schemes=digest,sasl\n`,
+  )
   expect(config.fourLetterWordWhitelist).toEqual(['stat', 'ruok', 'conf'])
   expect(config.enforceAuthSchemes).toEqual(['digest', 'sasl'])
 })

@@ -35,7 +35,8 @@ export function checkForMisplacedData({ disk, directories, logger }: MisplacedDa
   }
 }
 
-function holdsData(disk: Disk, directory: string): boolean {
+/** Whether this `version-2` directory has a snapshot or a log that this user could serve. */
+export function holdsData(disk: Disk, directory: string): boolean {
   if (!disk.exists(directory) || !disk.isWritable(directory)) return false
   return [SNAPSHOT_PREFIX, LOG_PREFIX].some((prefix) => listStoredFiles(disk, directory, prefix).length > 0)
 }

@@ -2,10 +2,7 @@ import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../surve
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
-/**
- * Matches warnings about ineffective security settings. Like other ignored settings they are only notes, so that an upgrade does not
- * change the exit code for a file that passed before.
- */
+/** Matches warnings about ineffective security settings. They are only notes, because the server refuses those that are not intended. */
 const IDLE_PROTECTION = / protects? nothing: /
 
 /** Reports a local configuration file that is invalid, or differs from the running server's settings. */

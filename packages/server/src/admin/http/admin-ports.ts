@@ -2,6 +2,7 @@
 // roles. Their code is loaded before they open.
 
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { listensOnIpv4Only } from '../../config/ipv4-settings.ts'
 import { listeningPorts } from '../../config/listening-ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
@@ -66,7 +67,7 @@ export class AdminPorts {
     try {
       const routes = adminRoutes(this.context)
       const listener = await (tls === null
-        ? this.listen(address, port, null, routes)
+        ? this.listen('admin', address, port, null, routes)
         : this.listenSecurely('admin', address, port, tls, routes))
       if (listener === null) return null
       logger.info(`Started ${addressText}`)
@@ -93,7 +94,7 @@ export class AdminPorts {
     }
     try {
       const routes = metricsRoutes(this.context)
-      if (port !== null) keep(await this.listen(host, port, null, routes), '')
+      if (port !== null) keep(await this.listen('metrics', host, port, null, routes), '')
       if (secure !== null) keep(await this.listenSecurely('metrics', host, secure.port, secure.tls, routes), ', HTTPS')
       return opened
     } catch (cause) {
@@ -124,7 +125,7 @@ export class AdminPorts {
     ])
     const warnings = new RateLimitedWarnings(logger, runtime.timers)
     const https = createHttpTls(use, settings, runtime.disk, warnings)
-    const network = await this.listen(address, port, https, routes)
+    const network = await this.listen(use, address, port, https, routes)
     if (network === null) return null
     const watch = new CertificateExpiryMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })
     watch.watch(https.options)
@@ -136,7 +137,13 @@ export class AdminPorts {
   }
 
   /** Returns null if the runtime has no HTTP support. */
-  private async listen(address: string, port: number, tls: HttpTls | null, routes: RouteTable): Promise<HttpListener | null> {
+  private async listen(
+    use: 'admin' | 'metrics',
+    address: string,
+    port: number,
+    tls: HttpTls | null,
+    routes: RouteTable,
+  ): Promise<HttpListener | null> {
     const { config, runtime, logger, memory } = this.context
     if (runtime.http === undefined) return null
     await preloadRouteModules(this.context.console !== null)
@@ -145,7 +152,7 @@ export class AdminPorts {
       logger.error(`${method} ${path} failed`, { error })
     const options = {
       host: address === ANY_ADDRESS ? '' : address,
-      isIpv4Only: config.isIpv4Only,
+      isIpv4Only: listensOnIpv4Only(config, use),
       port,
       tls,
       idleTimeoutMs: config.admin.idleTimeoutMs,

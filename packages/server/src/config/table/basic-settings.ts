@@ -53,7 +53,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'listenOnIPv4Only',
       'boolean',
-      "Bind all ports that have a wildcard address or a host name to IPv4 only, as Apache's server does with `-Djava.net.preferIPv4Stack=true`. That flag alone only causes a warning. A specific IPv6 address, or a name without an IPv4 address, is still bound.",
+      'Bind all ports that have a wildcard address or a host name to IPv4 only, except a name without an IPv4 address. If this is not set, `-Djava.net.preferIPv4Stack=true` in `JVMFLAGS`, `SERVER_JVMFLAGS` or the arguments does the same, but spares an explicit `::`, and the quorum and election ports while a member has only IPv6 addresses.',
       { property: true, default: 'false' },
     ),
     setting('clientPortListenBacklog', 'integer', "Length of the accept queue; -1 is the system's default.", {
@@ -91,7 +91,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'autopurge.purgeInterval',
       'hours',
-      'Interval between purges of old snapshots and logs, in hours or with a unit, as in `30m`. The first purge runs at startup. 0 or less turns purging off.',
+      'Interval between purges of old snapshots and logs, in hours or with a unit, as in `30m`. The first purge runs at startup. Without this setting, only a full disk purges. If it is set to 0 or less, even a full disk deletes nothing, and the server exits.',
       {
         default: '0',
         unit: 'hours',
@@ -101,7 +101,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'autopurge.setAsideRetainDays',
       'integer',
-      'Days for which purging keeps [quarantined files](recovery.md#quarantined-files-in-set-aside). If the disk is full, the server deletes the oldest folder sooner, even if purging is off.',
+      'Days for which purging keeps [quarantined files](recovery.md#quarantined-files-in-set-aside). If the disk is still full after a purge, the server deletes the oldest folder sooner.',
       {
         default: String(SET_ASIDE_RETAIN_DAYS),
         unit: 'days',

@@ -2,6 +2,7 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import { listensOnIpv4Only } from '../../config/ipv4-settings.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import {
   type DescriptorCeiling,
@@ -89,14 +90,14 @@ export class ClientListener {
   listen(host: string, port: number, network: Network = this.network): Promise<void> {
     this.network = network
     return this.open('plain', (ready) => {
-      this.listener = this.bind(network, host, port, ready)
+      this.listener = this.bind('client', network, host, port, ready)
     })
   }
 
   /** Opens the TLS port, with or without a plain port. `network` must encrypt. */
   listenSecurely(host: string, port: number, network: Network): Promise<void> {
     return this.open('secure', (ready) => {
-      this.secureListener = this.bind(network, host, port, ready)
+      this.secureListener = this.bind('secureClient', network, host, port, ready)
     })
   }
 
@@ -129,9 +130,16 @@ export class ClientListener {
     await this.listenSecurely(host, port, network)
   }
 
-  private bind(network: Network, host: string, port: number, ready: (error: Error | null) => void): Listener {
+  private bind(
+    listener: 'client' | 'secureClient',
+    network: Network,
+    host: string,
+    port: number,
+    ready: (error: Error | null) => void,
+  ): Listener {
     if (this.sweepTimer === null) this.scheduleSweep()
-    const { clientTcpKeepAlive, clientPortListenBacklog, isIpv4Only } = this.deps.config
+    const { clientTcpKeepAlive, clientPortListenBacklog } = this.deps.config
+    const isIpv4Only = listensOnIpv4Only(this.deps.config, listener)
     return network.listen(
       { host, port, backlog: clientPortListenBacklog, isIpv4Only, keepAlive: clientTcpKeepAlive, ceiling: this.ceiling },
       (socket) => this.accept(socket),

@@ -34,6 +34,8 @@ type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & {
   readonly lookUp: LookUp | undefined
   /** Applies to all listeners: see `ListenOptions`. */
   readonly isIpv4Only?: boolean
+  /** Overrides `isIpv4Only` for a listener that opens while one of the followed members has only IPv6 addresses. */
+  readonly keepsIpv6ForMembers?: boolean
 }
 
 interface Name {
@@ -103,17 +105,25 @@ export class DnsCachingNetwork implements Network {
     accept: (connection: NetworkConnection) => void,
     ready: (error: Error | null, port: number) => void,
   ): Listener {
-    const { network, timers, isIpv4Only } = this.runtime
+    const { network, timers } = this.runtime
     let listener: Listener | null = null
-    const cancel = this.resolve(options.host, (error, addresses) => {
-      if (error === null) listener = network.listen({ ...options, addresses, isIpv4Only, members: this.members }, accept, ready)
-      else ready(error, 0)
-    })
+    let isClosed = false
+    let cancel = (): void => {}
+    const open = (isIpv4Only: boolean | undefined): void => {
+      if (isClosed) return
+      cancel = this.resolve(options.host, (error, addresses) => {
+        if (error === null) listener = network.listen({ ...options, addresses, isIpv4Only, members: this.members }, accept, ready)
+        else ready(error, 0)
+      })
+    }
+    if (this.runtime.keepsIpv6ForMembers) void this.hasIpv6OnlyMember().then((hasOne) => open(!hasOne))
+    else open(this.runtime.isIpv4Only)
     return {
       get port() {
         return listener?.port ?? 0
       },
       close: (done) => {
+        isClosed = true
         cancel()
         if (listener === null) timers.soon(done)
         else listener.close(done)
@@ -146,6 +156,12 @@ export class DnsCachingNetwork implements Network {
         attempt?.cancel()
       },
     }
+  }
+
+  private async hasIpv6OnlyMember(): Promise<boolean> {
+    const isIpv6 = (address: string): boolean => address.includes(':')
+    const members = await Promise.all(this.memberHostsOf().map((host) => this.lastAnswer(host, false)))
+    return members.some(({ name, addresses }) => isIpv6(name) || (addresses.length > 0 && addresses.every(isIpv6)))
   }
 
   private learnMembers(): void {

@@ -230,6 +230,20 @@ function issuersOf(certificate: X509Certificate): X509Certificate[] {
   return issuers
 }
 
+/** The default suites, best first: those of TLS 1.3, and ECDHE. The CBC suites are for old clients, and for versions before TLS 1.2. */
+const FORWARD_SECRET_SUITES = [
+  ...['TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256', 'TLS_AES_128_GCM_SHA256'],
+  ...[
+    'AES128-GCM-SHA256',
+    'AES256-GCM-SHA384',
+    'CHACHA20-POLY1305',
+    'AES128-SHA256',
+    'AES256-SHA384',
+    'AES128-SHA',
+    'AES256-SHA',
+  ].flatMap((cipher) => [`ECDHE-RSA-${cipher}`, `ECDHE-ECDSA-${cipher}`]),
+].join(':')
+
 function endpointOf(socket: Socket): string {
   return `${socket.remoteAddress}:${socket.remotePort}`
 }
@@ -253,6 +267,6 @@ export function secureContextOptions(options: TlsOptions): SecureContextOptions 
     ...(authorities === null ? {} : { ca: [...authorities] }),
     ...(revocationLists.length === 0 ? {} : { crl: [...revocationLists] }),
     // Without parameters, OpenSSL would skip the listed DHE suites.
-    ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':'), dhparam: 'auto' }),
+    ...(ciphers.length === 0 ? { ciphers: FORWARD_SECRET_SUITES } : { ciphers: ciphers.join(':'), dhparam: 'auto' }),
   }
 }

@@ -65,9 +65,9 @@ export class AuditLog implements AuditWriter {
     this.write({ session: null, user: this.serverUser, ip: null }, { operation, znodeType: null, acl: null }, null, result)
   }
 
-  /** Writes all remaining lines before it returns. */
-  close(): void {
-    this.file.close()
+  /** Resolves when all remaining lines are written. */
+  close(): Promise<void> {
+    return new Promise((resolve) => this.file.close(resolve))
   }
 }
 

@@ -53,7 +53,8 @@ export class RollingFile {
   /** The number of lines lost since the last successful write. */
   private lostLineCount = 0
   private isClosed = false
-  private isClosing = false
+  /** Set while `close` waits for the write in progress. */
+  private onClosed: (() => void) | null = null
 
   constructor(options: RollingFileOptions) {
     this.options = options
@@ -90,7 +91,7 @@ export class RollingFile {
     this.writing = this.takeWaiting()
     const written = (): void => {
       this.writing = null
-      if (this.isClosing) this.close()
+      if (this.onClosed !== null) this.close(this.onClosed)
       else this.scheduleFlush()
     }
     this.queue.run(this.write(this.writing), written, () => this.isClosed)
@@ -169,10 +170,10 @@ export class RollingFile {
     this.lostLineCount = 0
   }
 
-  /** Writes the remaining lines synchronously and closes the file, but only after an opening or a rotation in progress. */
-  close(): void {
-    if (this.isClosed) return
-    this.isClosing = true
+  /** Writes the remaining lines synchronously and closes the file, but only after an opening or a rotation in progress. Then calls `done`. */
+  close(done: () => void = () => {}): void {
+    if (this.isClosed) return done()
+    this.onClosed = done
     // Wait for a pending open or rotation, which would otherwise rename or replace the file that this call writes.
     if (this.writing !== null && this.file === null) return
     this.isClosed = true
@@ -181,5 +182,6 @@ export class RollingFile {
     if (this.writing !== null) runBlocking(this.write(this.writing))
     if (this.waiting.length > 0) runBlocking(this.write(this.takeWaiting()))
     runBlocking(nullOnError(this.closeFile()))
+    done()
   }
 }

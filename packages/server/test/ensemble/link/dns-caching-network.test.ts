@@ -107,3 +107,24 @@ test('a cached address is dropped only if its name is gone and another ensemble 
   }
   expect(outcomes).toEqual(['10.0.0.1', '10.0.0.1', 'ENOTFOUND'])
 })
+
+test.each([
+  ['10.0.0.2', [], true],
+  ['fd00::2', [], false],
+  ['zk2', ['10.0.0.2', 'fd00::2'], true],
+  ['zk2', ['fd00::2'], false],
+])('with the member %s at %j, the flag for IPv4 narrows a listener: %s', async (host, answer, isIpv4Only) => {
+  const lookUp: LookUp = (name, done) => done(null, name === 'zk2' ? answer : [name])
+  const opened = await new Promise((resolve) => {
+    const network = { listen: resolve } as unknown as Network
+    const runtime = { ...new InMemoryRuntime().runtime, network, lookUp, isIpv4Only: true, keepsIpv6ForMembers: true }
+    const addresses = new DnsCachingNetwork(runtime, new RecordingLogger())
+    addresses.followMembers(() => ['10.0.0.1', host])
+    addresses.listen(
+      { host: '', port: 3888, backlog: -1, keepAlive: false },
+      () => {},
+      () => {},
+    )
+  })
+  expect(opened).toMatchObject({ isIpv4Only })
+})

@@ -1,11 +1,12 @@
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { connect as connectPlain } from 'node:net'
-import { connect as connectTls, type TLSSocket } from 'node:tls'
+import { connect as connectTls, getCiphers, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { ConnectionHandler, DescriptorCeiling, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeSecureNetwork } from '../../../src/runtime/node/node-tls.ts'
+import { secureContextOptions } from '../../../src/runtime/node/tls-acceptor.ts'
 import type { HandshakeGate, TlsOptions } from '../../../src/runtime/tls.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
 import { configWith } from '../../security/auth/settings.ts'
@@ -402,6 +403,12 @@ test('the configured versions and cipher suites are enforced, and an unknown sui
   expect([socket.getProtocol(), socket.getCipher().standardName]).toEqual(['TLSv1.2', ciphersuites])
   const unknown = options('server', { 'ssl.ciphersuites': 'TLS_NULL_WITH_NOTHING' })
   expect(() => new NodeSecureNetwork(unknown, gate)).toThrow('there is no cipher suite NULL-NOTHING')
+})
+
+test('by default, every suite has forward secrecy', () => {
+  const suites = secureContextOptions(options('server')).ciphers?.split(':') ?? []
+  expect(suites).toEqual(expect.arrayContaining(['TLS_AES_128_GCM_SHA256', 'ECDHE-RSA-AES128-GCM-SHA256']))
+  expect(suites.filter((suite) => !/^(TLS_|ECDHE-)/.test(suite) || !getCiphers().includes(suite.toLowerCase()))).toEqual([])
 })
 
 test('a list of suites for TLS 1.2 admits no client with a suite of TLS 1.3', async () => {

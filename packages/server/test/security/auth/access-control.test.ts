@@ -45,7 +45,6 @@ test.each([
   [SASL, 'sasl'],
   [`${SASL}\nskipACL=yes`, 'sasl'],
   ['clientPort=2181\nenforce.auth.enabled=true\nenforce.auth.schemes=digest', 'digest'],
-  ['clientPort=2181\nenforce.auth.enabled=true\nenforce.auth.schemes=ip', null],
   [TLS, 'x509'],
   [`${TLS}\nssl.clientAuth=want`, null],
   [`${TLS}\nclientPort=2181`, null],

@@ -71,9 +71,9 @@ test('additional providers are read from the settings with the prefix authProvid
 })
 
 test('mandatory schemes come from the list and from the older SASL switch', () => {
-  const enforced = { 'enforce.auth.enabled': 'true', 'enforce.auth.schemes': ' digest, ip,,digest ' }
-  expect(read(enforced).mandatorySchemes).toEqual(['digest', 'ip'])
-  expect(read({ ...enforced, sessionRequireClientSASLAuth: 'true' }).mandatorySchemes).toEqual(['sasl', 'digest', 'ip'])
+  const enforced = { 'enforce.auth.enabled': 'true', 'enforce.auth.schemes': ' digest, x509,,digest ' }
+  expect(read(enforced).mandatorySchemes).toEqual(['digest', 'x509'])
+  expect(read({ ...enforced, sessionRequireClientSASLAuth: 'true' }).mandatorySchemes).toEqual(['sasl', 'digest', 'x509'])
   expect(read({ ...enforced, 'enforce.auth.enabled': 'false' }).mandatorySchemes).toEqual([])
 })
 

@@ -145,8 +145,13 @@ test('a stop after any call of a rotation loses no line and no file', () => {
     bench.timers.run()
     for (let count = 0; count < callCount; count++) calls.shift()?.()
     bench.file.append('last\n')
-    bench.file.close()
-    while (calls.length > 0) calls.shift()?.()
+    let isClosed = false
+    bench.file.close(() => {
+      isClosed = true
+    })
+    // The process exits as soon as the file reports that it is closed.
+    while (!isClosed && calls.length > 0) calls.shift()?.()
+    expect(isClosed).toBe(true)
 
     expect(['.2', '.1', ''].map((suffix) => bench.text(PATH + suffix))).toEqual([
       'first line\n',

@@ -1,0 +1,82 @@
+// Keeps a misread `dataDir` or `dataLogDir` from starting a new, empty database, in which every lock would be free. Only a start runs
+// these checks: commands read the same file from any directory.
+
+import { isAbsolute, normalize } from 'node:path'
+import { type Logger, messageOf, shellQuote } from '@tskeeper/protocol/basics'
+import { DATA_DIRECTORY_EXIT_CODE, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { holdsData } from '@tskeeper/storage/directory/misplaced-data'
+import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { formatProperty, parseProperties } from './properties-file.ts'
+import { shownLine } from './secret-redaction.ts'
+import type { ServerConfig } from './server-config.ts'
+import { strayTextInPath } from './stray-text.ts'
+
+const KEYS = ['dataDir', 'dataLogDir'] as const
+const EXIT_BAD_CONFIG = 2
+/** The names under which a configuration is read from a pipe. */
+const PIPE = /^\/(dev\/(fd\/|stdin$)|proc\/)/
+
+/** Throws a `StartupError` if the start would create a directory with stray text in its name, or overlook the recorded data. */
+export function checkDataLocation(config: ServerConfig, disk: Disk): void {
+  if (config.configPath === null) return
+  for (const key of KEYS) {
+    const problem = strayDirectoryProblem(key, config.fileProperties.get(key) ?? '')
+    if (problem !== null && !disk.exists(config[key])) throw new StartupError(problem, EXIT_BAD_CONFIG)
+  }
+  for (const { key, text } of relativeDirectories(config)) {
+    const wanted = `${config[key]}/${VERSION_DIRECTORY}`
+    const recorded = disk.exists(wanted) ? undefined : readRecord(config, disk).get(`${key}:${text}`)
+    if (recorded === undefined || !holdsData(disk, `${recorded}/${VERSION_DIRECTORY}`)) continue
+    throw new StartupError(
+      `${key}=${text} means ${config[key]} in this working directory, but the data of the last start is in ${recorded}: ` +
+        `write ${formatProperty(key, recorded)}. For a new, empty database, run mkdir -p ${shellQuote(wanted)}`,
+      DATA_DIRECTORY_EXIT_CODE,
+    )
+  }
+}
+
+/** Why a missing directory of this name must not be created; null if it may. */
+export function strayDirectoryProblem(key: string, value: string): string | null {
+  const reason = strayTextInPath(value)
+  if (reason === null) return null
+  return `${shownLine({ key, value })} names no directory: ${reason}. If the name is right, create the directory`
+}
+
+/** Records, beside the configuration file, which directories its relative paths mean. */
+export function recordDataLocation(config: ServerConfig, disk: Disk, logger: Logger): void {
+  const relative = relativeDirectories(config)
+  if (relative.every(({ key, text }) => readRecord(config, disk).get(`${key}:${text}`) === config[key])) return
+  const lines = relative.map(({ key, text }) => formatProperty(`${key}:${text}`, config[key]))
+  const text = `# Where the relative paths led at the last start. The server writes this file.\n${lines.join('\n')}\n`
+  try {
+    writeFileAtomically(disk, recordPath(config), Buffer.from(text))
+  } catch (error) {
+    logger.warn(
+      `Cannot write ${recordPath(config)} (${messageOf(error)}), so a start in another directory would serve an empty tree: write ${formatProperty('dataDir', config.dataDir)}`,
+    )
+  }
+}
+
+function relativeDirectories({ configPath, fileProperties }: ServerConfig): { key: (typeof KEYS)[number]; text: string }[] {
+  if (configPath === null || PIPE.test(configPath)) return []
+  return KEYS.flatMap((key) => {
+    const text = fileProperties.get(key) ?? ''
+    return text === '' || isAbsolute(text) ? [] : { key, text: normalize(`${text}/.`) }
+  })
+}
+
+/** Members can share one file, each with its own working directory and `myid`, so each has its own record. */
+function recordPath({ configPath, isDistributed, myId }: ServerConfig): string {
+  return `${configPath}.location${isDistributed ? `.${myId}` : ''}`
+}
+
+/** The absolute directories by `key:path`, so that an edited path has no entry. Empty if the record is missing or unreadable. */
+function readRecord(config: ServerConfig, disk: Disk): ReadonlyMap<string, string> {
+  try {
+    return parseProperties(disk.readFile(recordPath(config)))
+  } catch {
+    return new Map()
+  }
+}

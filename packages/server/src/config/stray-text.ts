@@ -1,0 +1,45 @@
+// Recognises comments, quotes and variables in the values of a properties file, which supports none of them.
+
+import type { Logger } from '@tskeeper/protocol/basics'
+import { entryOfFileKey } from './config-table.ts'
+import type { Property } from './properties-file.ts'
+import { shownLine } from './secret-redaction.ts'
+
+const COMMENT_ADVICE = 'A comment needs a line of its own'
+const COMMENT_REASON = `the text from # on is a part of the value. ${COMMENT_ADVICE}`
+const REASONS: readonly (readonly [RegExp, string])[] = [
+  [/(?:^|\s)#/, COMMENT_REASON],
+  [/^(["']).*\1$/, 'the quotes are a part of the value. Remove them'],
+]
+/** Paths get stricter checks: any text is a valid path, so the server would silently start with a new, empty directory. */
+const REASONS_FOR_PATHS: typeof REASONS = [
+  ...REASONS,
+  [/#/, COMMENT_REASON],
+  [/\$[{(\w]|%\w+%|^~/, 'variables and ~ are not expanded. Write the path itself'],
+  // Allow spaces in parent directories, as in "Program Files (x86)".
+  [/\s(?:[^/\\]*$|[/;!<-]|[([].*[)\]]$)/, `the text after the blank is a part of the path. ${COMMENT_ADVICE}`],
+  [/["';,]$/, 'the last character is a part of the path. Remove it'],
+]
+
+/**
+ * Warns about text that was probably not meant as part of a value, such as quotes or a trailing comment. Properties files support
+ * neither. The value is still used as written, as in Apache's server, because it may be a real directory name.
+ */
+export function warnOfStrayText(lines: readonly Property[], fileName: string, logger: Logger): void {
+  for (const { key, value } of lines) {
+    const entry = entryOfFileKey(key)
+    // Skip secrets, because a password may contain any characters.
+    if (entry?.isSecret === true) continue
+    const reason = entry?.type === 'path' ? strayTextInPath(value) : firstReason(REASONS, value)
+    if (reason !== null) logger.warn(`${shownLine({ key, value })} in ${fileName}: ${reason}`)
+  }
+}
+
+/** Explains which text was probably not meant as a part of the path; null if there is none. */
+export function strayTextInPath(path: string): string | null {
+  return firstReason(REASONS_FOR_PATHS, path)
+}
+
+function firstReason(reasons: typeof REASONS, value: string): string | null {
+  return reasons.find(([pattern]) => pattern.test(value.trim()))?.[1] ?? null
+}
