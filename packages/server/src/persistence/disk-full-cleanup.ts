@@ -6,24 +6,46 @@ import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/quarantine/history-switch'
 import { removableQuarantineBytes, removeOldestQuarantineFolder } from '@tskeeper/storage/directory/quarantine/quarantine-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
+import { SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { parseSnapshotCompression } from '@tskeeper/storage/snapshot/snapshot-format'
 import type { ServerConfig } from '../config/server-config.ts'
 
-export function registerDiskFullCleanup(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
+/** Whether no data is known to be lost or corrupt. */
+export function isIntact({ loss, corruption }: { readonly loss: unknown; readonly corruption: unknown }): boolean {
+  return loss === null && corruption === null
+}
+
+export function registerDiskFullCleanup(
+  config: ServerConfig,
+  store: HistoryStore,
+  ownFiles: PinnedFiles,
+  mayPurge: () => boolean,
+): void {
   if (config.isPurgingForbidden) return
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
     store.disk.whenFull?.(
       base,
-      () => isOwn() && (deleteRetainedHistory(config, store) || removeOldestQuarantineFolder(store, base)),
+      () => isOwn() && (deleteOldHistory(config, store, mayPurge()) || removeOldestQuarantineFolder(store, base)),
     )
 }
 
-/** Deletes the oldest files that no retained snapshot needs. Returns true if it deleted any. */
-export function deleteRetainedHistory(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
-  if (config.isPurgingForbidden) return false
+/**
+ * Deletes the oldest files that no retained snapshot needs, and returns true if it deleted any. Without `mayPurge`, recovery may need
+ * them, so they go only if `history.retain` has kept them from a purge.
+ */
+export function deleteOldHistory(
+  config: ServerConfig,
+  { disk, directories, logger }: Omit<HistoryStore, 'clock'>,
+  mayPurge: boolean,
+): boolean {
+  const isRetained = config.historyRetainHours > 0 && config.autopurgePurgeIntervalHours > 0
+  if (config.isPurgingForbidden || !(mayPurge || isRetained)) return false
   const retainCount = config.autopurgeSnapRetainCount
+  // These calls block the server at each failed write, so read no snapshot if none can go.
+  if (disk.list(directories.snapshotDirectory).filter((name) => name.startsWith(SNAPSHOT_PREFIX)).length <= retainCount)
+    return false
   // A snapshot is deleted together with its logs, so that the remaining history can still be restored.
   const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
     const [, base, ...later] = snapshots
@@ -45,12 +67,13 @@ export function freeSpaceForSnapshot(
   store: HistoryStore,
   bytes: number,
   retainedZxid: number | null,
+  mayPurge: boolean,
 ): boolean {
   const { disk, directories } = store
   const lackingBytes = (): number => bytes - disk.freeBytes(directories.snapshotDirectory)
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
-    while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
+    while (lackingBytes() > 0 && deleteOldHistory(config, store, mayPurge));
     const quarantinedBytes = config.isPurgingForbidden ? 0 : removableQuarantineBytes(store, directories.dataDir)
     if (retainedZxid !== null && !config.isPurgingForbidden)
       removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)

@@ -11,7 +11,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
 import { incompleteDataError } from './data-directory-errors.ts'
 import type { ReplicaDeps } from './database-loading.ts'
-import { registerDiskFullCleanup } from './disk-full-cleanup.ts'
+import { isIntact, registerDiskFullCleanup } from './disk-full-cleanup.ts'
 import { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 import { Replica } from './replica.ts'
 
@@ -37,14 +37,15 @@ export async function loadReplica(
     logger,
   })
   const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
-  registerDiskFullCleanup(config, store, deps.ownFiles)
+  let integrityMonitor: DiskIntegrityMonitor | undefined
+  registerDiskFullCleanup(config, store, deps.ownFiles, () => integrityMonitor === undefined || isIntact(integrityMonitor))
   finishHistorySwitch(store)
   const beganMs = runtime.clock.monotonicMs()
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, memoryLimitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
-  const integrityMonitor = new DiskIntegrityMonitor(deps, directories, logLocation)
+  integrityMonitor = new DiskIntegrityMonitor(deps, directories, logLocation)
   const recovery = await integrityMonitor.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)

@@ -44,7 +44,7 @@ import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { logEntryReadLimitBytes, OversizedTxnWarnings, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase, type ReplicaDeps } from './database-loading.ts'
-import { freeSpaceForSnapshot } from './disk-full-cleanup.ts'
+import { freeSpaceForSnapshot, isIntact } from './disk-full-cleanup.ts'
 import { DiskIntegrityMonitor } from './disk-integrity-monitor.ts'
 import { RestorableRangeMonitor } from './restorable-range-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
@@ -135,7 +135,7 @@ export class Replica {
       isReplacing: () => !this.treeMatchesDisk,
       vacateSnapshotPath: (path) => integrityMonitor.vacateSnapshotPath(path),
       onStored: (path, zxid) => integrityMonitor.snapshotStored(path, zxid),
-      mayPurge: () => integrityMonitor.loss === null && integrityMonitor.corruption === null,
+      mayPurge: () => isIntact(integrityMonitor),
       memory: this.memory,
     })
     this.watchMetrics()
@@ -384,7 +384,8 @@ export class Replica {
       metrics.backgroundTasks.failed("leader's snapshot", logger, problem)
       failed()
     }
-    if (!freeSpaceForSnapshot(config, this.integrityMonitor.store, bytes, this.integrityMonitor.loss && this.loadedZxid))
+    const { store, loss } = this.integrityMonitor
+    if (!freeSpaceForSnapshot(config, store, bytes, loss && this.loadedZxid, isIntact(this.integrityMonitor)))
       giveUp('no space left')
     else
       this.snapshots.writeNow(done, (error) => {

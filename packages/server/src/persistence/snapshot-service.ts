@@ -19,7 +19,7 @@ import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { Scheduler, type Task, TaskPriority, type TaskSteps } from '../runtime/scheduler.ts'
-import { deleteRetainedHistory } from './disk-full-cleanup.ts'
+import { deleteOldHistory } from './disk-full-cleanup.ts'
 import { type PurgeDeps, PurgeSchedule } from './purge-schedule.ts'
 
 export interface SnapshotServiceDeps extends PurgeDeps {
@@ -227,7 +227,8 @@ export class SnapshotService {
     try {
       yield* requireFreeSpace(disk, snapshotDirectory, bytes)
     } catch (error) {
-      if (!isDiskFullError(error) || !deleteRetainedHistory(this.deps.config, { ...this.deps, disk })) throw error
+      if (!isDiskFullError(error) || !deleteOldHistory(this.deps.config, { ...this.deps, disk }, this.deps.mayPurge()))
+        throw error
       return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {

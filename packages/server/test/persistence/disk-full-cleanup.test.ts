@@ -14,11 +14,12 @@ import { load } from '../config/config-fixtures.ts'
 const PURGE_FIRST = ['4 snapshots, 1 set aside', '3 snapshots, 1 set aside', '3 snapshots, 0 set aside']
 
 test.each([
-  ['', PURGE_FIRST],
-  ['autopurge.purgeInterval=1', PURGE_FIRST],
-  ['autopurge.purgeInterval=1\nhistory.retain=7d', PURGE_FIRST],
-  ['autopurge.purgeInterval=0', []],
-])('with %j, a disk that stays full is emptied in the steps %j', (lines, expected) => {
+  ['', true, PURGE_FIRST],
+  ['autopurge.purgeInterval=1', true, PURGE_FIRST],
+  ['autopurge.purgeInterval=1\nhistory.retain=7d', true, PURGE_FIRST],
+  ['autopurge.purgeInterval=0', true, []],
+  ['', false, ['5 snapshots, 0 set aside']],
+])('with %j, and intact data: %s, a disk that stays full is emptied in the steps %j', (lines, isIntact, expected) => {
   const disk = emptyDisk()
   const directories = locateDirectories('/data', '/data')
   const store = { disk, directories, clock: new ManualClock(), logger: new RecordingLogger() }
@@ -27,7 +28,7 @@ test.each([
   switchHistory(store, { reason: { word: 'refused', text: 'the test says so' }, lastZxid: 3, snapshots: [], logs: [log] })
   for (const zxid of [10, 20, 30, 40, 50]) writeSnapshotNow(writerOptions(disk, new ListSource(emptyTree, zxid)))
   const whenFull = vi.spyOn(disk, 'whenFull')
-  registerDiskFullCleanup(load(`dataDir=/data\n${lines}`).config, store, new PinnedFiles(disk, directories))
+  registerDiskFullCleanup(load(`dataDir=/data\n${lines}`).config, store, new PinnedFiles(disk, directories), () => isIntact)
 
   const steps: string[] = []
   while (whenFull.mock.calls.some(([, makeRoom]) => makeRoom())) {
