@@ -105,6 +105,12 @@ export const expectedDifferences: readonly ExpectedDifference[] = [
   { suite: 'configuration', caseName: 'observerMasterPort=70000', reason: 'not a valid port' },
   { suite: 'configuration', caseName: 'metricsProvider.httpPort=abc', reason: 'not a valid port' },
   { suite: 'configuration', caseName: 'server.-1=127.0.0.1:%Q:%E', reason: 'ids must not be negative' },
+  // Lines that our server refuses because it would create a misnamed directory, and serve an empty tree.
+  ...['%D/a b', '%D # here', '\\"%D\\"'].map((path) => ({
+    suite: 'configuration',
+    caseName: `dataDir=${path}`,
+    reason: 'a missing directory with stray text in its name is not created',
+  })),
   // Differences in the audit log.
   { suite: 'audit', caseName: 'a sequential node in a transaction', reason: 'the node type is logged, too' },
   { suite: 'audit', caseName: 'nodes with a time to live', lines: ['3.8'], reason: 'Apache does not log them' },

@@ -22,6 +22,7 @@ import {
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { fetchAnonymousBackupChecks } from './checks/anonymous-backups.ts'
 import { extendCheckToArchives } from './checks/archives.ts'
+import { invalidConfigFinding } from './checks/config-file.ts'
 import { fetchUnprotectedNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { DOCTOR_CHECKS, uncheckedMembers } from './checks.ts'
@@ -41,6 +42,8 @@ import {
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
 const EXIT_UNKNOWN = 3
+/** Errors that say nothing about the server's start, because this command cannot read a file. */
+const UNREADABLE = /EACCES|EISDIR|permission denied|file is missing/i
 
 const SYNTAX = {
   command: 'tskeeper doctor',
@@ -89,7 +92,9 @@ export async function runDoctor(args: readonly string[], environment: Environmen
   try {
     const given = readCommandLine(SYNTAX, args, environment)
     if (given?.values.pid !== undefined) return await reportMigration(given, environment)
-    return given === null ? 0 : report(await examine(given, environment), given, environment)
+    if (given === null) return 0
+    const examined = await examine(given, environment)
+    return 'severity' in examined ? reportInvalidConfig(examined, given, environment) : report(examined, given, environment)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     environment.error(`${error.message}\n`)
@@ -118,7 +123,15 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
   return exitCode
 }
 
-async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
+function reportInvalidConfig(finding: Finding, { values }: DoctorArguments, environment: Environment): number {
+  const findings = [{ check: 'configuration file', ...finding }]
+  const report = { members: [], leaderId: null, findings, passed: [], unchecked: [] }
+  environment.out(values.json ? `${JSON.stringify(report, null, 2)}\n` : findingText(finding))
+  return EXIT_CODES.error
+}
+
+/** Returns a single finding if the configuration is invalid, and so names no server to ask. */
+async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination | Finding> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // With `--config`, ignore TSKEEPER_SERVER, because the file identifies the server to check.
   const named = await explicitDiscoverySeeds(
@@ -131,6 +144,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
   const sources = flags === null ? [] : jvmFlagSourceFindings(flags)
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
+  if (named === null && localConfig?.config === null && !UNREADABLE.test(localConfig.info.error ?? ''))
+    return invalidConfigFinding(localConfig.info)
   const start = named ?? (localConfig === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(localConfig))
   const withFile =
     localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: endpointsFromConfig(localConfig) }
