@@ -88,6 +88,7 @@ test('data comes from standard input byte for byte, and missing data erases noth
   expect((await script('t get -b /piped')).out).toBe('/wAK\n')
   expect(await script('echo new | t set /piped -')).toEqual({ code: 0, out: '', error: '' })
   expect((await script('t set /piped; echo $?; echo rest | { t set /piped; echo $?; cat; }')).out).toBe('2\n2\nrest\n')
+  expect(await script('false | t set /piped -')).toMatchObject({ code: 2, error: expect.stringContaining("set /piped ''") })
   expect(await textOf('/piped')).toBe('new\n')
 })
 

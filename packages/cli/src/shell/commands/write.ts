@@ -6,7 +6,7 @@ import { isBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
 import { maxArgumentsCheck, SuperfluousWordsError } from '../argument-count.ts'
 import type { CommandInvocation, CommandResult, SessionCommand, SessionCommandContext } from '../command.ts'
-import { DATA_FILE_OPTION, readDataArgument } from '../input.ts'
+import { DATA_FILE_OPTION, readDataArgument, STANDARD_INPUT } from '../input.ts'
 
 const DISPLAYED_LENGTH_MAX = 16
 
@@ -57,6 +57,9 @@ function checkSet(call: CommandInvocation): void {
 
 async function set(call: CommandInvocation, context: SessionCommandContext): Promise<CommandResult> {
   const data = (await readDataArgument(call, call.words[1], context)) ?? ''
+  // A failed program in a pipeline must not erase the node's data.
+  if (data.length === 0 && call.value(DATA_FILE_OPTION.name) === STANDARD_INPUT)
+    throw new ShellError(`Standard input is empty, so nothing was changed. For empty data, write: set ${call.rawPath} ''`)
   const bytes = call.has('b')
     ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE_OPTION.name) ?? '').trim())
     : data
