@@ -1,10 +1,10 @@
 // Chooses the ACLs of a copy. By default, a copy opens nothing: neither the source's data, nor a protected part of the target.
 
+import type { OperationOptions, ZooKeeper } from '@tskeeper/client'
 import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import { type Acl, formatAcl, isOpenAcl, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { hasMaskedPasswordHash, maskPasswordHash } from '../text/acl-text.ts'
-import type { CopyDestination } from './copy-plan.ts'
 import { ignoreErrorCodes } from './tree-walk.ts'
 
 /**
@@ -18,7 +18,7 @@ export type AclCopyPolicy = 'protective' | 'exact' | 'none'
  * replacing it could lock out the node's users.
  */
 export async function aclForExistingNode(
-  { client, operation }: CopyDestination,
+  { client, operation }: { readonly client: ZooKeeper; readonly operation: OperationOptions },
   path: string,
   wanted: readonly Acl[] | null,
 ): Promise<readonly Acl[] | null> {
