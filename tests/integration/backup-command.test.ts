@@ -3,6 +3,7 @@
 import fs, { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { connect } from '@tskeeper/client'
 import { Database } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
@@ -20,11 +21,13 @@ import { ServerFixture } from './server-fixture.ts'
 
 const UNLIMITED = { ...ADMIN, 'admin.rateLimiterIntervalInMS': 0 }
 const OLD = 'backup-20200101T000000.000Z.snap'
+/** It starts like a snapshot, so the command may replace it. */
+const CONTENT = 'ZKSN good'
 let directory = ''
 
 beforeEach(() => {
   directory = createServerDirectory('backup')
-  writeFileSync(join(directory, OLD), 'good')
+  writeFileSync(join(directory, OLD), CONTENT)
 })
 afterEach(() => removeServerDirectory(directory))
 
@@ -38,7 +41,7 @@ async function backUp(port: number, ...words: string[]): Promise<{ code: number;
 async function expectFailure(port: number, message: string): Promise<void> {
   for (const words of [[OLD], ['.', '--keep', '1']])
     expect(await backUp(port, ...words)).toEqual({ code: 1, out: '', error: expect.stringContaining(message) })
-  expect([readdirSync(directory), readFileSync(join(directory, OLD), 'utf8')]).toEqual([[OLD], 'good'])
+  expect([readdirSync(directory), readFileSync(join(directory, OLD), 'utf8')]).toEqual([[OLD], CONTENT])
 }
 
 test('followers come first, and another member takes over from one that has just made a backup', async () => {
@@ -93,6 +96,9 @@ test('--keep removes nothing while the members differ without a majority', async
   const outcome = await backUp(ensemble.clientPort(1), '.', '--keep', '1')
   expect(outcome).toMatchObject({ code: 0, error: expect.stringContaining('The older backups stay') })
   expect(readdirSync(directory)).toContain(OLD)
+  await (await ensemble.connect(1)).create('/app')
+  await backUp(ensemble.clientPort(1), 'file')
+  expect((await backUp(ensemble.clientPort(1), 'file')).error).toContain('is kept as')
 })
 
 test('a missing login names the variable', async () => {
@@ -222,6 +228,61 @@ test.each([0, 1, 30])('after a loss of all data and %i new nodes, the last good 
   expect(readdirSync(directory).map((name) => join(directory, name))).toEqual([good.path, `${good.path}.keep`, last.path])
   // Scripts take the newest file for the last backup.
   expect(statSync(`${good.path}.keep`).mtimeMs).toBeLessThan(statSync(good.path).mtimeMs)
+})
+
+/** Backs up to the file `nightly`, and returns the name under which its old content was kept. */
+async function nightly({ port }: ServerFixture): Promise<string | undefined> {
+  const { code, out, error } = await backUp(port, 'nightly', '--json')
+  expect(code, error).toBe(0)
+  return JSON.parse(out).kept
+}
+
+const nightlyFiles = () => readdirSync(directory).filter((name) => name.includes('nightly'))
+
+test('a file is replaced only by a backup that continues it, and no series of losses destroys the last good one', async () => {
+  await using lost = await ServerFixture.start(UNLIMITED)
+  const client = await lost.connect()
+  writeFileSync(join(directory, 'nightly'), '')
+  writeFileSync(join(directory, '.nightly.7.part'), '')
+  utimesSync(join(directory, '.nightly.7.part'), 0, 0)
+  for (const path of ['/app', '/app/only-copy']) expect(await client.create(path).then(() => nightly(lost))).toBeUndefined()
+  expect(nightlyFiles()).toEqual(['nightly'])
+  await using fresh = await ServerFixture.start(UNLIMITED)
+  const good = (await nightly(fresh)) ?? ''
+  expect(await nightly(fresh)).toBeUndefined()
+  const writer = await fresh.connect()
+  await writer.create('/again')
+  expect(await nightly(fresh)).toBeUndefined()
+  const lose = () => writer.delete('/again').then(() => writer.create('/again'))
+  for (let count = 1; count < 10; count++) expect(await lose().then(() => nightly(fresh))).toContain('nightly.before-loss-')
+  await lose()
+  expect(await backUp(fresh.port, 'nightly')).toMatchObject({ code: 1, error: expect.stringContaining('Delete those') })
+  expect([nightlyFiles().length, readFileSync(good).includes('only-copy')]).toEqual([11, true])
+})
+
+test('restores leave the oldest and the two newest earlier contents of a file', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await (await server.connect()).create('/app')
+  await nightly(server)
+  const kept = []
+  for (let count = 0; count < 5; count++) {
+    const environment = new FakeEnvironment({}, directory)
+    expect(await runCommand(['restore', 'nightly', `127.0.0.1:${server.port}`, '--yes'], environment)).toBe(0)
+    kept.push(await nightly(server))
+    expect(await nightly(server)).toBeUndefined()
+  }
+  expect(nightlyFiles().map((name) => join(directory, name))).toEqual([join(directory, 'nightly'), kept[0], kept[3], kept[4]])
+})
+
+test('a file that is no backup is refused, and a corrupt backup is kept', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  for (const content of [Buffer.from('TSKEEPER_AUTH=x'), gzipSync('a letter'), Buffer.from('ZKLG')]) {
+    writeFileSync(join(directory, 'nightly'), content)
+    expect(await backUp(server.port, 'nightly')).toMatchObject({ code: 1, error: expect.stringContaining('is no backup') })
+    expect(readFileSync(join(directory, 'nightly'))).toEqual(content)
+  }
+  writeFileSync(join(directory, 'nightly'), CONTENT)
+  expect(readFileSync((await nightly(server)) ?? '', 'utf8')).toBe(CONTENT)
 })
 
 test('after an older backup was restored into a new ensemble, the newest one leaves the rotation', async () => {

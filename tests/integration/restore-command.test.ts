@@ -161,7 +161,7 @@ test('restores a backup on a standalone server', async () => {
   expect(stdout).toMatch(/^Restored\. The server has 6 nodes\.$/m)
 })
 
-test('warns if a directory has no logs, as when --logs was forgotten', async () => {
+test('refuses a directory without logs, as when --logs was forgotten', async () => {
   await using ensemble = await EnsembleFixture.start(3, OPTIONS)
   const leader = await ensemble.whenServing()
   await (await ensemble.connect(leader)).create('/logged')
@@ -169,7 +169,10 @@ test('warns if a directory has no logs, as when --logs was forgotten', async () 
   cpSync(ensemble.dataDirectory(leader), logs, { recursive: true, filter: (path) => !/snapshot\.\w+$/.test(path) })
   cpSync(ensemble.dataDirectory(leader), snapshots, { recursive: true, filter: (path) => !/log\.\w+$/.test(path) })
   const forgotten = await restore(snapshots, [ensemble.adminUrl(leader)])
-  expect(forgotten.stderr).toMatch(/^Warning: .*only-snapshots has no transaction logs, .* --logs$/m)
+  expect([forgotten.exitCode, forgotten.stderr]).toEqual([
+    1,
+    expect.stringMatching(/only-snapshots has no transaction logs, .* --logs$/m),
+  ])
   const whole = await restore(snapshots, [ensemble.adminUrl(await ensemble.whenServing())], '--logs', logs)
   expect([whole.exitCode, whole.stderr]).toEqual([0, expect.not.stringContaining('transaction logs')])
   expect(await (await ensemble.connect(leader)).getChildren('/')).toContain('logged')
@@ -199,7 +202,8 @@ test('reports nodes whose ACL is missing from the backup, and missing logs', asy
   const leader = await ensemble.whenServing()
   const file = writeFuzzyDirectory(join(FOLDER, 'fuzzy'))
   const named = /^The backup lacks the ACL of 1 node, .*: "\/late"$/m
-  const ofFile = await restore(file, [ensemble.adminUrl(leader)])
+  expect(await restore(file, [ensemble.adminUrl(leader)])).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(named) })
+  const ofFile = await restore(file, [ensemble.adminUrl(leader)], '--accept-loss')
   expect([ofFile.exitCode, ofFile.stderr]).toEqual([0, expect.stringMatching(named)])
   // A node without an ACL is closed, and each restore opens the root again.
   expect(await restore(file, [ensemble.adminUrl(leader)])).toMatchObject({

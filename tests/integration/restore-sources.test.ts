@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -108,14 +108,40 @@ test('logs are replayed onto a file, to their end or to a moment, and refused if
   expect(await namesIn(other)).toBe('abcd')
   expect((await restore(other.adminUrl, 'backup', '--logs', 'logs', '--at', '0x6')).code).toBe(0)
   expect(await namesIn(other)).toBe('abc')
-  // A directory may be the last copy, so it only earns a warning.
+  // A directory may be the last copy, so its loss can be accepted.
   const folder = join(directory, 'folder')
   cpSync(join(directory, 'backup'), join(folder, 'snapshot.4'))
   expect(await restore(other.adminUrl, folder, '--logs', 'logs', '--end-sessions')).toMatchObject({ code: 0, error: '' })
-  expect(await restore(other.adminUrl, folder, '--logs', 'foreign', '--end-sessions')).toMatchObject({
+  const error = expect.stringContaining('The tree contradicts the digests in the logs')
+  expect(await restore(other.adminUrl, folder, '--logs', 'foreign')).toMatchObject({ code: 1, error })
+  expect(await restore(other.adminUrl, folder, '--logs', 'foreign', '--accept-loss')).toMatchObject({ code: 0, error })
+})
+
+test.each<[string, (log: string) => void, string[], string]>([
+  ['has no log', (log) => rmSync(log), [], 'has no transaction logs'],
+  ['has a log that is cut', (log) => truncateSync(log, readFileSync(log).indexOf('/b')), [], 'ends inside an entry'],
+  ['ends before the moment', () => {}, ['--at', 'now'], 'leave out --at'],
+])('a folder that %s is restored only with --accept-loss', async (_, damage, words, cause) => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a', 'b')
+  damage(join(copyFiles(server, 'folder'), 'log.1'))
+  await create(server, 'c')
+  const refusal = expect.stringMatching(new RegExp(`${cause}[^]*--accept-loss`))
+  expect(await restore(server.adminUrl, 'folder', ...words)).toEqual({ code: 1, out: '', error: refusal })
+  expect(await namesIn(server)).toBe('abc')
+  expect(await restore(server.adminUrl, 'folder', ...words, '--accept-loss')).toMatchObject({
     code: 0,
-    error: expect.stringContaining('the tree contradicts the digests in the logs'),
+    error: expect.stringContaining(cause),
   })
+})
+
+test('a tree that its server has saved needs no logs', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a')
+  const folder = join(directory, '2026-01-01T00-00-00Z-saved')
+  mkdirSync(join(folder, 'version-2'), { recursive: true })
+  writeFileSync(join(folder, 'version-2', 'snapshot.2'), await saveBackup(server, 'backup'))
+  expect(await restore(server.adminUrl, folder)).toMatchObject({ code: 0, error: '' })
 })
 
 test.each([
@@ -180,7 +206,7 @@ test('a backup goes through pipes, and one that is cut short anywhere near its e
   expect([await namesIn(server), readdirSync(join(directory, 'tmp'))]).toEqual(['a', []])
 })
 
-test('a second backup in the same file gets a warning', async () => {
+test('a second backup in the same file is refused', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   await create(server, 'a')
   const first = await saveBackup(server, 'first')
@@ -188,17 +214,19 @@ test('a second backup in the same file gets a warning', async () => {
   const second = await saveBackup(server, 'second')
   const both = Buffer.concat([first, second])
   expect(await start('restore', '-', '--yes', '--admin', server.adminUrl).end(both)).toMatchObject({
-    code: 0,
-    error: expect.stringContaining('another backup is appended'),
+    code: 1,
+    error: expect.stringContaining('Another backup is appended'),
   })
-  for (const [bytes, warning] of [
-    [Buffer.concat([gzipSync(first), gzipSync(second)]), /^Warning: another backup is appended/],
-    [Buffer.concat([first, Buffer.from('\n')]), /^Warning: there are more bytes/],
-    [gzipSync(first), /^$/],
+  expect(await namesIn(server)).toBe('ab')
+  for (const [bytes, code, warning] of [
+    [Buffer.concat([gzipSync(first), gzipSync(second)]), 1, /Another backup is appended/],
+    [Buffer.concat([first, gzipSync(second)]), 1, /Another backup is appended/],
+    [Buffer.concat([first, Buffer.from('\n')]), 0, /^Warning: there are more bytes/],
+    [gzipSync(first), 0, /^$/],
   ] as const) {
     writeFileSync(join(directory, 'file'), bytes)
     expect(await restore(server.adminUrl, join(directory, 'file'))).toMatchObject({
-      code: 0,
+      code,
       error: expect.stringMatching(warning),
     })
   }

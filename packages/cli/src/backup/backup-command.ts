@@ -1,6 +1,6 @@
 // `tskeeper backup`: downloads a snapshot from a member that is up to date, and checks it as `restore` would.
 
-import { createReadStream } from 'node:fs'
+import { createReadStream, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { counterOf, hexText, messageOf } from '@tskeeper/protocol/basics'
@@ -29,17 +29,22 @@ import { adminUnavailableReason, findEnsemble } from '../survey/find-ensemble.ts
 import {
   backupPath,
   backupsBefore,
+  type Discontinuity,
   LocalDiskError,
   removeAbandonedBackups,
   rotateBackups,
+  rotateKeptVersions,
   TemporaryBackupFile,
 } from './backup-files.ts'
+import { hasAppendedBackup } from './backup-input.ts'
 import { pluralize } from './restore-summary.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 /** The timeout for the start of the response. It is long, because the member first writes the whole snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 600_000
 const SILENCE_TIMEOUT_MS = 60_000
+/** The `nodeCount` of a tree with only the built-in nodes. */
+const EMPTY_NODE_COUNT = 5
 const COPY_ADVICE =
   "Without a quorum, copy the files in each member's version-2 directory instead, in this order: diskRecord, snapshot.*, and log.* (from " +
   'its dataLogDir, if it has one). The server may keep running. Check each copy with tskeeper verify.'
@@ -50,6 +55,7 @@ const SYNTAX = {
   description:
     'Takes a backup from a member that is up to date, verifies it by reading it back, and only then gives it its final name. ' +
     'In a directory, the name is backup-TIME.snap. A failed backup changes no file. ' +
+    'If the data was lost or restored since FILE was written, its old content is kept under another name. ' +
     'With -, the backup is checked in a temporary file and then written to stdout, and all text goes to stderr.\n' +
     'It needs all permissions on the node /, and with an open root also read on every node. Restore it with tskeeper restore.',
   options: {
@@ -74,16 +80,16 @@ export async function runBackup(args: readonly string[], environment: Environmen
   if (isPiped && process.stdout.isTTY) throw new CommandError('A backup is binary: send stdout to a file or a program')
   using work = isPiped ? makeWorkDirectory('backup') : null
   const path =
-    work === null ? backupPath(typed, keep !== undefined, environment.workingDirectory) : join(work.path, 'backup.snap')
-  if (keep !== undefined) removeAbandonedBackups(dirname(path))
+    work === null ? await backupPath(typed, keep !== undefined, environment.workingDirectory) : join(work.path, 'backup.snap')
+  removeAbandonedBackups(path)
   environment.progress?.('Asking the members')
   const connector = await Connector.open(connectTargetOf(given.values, addresses), environment, ['backup', ...args])
   const ensembleStatus = await measureEnsembleStatus(await findEnsemble(connector), connector)
   const { backup, source, kept } = await takeBackup(ensembleStatus, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const mayBeCorrupt = ensembleStatus.dataWarnings.length > 0 && (ensembleStatus.difference?.minority.length ?? 0) === 0
-  if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold corrupt data.\n')
-  const removed = keep === undefined || mayBeCorrupt ? [] : rotateBackups(path, Number(keep))
+  const isRotated = keep !== undefined && !mayBeCorrupt(ensembleStatus)
+  if (keep !== undefined && !isRotated) environment.error('The older backups stay, because this one may hold corrupt data.\n')
+  const removed = isRotated ? rotateBackups(path, Number(keep)) : rotateKeptVersions(path)
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
   if (isPiped) await writeToStdout(path)
@@ -98,6 +104,10 @@ export async function runBackup(args: readonly string[], environment: Environmen
     output.out([`${done}: ${content}.\n`, ...removed.map((each) => `Removed ${each}\n`)].join(''))
   }
   return 0
+}
+
+function mayBeCorrupt({ dataWarnings, difference }: EnsembleStatus): boolean {
+  return dataWarnings.length > 0 && (difference?.minority.length ?? 0) === 0
 }
 
 async function writeToStdout(path: string): Promise<void> {
@@ -130,7 +140,9 @@ async function takeBackup(
         environment.progress?.('Checking the backup')
         const backup = await check(file.path, admin)
         refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
-        const kept = await keepIfReplaced(backup, path, file, environment)
+        const kept = statSync(path, { throwIfNoEntry: false })?.size
+          ? await keepOverwritten(backup, path, file, mayBeCorrupt(ensembleStatus), environment)
+          : await keepPrevious(backup, path, file, environment)
         file.publish()
         const doubt = doubtOf(ensembleStatus, source, backup.zxid)
         if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${info.name} was up to date.\n`)
@@ -147,8 +159,30 @@ async function takeBackup(
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
+/** Keeps the backup at `path` under another name, unless the new one can stand in for it. Returns that name. */
+async function keepOverwritten(
+  backup: Backup,
+  path: string,
+  file: TemporaryBackupFile,
+  isSuspect: boolean,
+  environment: Environment,
+): Promise<string | undefined> {
+  const last = await openBackup(path, null, dirname(path)).catch(() => null)
+  let found: Discontinuity | null
+  if (last === null) found = loss('the old file cannot be read')
+  else if (await hasAppendedBackup(path, environment)) found = loss('the old file holds several backups')
+  else if (last.nodeCount <= EMPTY_NODE_COUNT) found = null
+  else found = isSuspect ? loss("the members' data differs") : discontinuityOf(backup, last)
+  if (found === null) return undefined
+  const kept = file.keepTarget(found)
+  environment.error(
+    `Warning: the new backup may not continue the history of the old one: ${found.reason}. That one is kept as ${kept}\n`,
+  )
+  return kept
+}
+
 /** Exempts the previous backup from rotation if the new one does not continue its history, as after data loss. Returns its path. */
-async function keepIfReplaced(
+async function keepPrevious(
   backup: Backup,
   path: string,
   file: TemporaryBackupFile,
@@ -157,8 +191,8 @@ async function keepIfReplaced(
   for (const earlier of backupsBefore(path)) {
     const last = await openBackup(earlier, null, dirname(path)).catch(() => null)
     if (last === null) continue
-    const reason = whyNoContinuation(backup, last)
-    if (reason === null) break
+    const reason = discontinuityOf(backup, last)?.reason
+    if (reason === undefined) break
     const problem = `${basename(path)} does not continue the history of ${basename(earlier)}: ${reason}`
     environment.error(`Warning: ${problem}. That backup stays until you delete ${file.keep(earlier, problem)}\n`)
     return earlier
@@ -166,15 +200,20 @@ async function keepIfReplaced(
   return undefined
 }
 
-function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
+function loss(reason: string): Discontinuity {
+  return { cause: 'loss', reason }
+}
+
+function discontinuityOf({ zxid, origin }: Backup, last: Backup): Discontinuity | null {
   if (origin === undefined || last.origin === undefined) return null
-  if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
+  if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt)
+    return { cause: 'restore', reason: 'a backup was restored meanwhile' }
   // The root's create counter also counts deleted children. If it grew by less than the number of new children, the cluster is new.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
-  if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'
+  if (zxid < last.zxid || !isCounted) return loss('the servers have lost their data, or belong to another ensemble')
   const isAnyLeft = last.origin.rootChildren.size === 0 || newCount < origin.rootChildren.size
-  return isAnyLeft ? null : 'all persistent children of the root are gone'
+  return isAnyLeft ? null : loss('all persistent children of the root are gone')
 }
 
 /** Throws if the backup lacks transactions that the leader had committed when the command began. */

@@ -5,6 +5,7 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
+  linkSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -20,13 +21,14 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
+import { isSnapshotFile } from './backup-input.ts'
 import { registerSignalCleanup } from './work-directory.ts'
 
 /** Matches the timestamped backup names, which sort chronologically. Rotation touches no other file. */
 const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
 /** A file with this ending beside a backup keeps it out of the rotation. */
 const RETAINED_SUFFIX = '.keep'
-const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
+const TEMPORARY_NAME = /^\.(.+)\.\d+\.part$/
 /** A temporary file that has not changed for this long was left by a killed command. */
 const ABANDONED_MS = 3_600_000
 /**
@@ -34,8 +36,17 @@ const ABANDONED_MS = 3_600_000
  */
 const RETAINED_EARLIER_MS = 2000
 
+/** How many earlier contents of one backup file are kept for each cause. */
+const KEPT_MAX = { restore: 3, loss: 10 }
+
+/** Why a new backup cannot stand in for the previous one. A restore is deliberate, whereas a loss may go unnoticed. */
+export interface Discontinuity {
+  readonly cause: 'restore' | 'loss'
+  readonly reason: string
+}
+
 /** The path of the new backup. The user's `typed` path means a directory if it is one, ends with a slash, or `isRotated` is set. */
-export function backupPath(typed: string, isRotated: boolean, workingDirectory: string): string {
+export async function backupPath(typed: string, isRotated: boolean, workingDirectory: string): Promise<string> {
   const path = resolve(workingDirectory, typed)
   const stat = statSync(path, { throwIfNoEntry: false })
   // The final rename would replace a device, such as /dev/stdout.
@@ -45,6 +56,8 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
     )
   if (stat?.isFile()) {
     if (isRotated) throw new CommandError(`--keep needs a directory, but ${path} is a file`)
+    if (stat.size > 0 && !(await isSnapshotFile(path)))
+      throw new CommandError(`${path} exists and is no backup, so it is not replaced. Name another file, or delete it first`)
     return realpathSync(path)
   }
   if (stat === undefined) {
@@ -54,7 +67,30 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
     mkdirSync(path, { mode: 0o700 })
     syncDirectoryEntry(path)
   }
-  return join(path, `backup-${new Date().toISOString().replaceAll(/[-:]/g, '')}.snap`)
+  return join(path, `backup-${timeStamp()}.snap`)
+}
+
+function timeStamp(): string {
+  return new Date().toISOString().replaceAll(/[-:]/g, '')
+}
+
+/** The files that `keepTarget` has made for a cause, the oldest first. */
+function keptVersions(target: string, cause: Discontinuity['cause']): string[] {
+  const prefix = `${basename(target)}.before-${cause}-`
+  return readdirSync(dirname(target))
+    .filter((name) => name.startsWith(prefix) && /^\d{8}T\d{6}\.\d{3}Z$/.test(name.slice(prefix.length)))
+    .toSorted()
+    .map((name) => join(dirname(target), name))
+}
+
+/**
+ * Limits the files that restores leave beside a backup file, and returns the removed paths. The oldest stays, because it may be the only one
+ * from before a series of attempts to recover.
+ */
+export function rotateKeptVersions(target: string): string[] {
+  const removed = keptVersions(target, 'restore').slice(1, 1 - KEPT_MAX.restore)
+  for (const path of removed) rmSync(path, { force: true })
+  return removed
 }
 
 /** The temporary file of a backup download. It is removed on disposal, SIGINT, SIGTERM and SIGHUP. */
@@ -91,6 +127,27 @@ export class TemporaryBackupFile implements Disposable {
       utimesSync(earlier + RETAINED_SUFFIX, time, time)
     })
     return earlier + RETAINED_SUFFIX
+  }
+
+  /** Gives the file that `publish` will replace a second name, and returns that. Throws if too many losses are on record. */
+  keepTarget({ cause, reason }: Discontinuity): string {
+    const { target } = this
+    if (cause === 'loss' && keptVersions(target, cause).length >= KEPT_MAX.loss)
+      throw new LocalDiskError(
+        `${target} is not replaced: ${reason}, and ${KEPT_MAX.loss} earlier backups are already kept as ${target}.before-loss-*. ` +
+          'Delete those that you do not need, and give each ensemble a file of its own',
+      )
+    const kept = `${target}.before-${cause}-${timeStamp()}`
+    this.onDisk(() => {
+      try {
+        linkSync(target, kept)
+      } catch {
+        // Some file systems have no hard links.
+        renameSync(target, kept)
+      }
+      new NodeDisk().syncDirectory(dirname(target))
+    })
+    return kept
   }
 
   /** Renames the temporary file to the backup's final name, and fsyncs the directory. */
@@ -144,8 +201,12 @@ export function rotateBackups(newBackup: string, count: number): string[] {
   return removed
 }
 
-export function removeAbandonedBackups(directory: string): void {
-  for (const name of readdirSync(directory).filter((each) => TEMPORARY_NAME.test(each))) {
+/** Removes the downloads that killed commands have left for this file, or for its directory's rotation. */
+export function removeAbandonedBackups(target: string): void {
+  const directory = dirname(target)
+  for (const name of readdirSync(directory)) {
+    const intended = TEMPORARY_NAME.exec(name)?.[1] ?? ''
+    if (intended !== basename(target) && !ROTATED_NAME.test(intended)) continue
     const path = join(directory, name)
     const stat = statSync(path, { throwIfNoEntry: false })
     if (stat !== undefined && Date.now() - stat.mtimeMs > ABANDONED_MS) rmSync(path, { force: true })

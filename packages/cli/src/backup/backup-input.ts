@@ -7,6 +7,7 @@ import { messageOf } from '@tskeeper/protocol/basics'
 import { gunzipFileStart } from '@tskeeper/storage/snapshot/snapshot-decoder'
 import { readBytesAfterSnapshot } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { CommandError } from '../command/command-error.ts'
+import type { Environment } from '../command/environment.ts'
 
 const HEAD_BYTES = 4096
 /** The magic bytes of archives, compressed files and encrypted files, in hex. */
@@ -42,7 +43,7 @@ export async function spoolToFile(pipe: string, directory: string): Promise<stri
 /** Throws a `CommandError` that names the format of an archive, an encrypted file or the like, instead of reporting corruption. */
 export async function rejectNonSnapshotFormat(path: string, name: string): Promise<void> {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
-  const head = gunzipFileStart(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
+  const head = gunzipFileStart(await readHead(path))
   for (const [text, pattern] of Object.entries(WRAPPERS))
     if (pattern.test(head.toString('hex', 0, HEAD_BYTES))) throw new CommandError(`${name} is ${text}`)
 }
@@ -51,15 +52,31 @@ export function truncatedLogText(path: string): string {
   return `${path} ends inside an entry, without padding. Either the copy was interrupted and lacks acknowledged writes, or a crash tore the last write. Compare its size with the original's`
 }
 
+export const APPENDED_TEXT: string =
+  'another backup is appended to this one, and a restore takes only the first. Write each backup to a file of its own, with > instead of >>'
+
 /**
- * Returns a warning if a valid snapshot file has trailing bytes; otherwise null. If `backup - >> file` has appended a second
- * backup, servers restore only the older one.
+ * Whether `backup - >> file` has appended a second backup to a valid snapshot file. Servers restore only the older one. Warns of other
+ * trailing bytes.
  */
-export async function trailingBytesWarning(path: string): Promise<string | null> {
+export async function hasAppendedBackup(path: string, environment: Pick<Environment, 'error'>): Promise<boolean> {
+  if (!statSync(path).isFile()) return false
   const file = createReadStream(path)
   const rest = Buffer.from(await readBytesAfterSnapshot(file).finally(() => file.destroy()))
-  if (rest.length === 0) return null
-  return rest.includes('ZKSN')
-    ? 'Warning: another backup is appended to this one, and a restore takes only the first. Write each backup to a file of its own, with > instead of >>\n'
-    : 'Warning: there are more bytes after the end of the backup, which a restore ignores\n'
+  if (rest.includes('ZKSN') || startsLikeSnapshot(rest)) return true
+  if (rest.length > 0) environment.error('Warning: there are more bytes after the end of the backup, which a restore ignores\n')
+  return false
+}
+
+/** Whether a file starts like a snapshot, which may be compressed, and may be corrupt further on. */
+export async function isSnapshotFile(path: string): Promise<boolean> {
+  return startsLikeSnapshot(await readHead(path))
+}
+
+function startsLikeSnapshot(bytes: Buffer): boolean {
+  return /^(5a4b534e|82534e41)/.test(gunzipFileStart(bytes).toString('hex', 0, 4))
+}
+
+async function readHead(path: string): Promise<Buffer> {
+  return Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray())
 }

@@ -1,13 +1,12 @@
 // `tskeeper restore`: restores a backup to all members. The server replaces the data (see `ensemble-restore.ts`). This command
 // validates the backup, shows what it would replace, asks for confirmation, and finally compares the members.
 
-import { existsSync, statSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { hexText } from '@tskeeper/protocol/basics'
 import {
   type Backup,
   CorruptSnapshotError,
   HistoryError,
-  missingAclText,
   openBackup,
   StartupError,
   UnusableSnapshotError,
@@ -16,12 +15,13 @@ import { isSupportedRelease } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { historyPointText, missingTransactionsText } from '../history/gap-warnings.ts'
+import { historyPointText } from '../history/gap-warnings.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
-import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { hasAppendedBackup, isPipe, rejectNonSnapshotFormat, spoolToFile } from './backup-input.ts'
 import { pollMemberComparison } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
+import { knownLosses } from './known-losses.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, withoutStrangers } from './restore-status.ts'
 import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
@@ -31,12 +31,7 @@ import { makeWorkDirectory } from './work-directory.ts'
 
 const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
-const LOGS_LACKING =
-  'The logs end before the snapshot was finished, or before the last write that their server had, so the backup lacks later transactions and may hold parts of them. Add the later logs, or name their directory with --logs\n'
-const INEXACT =
-  "Warning: the tree contradicts the digests in the logs, so the backup may lack writes or hold later ones. A log may be missing, cut short or another ensemble's. Add the missing logs, or use another member's files\n"
-const NO_LOGS =
-  'has no transaction logs, so the backup lacks all writes after its snapshot. If its server had a dataLogDir, name that with --logs\n'
+const ACCEPT_ADVICE = 'If there is no better source, repeat the command with --accept-loss.'
 const OPENS_ROOT =
   'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
 /** Uploads above this size are announced with a message, because they take a while. */
@@ -55,7 +50,7 @@ export async function runRestore(args: readonly string[], environment: Environme
 }
 
 async function readBackup(
-  { backup, logs, moment }: RestoreArguments,
+  { backup, logs, moment, acceptsLoss }: RestoreArguments,
   workDirectory: string,
   environment: Environment,
 ): Promise<Backup> {
@@ -66,8 +61,10 @@ async function readBackup(
   await rejectNonSnapshotFormat(source, name)
   try {
     const opened = await openBackup(source, logs, workDirectory, moment, isPiped)
-    const warning = statSync(source).isFile() ? await trailingBytesWarning(source) : null
-    if (warning !== null) environment.error(warning)
+    const losses = knownLosses(opened, logs ?? backup, await hasAppendedBackup(source, environment))
+    if (losses.length > 0 && !acceptsLoss)
+      throw new CommandError([`${name} is incomplete, so nothing was changed.`, ...losses, ACCEPT_ADVICE].join('\n'))
+    for (const loss of losses) environment.error(`${loss}\n`)
     return opened
   } catch (error) {
     const isItsFault =
@@ -88,12 +85,6 @@ async function restore(
   const { isAgreed } = given
   environment.out(backupSummaryText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${historyPointText(backup.moment)}\n`)
-  if (backup.moment?.missing) environment.error(missingTransactionsText(backup.moment))
-  if (!backup.isExact) environment.error(INEXACT)
-  if (backup.lacksLogs) environment.error(LOGS_LACKING)
-  for (const path of backup.truncatedLogs ?? []) environment.error(`Warning: ${truncatedLogText(path)}\n`)
-  if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
-  if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast, members } = await chooseServer(given, environment)
   const sessions = predictRestoreSessionImpact(forecast, backup, given.ending)
   environment.out(restoreImpactText(forecast, sessions))

@@ -18,6 +18,8 @@ export interface RestoreArguments extends AdminTarget {
   /** Which sessions of the backup end: the value of the admin command's `end_sessions`. */
   readonly ending: 'changed' | 'none' | 'all'
   readonly skippedEpochs: number | null
+  /** Whether to restore a source that is known to be incomplete. */
+  readonly acceptsLoss: boolean
   readonly isAgreed: boolean
   readonly isJson: boolean
 }
@@ -39,6 +41,7 @@ const SYNTAX = {
       value: 'COUNT',
       help: `continue this many epochs after the backup's (default: ${SKIPPED_EPOCHS} if the servers are a new cluster, or their log has diverged)`,
     },
+    'accept-loss': { help: 'restore a source although it lacks writes or ACLs, if there is no better one' },
     yes: { short: 'y', help: 'do not ask for confirmation' },
     json: { help: 'print the result as JSON, and all other text to stderr' },
   },
@@ -67,6 +70,7 @@ export async function readRestoreArguments(args: readonly string[], environment:
     ...(await resolveAdminTarget(connectTargetOf(values, more), environment, ['restore', ...args])),
     ending: values['end-sessions'] ? 'all' : values['keep-sessions'] ? 'none' : 'changed',
     skippedEpochs: skip === undefined ? null : Number(skip),
+    acceptsLoss: values['accept-loss'] === true,
     isAgreed: values.yes === true,
     isJson: values.json === true,
   }

@@ -1,6 +1,5 @@
 // `tskeeper verify`: shows on an operator's own files that this server computes the same tree, and would start with them.
 
-import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf, shownText } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
@@ -11,7 +10,14 @@ import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/redact-secrets.ts'
 import { readSystemPropertyFlags } from '../init/server-settings.ts'
 import { timeText } from '../text/time-arguments.ts'
-import { isPipe, rejectNonSnapshotFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import {
+  APPENDED_TEXT,
+  hasAppendedBackup,
+  isPipe,
+  rejectNonSnapshotFormat,
+  spoolToFile,
+  truncatedLogText,
+} from './backup-input.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 const EXIT_FINDING = 1
@@ -65,13 +71,12 @@ export async function runVerify(args: readonly string[], environment: Environmen
       mayLackFlags: Boolean(flags?.problem),
       progress: (text) => environment.progress?.(text),
     })
-    const warning = result.loaded !== null && statSync(source).isFile() ? await trailingBytesWarning(source) : null
-    if (warning !== null) environment.error(warning)
-    const verdict = verdictOf(result)
+    const isAppended = result.loaded !== null && (await hasAppendedBackup(source, environment))
+    const verdict = isAppended ? 'finding' : verdictOf(result)
     environment.out(
       json
-        ? `${JSON.stringify({ verdict, ...result, ...(notes.length > 0 && { notes }) }, null, 2)}\n`
-        : reportText(result, notes),
+        ? `${JSON.stringify({ verdict, ...result, isAppended, ...(notes.length > 0 && { notes }) }, null, 2)}\n`
+        : reportText(result, isAppended, notes),
     )
     return verdict === 'finding' ? EXIT_FINDING : 0
   } catch (error) {
@@ -84,12 +89,13 @@ export async function runVerify(args: readonly string[], environment: Environmen
 function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs, truncatedLogs }: Verification): string {
   const isDifferent = mismatches.some(({ verdict }) => verdict === 'different')
   const losesNodes = settings.some(({ isSet, isLossWithout }) => isSet === false && isLossWithout)
-  if (isDifferent || losesNodes || corrupt.length > 0 || start.problem !== null) return 'finding'
-  if (mismatches.length > 0 || lacksLogs || truncatedLogs.length > 0) return 'inconclusive'
+  if (isDifferent || lacksLogs || losesNodes || corrupt.length > 0 || start.problem !== null) return 'finding'
+  // A running server's log may end inside the entry that it is appending.
+  if (mismatches.length > 0 || truncatedLogs.length > 0) return 'inconclusive'
   return digests.equal > 0 ? 'equal' : 'not compared'
 }
 
-function reportText(result: Verification, notes: readonly string[]): string {
+function reportText(result: Verification, isAppended: boolean, notes: readonly string[]): string {
   const { loaded, replayed, lastZxid, mismatches, settings, start } = result
   const mismatchTexts = (wanted: string): string[] =>
     mismatches
@@ -109,9 +115,10 @@ function reportText(result: Verification, notes: readonly string[]): string {
     different: mismatchTexts('different'),
     mismatch: mismatchTexts('inconclusive').map((text) => `inconclusive: ${text}`),
     incomplete: [
-      ...result.truncatedLogs.map(truncatedLogText),
+      ...result.truncatedLogs.map((path) => `inconclusive: ${truncatedLogText(path)}`),
       ...(result.lacksLogs ? ['the newest logs are missing. Copy them after the snapshots, or name them with --logs'] : []),
-    ].map((text) => `inconclusive: ${text}`),
+      ...(isAppended ? [APPENDED_TEXT] : []),
+    ],
     corrupt: result.corrupt.map((text) => text.replace(/^corrupt /, '')),
     skipped: result.skipped,
     restorable: restorableTexts(result),

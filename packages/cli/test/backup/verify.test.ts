@@ -241,7 +241,7 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     for (const index of [1, 2]) rmSync(history.log(index))
     rmSync(history.snapshots[1] ?? '')
     truncateSync(history.snapshots[2] ?? '', 150)
-    expect(await history.verify()).toMatchObject({ verdict: expect.stringMatching(/inconclusive|finding/), lacksLogs: true })
+    expect(await history.verify()).toMatchObject({ verdict: 'finding', lacksLogs: true })
   })
 
   test('is never dated before its last transaction', async () => {
@@ -335,7 +335,7 @@ test('takes a pipe, and passes none that is cut', async () => {
     return history.run('-')
   }
   expect([await piped(bytes), await piped(gzipSync(bytes))]).toMatchObject([{ code: 0 }, { code: 0 }])
-  expect((await piped(bytes, bytes)).text).toContain('another backup is appended')
+  expect(await piped(bytes, bytes)).toEqual({ code: 1, text: expect.stringContaining('another backup is appended') })
   for (let lost = 1; lost < 70; lost++) expect((await piped(bytes.subarray(0, -lost))).code).toBe(1)
 })
 

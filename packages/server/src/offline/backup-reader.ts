@@ -26,6 +26,8 @@ import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { BACKUP_ENTRY_LENGTH_MAX, type ReplayedBackup, replayDirectory, replayOntoSnapshotFile } from './backup-replay.ts'
 
 const CHUNK_BYTES = 256 * 1024
+/** A tree that a server saved from memory is complete without logs. */
+const SAVED_TREE = /-saved(-\d+)?[\\/]version-2$/
 const SLASH = 0x2f
 /**
  * The offset of mtime from the end of a node, which ends with: long mtime | int version, cversion, aversion | long owner, pzxid.
@@ -126,7 +128,7 @@ export async function openBackup(
         : `${path} has neither snapshots nor a ${VERSION_DIRECTORY} directory that contains snapshots`,
     )
   }
-  const isWithoutLogs = listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
+  const isWithoutLogs = !SAVED_TREE.test(directory) && listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
   return { ...(await save(await replayDirectory(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
 }
 
