@@ -235,6 +235,7 @@ test('a second backup in the same file is refused', async () => {
 
 test.runIf(isPosix)('Ctrl-C at the question leaves no snapshot in the temporary folder', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a')
   const { child } = start('restore', copyFiles(server, 'copy'), '--admin', server.adminUrl)
   const exit = once(child, 'exit')
   let text = ''

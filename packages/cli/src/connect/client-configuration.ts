@@ -201,7 +201,8 @@ export class ClientConfiguration {
   /** Verifies certificates by Java's rules, because existing trust stores rely on Java accepting more than OpenSSL does. */
   private async trust(ca: PemSource | null): Promise<TlsOptions> {
     const [hasOcsp, hasCrl = false] = [`${SSL}ocsp`, `${SSL}crl`].map((key) => {
-      if (!/^(true|false)?$/i.test(this.text(key))) this.warn(`${key}=${this.text(key)} counts as false: write true or false`)
+      if (!/^(true|false)?$/i.test(this.text(key)))
+        throw configurationError(`${key} must be true or false, not ${this.text(key)}`)
       return this.text(key).toLowerCase() === 'true'
     })
     const location = `${SSL}trustStore.location`

@@ -112,6 +112,7 @@ test('with crl=true, every certificate is checked against the lists in the trust
   const accepts = (name: string) => typeof verifyCertificate === 'function' && verifyCertificate([certificateIn(name).raw])
   expect([ca, accepts('server.pem'), accepts('revoked.pem')]).toEqual([[], true, false])
   await expect(readTls({ crl: 'true', 'trustStore.location': golden('authority.pem') })).rejects.toThrow('crl=true needs lists')
+  await expect(readTls({ crl: 'yes' })).rejects.toThrow('crl must be true or false, not yes')
   await expect(readTls({ ocsp: 'true' })).rejects.toThrow('zookeeper.ssl.ocsp is not supported')
 })
 
