@@ -16,7 +16,6 @@ import type { AclTable } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import { KIND_CONTAINER, KIND_EPHEMERAL, KIND_PERSISTENT, KIND_TTL } from '../nodes/node-fields.ts'
 import { NewNode } from '../tree/new-node.ts'
-import type { AwaitedPins } from './awaited-pins.ts'
 import type { TreeMutator } from './tree-mutator.ts'
 
 export class ChangeApplier {
@@ -27,7 +26,6 @@ export class ChangeApplier {
   /** After a setData: whether its reply must ask the client to pin the node. */
   needsPin = false
   readonly reader: ByteReader
-  private readonly pins: AwaitedPins
   private readonly changes: TreeMutator
   private readonly acls: AclTable
   private readonly areExtendedTypesEnabled: boolean
@@ -36,11 +34,10 @@ export class ChangeApplier {
   private pathLength = 0
   private readonly newNode = new NewNode()
 
-  constructor(reader: ByteReader, changes: TreeMutator, acls: AclTable, pins: AwaitedPins, areExtendedTypesEnabled: boolean) {
+  constructor(reader: ByteReader, changes: TreeMutator, acls: AclTable, areExtendedTypesEnabled: boolean) {
     this.reader = reader
     this.changes = changes
     this.acls = acls
-    this.pins = pins
     this.areExtendedTypesEnabled = areExtendedTypesEnabled
   }
 
@@ -118,10 +115,7 @@ export class ChangeApplier {
     const version = reader.readInt()
     const code = changes.setData(reader, pathStart, pathLength, dataStart, dataLength, version, zxid, timeMs)
     this.node = changes.changed
-    this.needsPin =
-      code === ErrorCode.OK &&
-      isPinningXid(txnCxid(reader.view, this.transactionStart)) &&
-      this.pins.valueSet(this.node, changes.wasEmpty)
+    this.needsPin = code === ErrorCode.OK && isPinningXid(txnCxid(reader.view, this.transactionStart)) && changes.requestPin()
     return code
   }
 

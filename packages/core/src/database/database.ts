@@ -22,7 +22,6 @@ import { DataTree } from '../tree/data-tree.ts'
 import { NewNode } from '../tree/new-node.ts'
 import { CONFIG_PATH, QUOTA_PATH } from '../tree/reserved-paths.ts'
 import { WatchTable } from '../watch/watch-table.ts'
-import { AwaitedPins } from './awaited-pins.ts'
 import { ChangeApplier } from './change-applier.ts'
 import type { DatabaseState } from './database-state.ts'
 import { isLongTransaction, LongTransaction } from './long-transaction.ts'
@@ -81,7 +80,6 @@ export class Database implements DatabaseState {
   readonly changes: TreeMutator
   readonly recent: RecentChanges
   readonly outcomes: WriteOutcomes
-  readonly awaitedPins: AwaitedPins
   readonly acls: AclTable = new AclTable()
   readonly watches: WatchTable
   readonly options: DatabaseOptions
@@ -146,8 +144,7 @@ export class Database implements DatabaseState {
     this.recent = new RecentChanges(this.tree, options.recentBytesMax ?? 0)
     this.outcomes = new WriteOutcomes(this)
     this.changes = new TreeMutator(this.tree, this.watches, this.recent)
-    this.awaitedPins = new AwaitedPins(this.tree)
-    this.applier = new ChangeApplier(this.reader, this.changes, this.acls, this.awaitedPins, options.areExtendedTypesEnabled)
+    this.applier = new ChangeApplier(this.reader, this.changes, this.acls, options.areExtendedTypesEnabled)
     this.multi = new MultiApplier(this.applier, this.tree.nodes)
   }
 

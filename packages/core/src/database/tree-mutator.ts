@@ -1,7 +1,7 @@
 // Applies creates, deletes and updates to the tree, including versions, quotas and watch events. Log replay over a fuzzy snapshot
 // repeats changes, so each method also handles a change that the tree already contains.
 
-import { ErrorCode, EventType } from '@tskeeper/protocol/server'
+import { childPath, ErrorCode, EventType, PIN_NAME } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
 import { isCompactNode } from '../nodes/compact-node-table.ts'
 import {
@@ -12,6 +12,8 @@ import {
   DATA_LENGTH,
   FIRST_CHILD,
   FLAG_IN_DIGEST,
+  FLAG_PIN_REQUESTED,
+  KIND_CONTAINER,
   MZXID,
   PARENT,
   PERSISTED_CVERSION,
@@ -28,7 +30,7 @@ export class TreeMutator {
   /** The node that the last `create`, `setData` or `setAcl` made or changed; 0 if it failed. */
   changed = 0
   /** Whether the node of the last `setData` had no data before. */
-  wasEmpty = false
+  private wasEmpty = false
   private readonly tree: DataTree
   private readonly watches: WatchTable
   private readonly recent: RecentChanges
@@ -208,6 +210,17 @@ export class TreeMutator {
     this.recent.record(EventType.nodeDataChanged, node, path, start, length, zxid)
     this.watches.nodeDataChanged(path, start, length, zxid, nodes.getInt(node, ACL_ID))
     return ErrorCode.OK
+  }
+
+  /** Call it after the `setData` of a client that can pin. Returns whether the reply must ask for a pin, and marks the node if so. */
+  requestPin(): boolean {
+    const { tree, changed: node } = this
+    const { nodes } = tree
+    if (nodes.kind(node) !== KIND_CONTAINER || nodes.getInt(node, DATA_LENGTH) === 0) return false
+    if (!this.wasEmpty && !nodes.hasFlag(node, FLAG_PIN_REQUESTED)) return false
+    if (tree.findPath(childPath(tree.path(node), PIN_NAME)) !== 0) return false
+    nodes.setFlag(node, FLAG_PIN_REQUESTED, true)
+    return true
   }
 
   /** Replaces the ACL. The caller has already added a reference to `aclId`. */

@@ -57,6 +57,8 @@ export const FLAG_PENDING = 8
 export const FLAG_BORROWED_PATH = 16
 /** A pending record of an ephemeral node that the tree does not have yet. */
 export const FLAG_FRESH_EPHEMERAL = 32
+/** A container whose writer was asked to pin it: see the protocol's `pin-request.ts`. Snapshots do not keep this flag. */
+export const FLAG_PIN_REQUESTED = 64
 
 export const KIND_PERSISTENT = 0
 export const KIND_EPHEMERAL = 1

@@ -208,9 +208,9 @@ export class ContainerReaper {
   }
 
   private isContainerDue(node: number, nowMs: number): boolean {
-    const { tree, awaitedPins } = this.deps.database
-    const { nodes } = tree
-    if (awaitedPins.has(node) && nowMs - nodes.getNumber(node, NodeField.MTIME) < PIN_WAIT_MS) return false
+    const { nodes } = this.deps.database.tree
+    const isPinAwaited = nodes.hasFlag(node, NodeField.FLAG_PIN_REQUESTED) && nodes.getInt(node, NodeField.DATA_LENGTH) > 0
+    if (isPinAwaited && nowMs - nodes.getNumber(node, NodeField.MTIME) < PIN_WAIT_MS) return false
     if (nodes.getInt(node, NodeField.PERSISTED_CVERSION) > 0) return true
     const neverUsedIntervalMs = this.deps.config.containerMaxNeverUsedIntervalMs
     return neverUsedIntervalMs !== 0 && nowMs - nodes.getNumber(node, NodeField.MTIME) > neverUsedIntervalMs
