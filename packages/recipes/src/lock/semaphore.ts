@@ -69,7 +69,7 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
  *
  * **Layout**, that of Curator's InterProcessSemaphoreV2: a lock at `<path>/locks` and one node per permit,
  * `<path>/leases/_c_<uuid>-lease-<number>` (`sole-lease-` if `permitsMax` is 1). With `{ layout: 'kazoo' }` that of kazoo's
- * Semaphore: the lock is at `<path>-__lock__`, and every child of `<path>` is a lease.
+ * Semaphore: the lock is at `<path>-__lock__`, and the leases are the children of `<path>`.
  *
  * ```ts
  * const semaphore = new Semaphore(zk, '/printers', { permitsMax: 3 })
@@ -163,7 +163,7 @@ export class Semaphore {
   }
 
   #count(names: readonly string[]): number {
-    return this.#isKazoo ? names.length : names.filter(isLease).length
+    return names.filter(this.#isKazoo ? isKazooLease : isLease).length
   }
 
   /**
@@ -231,6 +231,12 @@ export class Semaphore {
 
 function isLease(name: string): boolean {
   return parseSequence(name, layouts.LEASE_MARKER) !== null
+}
+
+/** kazoo's permits have no marker. Another recipe's nodes must not count, or a request would wait for them instead of being refused. */
+function isKazooLease(name: string): boolean {
+  if (name === layouts.LEASES_DIRECTORY || name === layouts.REQUESTS_DIRECTORY) return false
+  return layouts.parseSequentialName(name, layouts.WAIT_QUEUE_MARKERS) === null
 }
 
 function checkCount(count: number, what: string): number {

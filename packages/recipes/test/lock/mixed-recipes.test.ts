@@ -72,11 +72,33 @@ test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s
     )
   }
   await holder(one, '/path', async () => {
-    const semaphore = new Semaphore(two, '/path', { permitsMax: 1 })
-    await expectRefusal(two, semaphore.acquire())
-    await expectRefusal(two, semaphore.tryAcquire())
+    for (const layout of ['kazoo', 'curator'] as const) {
+      const semaphore = new Semaphore(two, '/path', { permitsMax: 1, layout })
+      await expectRefusal(two, semaphore.acquire())
+      await expectRefusal(two, semaphore.tryAcquire())
+    }
   })
 })
+
+test.each([1, 2, 3])(
+  'semaphores of two layouts with %i permits refuse each other, and leave the path usable',
+  async (permitsMax) => {
+    await using world = await World.start()
+    const [one, two] = [await world.client(), await world.client()]
+    for (const [own, other] of [
+      ['curator', 'kazoo'],
+      ['kazoo', 'curator'],
+    ] as const) {
+      const rightful = new Semaphore(one, '/path', { permitsMax, layout: own })
+      const stranger = new Semaphore(two, '/path', { permitsMax, layout: other })
+      await rightful.withLock(async () => {
+        await expectRefusal(two, stranger.acquire())
+        await expectRefusal(two, stranger.tryAcquire())
+      })
+      expect(await rightful.withLock(() => rightful.permitsTaken(), { permits: permitsMax })).toBe(permitsMax)
+    }
+  },
+)
 
 test('a semaphore of several permits refuses permits of the other layout, but not a lock', async () => {
   await using world = await World.start()
