@@ -119,6 +119,64 @@ test('a write succeeds if its container is deleted right after it', async () => 
   expect([await zk.exists('/a'), await zk.children('/b', { withPin: true })]).toEqual([null, []])
 })
 
+test("a container's successor gets no pin", async () => {
+  await using stage = await World.start()
+  const zk = await stage.client()
+  await zk.create('/a', '', { mode: 'container' })
+  await Promise.all([zk.set('/a', 'value'), zk.delete('/a'), zk.create('/a', 'born', { mode: 'container' })])
+  expect(await zk.children('/a', { withPin: true })).toEqual([])
+  await zk.transaction().delete('/a').create('/a', '', { mode: 'container' }).set('/a', 'first').commit()
+  expect(await zk.children('/a', { withPin: true })).toEqual([PIN])
+})
+
+test('a write rejects if its container vanishes before the pin, and no delete of this client explains it', async () => {
+  await using stage = await World.start(SWEEPING)
+  const [zk, other] = [await stage.proxied(), await stage.client()]
+  await zk.create('/a', '', { mode: 'container' })
+  const cut = stage.proxy.loseRequest(Opcode.create2).then(() => stage.proxy.block())
+  const calls = Promise.allSettled([zk.set('/a', 'value'), zk.transaction().delete('/a').check('/missing', -1).commit()])
+  await cut
+  await other.delete('/a')
+  stage.proxy.unblock()
+  expect((await calls)[0]).toMatchObject({ reason: { code: 'NO_NODE', mayHaveBeenApplied: true } })
+})
+
+test('containers of one transaction are pinned independently', async () => {
+  await using stage = await World.start()
+  const zk = await stage.client()
+  await zk.transaction().create('/first', '', { mode: 'container' }).create('/born', 'old', { mode: 'container' }).commit()
+  for (const path of ['/first', '/born']) await zk.set(path, 'new')
+  expect([await zk.children('/first', { withPin: true }), await zk.children('/born', { withPin: true })]).toEqual([[PIN], []])
+})
+
+test('the sweeps spare any number of containers that wait for their pins', async () => {
+  await using stage = await World.start(SWEEPING)
+  const [zk, other] = [await stage.proxied({ sessionTimeoutMs: 40_000 }), await stage.client()]
+  const paths = Array.from({ length: 17_000 }, (_, index) => `/all/${index}`)
+  const [creating, writing] = [other.transaction().create('/all'), other.transaction()]
+  for (const path of paths) creating.create(path, '', { mode: 'container' })
+  await creating.commit()
+  await directory(other, '/oldest')
+  const cut = stage.proxy.loseReplyTo(Opcode.setData).then(() => stage.proxy.block())
+  void zk.set('/oldest', 'value').catch(() => undefined)
+  await cut
+  for (const path of paths) writing.set(path, 'v')
+  await writing.commit()
+  expect(await lastingValue(other, '/oldest')).toBe('value')
+})
+
+test.each(Object.entries(WRITES).slice(0, 5))('close waits for the pin of %s', async (_, write) => {
+  await using stage = await World.start(SWEEPING)
+  const other = await stage.client()
+  for (const retryWrites of [true, false]) {
+    const [zk, path] = [await stage.client({ retryWrites }), `/${retryWrites}`]
+    await zk.transaction().create(path, '', { mode: 'container' }).create(`${path}/own`, '', { mode: 'ephemeral' }).commit()
+    const calls = [write(zk, path, 'value'), zk.set('/missing', '').catch(() => undefined), zk.close()]
+    await Promise.all([...calls, expect(zk.set(path, 'late')).rejects.toMatchObject({ code: 'CLOSED' })])
+    expect([await other.children(path, { withPin: true }), (await other.get(path)).text()]).toEqual([[PIN], 'value'])
+  }
+})
+
 test('a refused pin is a warning, and a later write adds it', async () => {
   await using stage = await World.start(SWEEPING)
   const warnings: string[] = []

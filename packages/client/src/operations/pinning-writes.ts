@@ -8,7 +8,7 @@ import { whenAborted } from '../abort-listeners.ts'
 import { afterChange, type ErrorCode, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { TransactionResult } from '../results.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
-import type { Operation } from '../session/request.ts'
+import { type Operation, PRECEDES_CLOSE_OPTION } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import { warnOfRefusedPin } from '../warning-logger.ts'
@@ -30,12 +30,13 @@ interface Container {
 }
 
 const RETRY_DELAY_MS = 100
-const NO_DEADLINE = { deadlineMs: Number.POSITIVE_INFINITY }
+const PIN_OPTIONS = { deadlineMs: Number.POSITIVE_INFINITY, [PRECEDES_CLOSE_OPTION]: true } as const
 const SESSION_END_CODES: readonly ErrorCode[] = ['SESSION_EXPIRED', 'AUTH_FAILED', 'CLOSED']
 
 /** `setData`, whose result waits for the pin if the server asks for one. */
 export const pinningSetData: Operation<SetDataBody & PinContext, Stat> = {
   ...setData,
+  mayNeedPin: true,
   decode: (input, request) => {
     const stat = setData.decode(input, request)
     if (input.remaining() === 0) return stat
@@ -47,6 +48,7 @@ export const pinningSetData: Operation<SetDataBody & PinContext, Stat> = {
 export function pinningMulti(context: PinContext): Operation<readonly MultiOp[], TransactionResult[]> {
   return {
     ...multi,
+    mayNeedPin: true,
     decode: (input, request) => {
       const results = multi.decode(input, request)
       if (input.remaining() === 0) return results
@@ -69,7 +71,10 @@ function afterPins<T>({ session, limits }: PinContext, containers: readonly Cont
   return new Promise<T>((resolve, reject) => {
     const fail = (error: unknown): void => {
       stop()
-      reject(afterChange(error, `the write was carried out, but the container ${path} may lack the pin that keeps its value`))
+      const problem = isZooKeeperError(error, 'NO_NODE')
+        ? 'a server or another client deleted the container, with its value, before it could be pinned'
+        : `the container ${path} may lack the pin that keeps its value`
+      reject(afterChange(error, `the write was carried out, but ${problem}`))
     }
     const giveUp = (code: 'TIMEOUT' | 'ABORTED'): void =>
       fail(new ZooKeeperError(code, `the call ended while it waited for a pin (${code})`, { path, cause: signal?.reason }))
@@ -79,27 +84,45 @@ function afterPins<T>({ session, limits }: PinContext, containers: readonly Cont
       timer?.cancel()
       stopListening()
     }
-    // Start in a microtask, because the connection is still reading the reply.
-    const pinned = Promise.resolve().then(() => Promise.all(containers.map((container) => pin(session, container))))
-    pinned.then(() => {
+    Promise.all(containers.map((container) => pin(session, container))).then(() => {
       stop()
       resolve(result)
     }, fail)
   }) as T
 }
 
-/** Rejects only if the session has ended, or may have. A refusal is a warning, because the value is written, and a rejection would say the opposite. */
-async function pin(session: Session, { path, serverPath }: Container): Promise<void> {
+/** Call it while the write's reply is decoded, so that it notices the deletes that follow the write, and precedes `close`. */
+async function pin(session: Session, container: Container): Promise<void> {
+  const releaseClose = session.holdClose()
+  const deletes = session.deletedPaths.track([container.serverPath])
+  const deleteCount = deletes.writeCount()
+  try {
+    // Continue in a microtask, because the connection is still reading the reply.
+    await Promise.resolve()
+    await createPin(session, container, () => deletes.writeCount() !== deleteCount)
+  } finally {
+    deletes.stop()
+    releaseClose()
+  }
+}
+
+/**
+ * Rejects if the session has ended or may have, or if the container is gone although this client has not deleted it. A refusal is a warning,
+ * because the value is written, and a rejection would say the opposite.
+ */
+async function createPin(session: Session, { path, serverPath }: Container, isDeletedByUs: () => boolean): Promise<void> {
   for (;;) {
     try {
       const body = { data: new Uint8Array(0), acl: await pinAcl(session, path, serverPath), flags: 0, ttlMs: null }
-      await session.request(create2, childPath(path, PIN_NAME), childPath(serverPath, PIN_NAME), body, null, NO_DEADLINE)
+      // A node at this path would be a successor.
+      if (isDeletedByUs()) return
+      await session.request(create2, childPath(path, PIN_NAME), childPath(serverPath, PIN_NAME), body, null, PIN_OPTIONS)
       return
     } catch (error) {
-      if (!isZooKeeperError(error) || SESSION_END_CODES.includes(error.code)) throw error
+      if (isDeletedByUs()) return
+      if (!isZooKeeperError(error) || SESSION_END_CODES.includes(error.code) || error.code === 'NO_NODE') throw error
       if (error.code === 'CONNECTION_LOSS' && session.isSuspect) throw error
-      // NO_NODE means that a client has deleted the container, and its value with it.
-      if (error.code === 'NODE_EXISTS' || error.code === 'NO_NODE') return
+      if (error.code === 'NODE_EXISTS') return
       if (!error.isRetryable) return warnOfRefusedPin(session.settings, path, error.code)
     }
     await abortableSleep(session.settings.runtime, RETRY_DELAY_MS)
@@ -109,7 +132,7 @@ async function pin(session: Session, { path, serverPath }: Container): Promise<v
 /** The container's ACL, as far as this client may see it. The pin has no data, and deleting it needs only its parent's permission. */
 async function pinAcl(session: Session, path: string, serverPath: string): Promise<readonly Acl[]> {
   try {
-    const { acl } = await session.request(getAcl, path, serverPath, undefined, null, NO_DEADLINE)
+    const { acl } = await session.request(getAcl, path, serverPath, undefined, null, PIN_OPTIONS)
     const isMasked = acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))
     return isMasked ? READ_ACL : withoutTemporaryEntries(acl)
   } catch (error) {

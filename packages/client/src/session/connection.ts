@@ -33,6 +33,8 @@ const KEPT_RESULTS_MAX = 1_000
 
 /** The events that a connection reports to its session. */
 export interface ConnectionOwner {
+  /** Called before the write settles. It must not consume `body`. */
+  onWriteReply?(request: AnyRequest, wireCode: number, body: ByteReader): void
   /** The server answered the handshake. */
   onGrant(connection: Connection, grant: HandshakeReply): void
   /** A watch fired. `input` is positioned at the event's type, state and path. The zxid is at `zxidOffset` in its bytes. */
@@ -148,6 +150,8 @@ export class Connection implements TransportHandler {
   lastWriteZxid = 0
   /** The node read by the latest request. A guarded write directly after it reuses this Stat instead of reading the node again. */
   lastRead: { readonly serverPath: string; readonly stat: Stat | null } | null = null
+  /** Whether the session is being closed, and ends with this connection. */
+  isLast = false
 
   constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: HandshakeRequest) {
     this.#context = context
@@ -180,8 +184,16 @@ export class Connection implements TransportHandler {
     return this.#pending.size + this.#pingsSentMs.length + this.#unansweredAuthCount > 0
   }
 
-  /** False while a write is in flight whose outcome no server keeps: a reconfig, a closeSession or a very large transaction. */
+  /** Whether a write is in flight whose reply may ask for a pin. */
+  get mayNeedPin(): boolean {
+    for (let index = 0; index < this.#pending.size; index++)
+      if (this.#pending.at(index).operation.mayNeedPin === true) return true
+    return false
+  }
+
+  /** False while the session is closing, or a write is in flight whose outcome no server keeps: a reconfig or a very large transaction. */
   get canMove(): boolean {
+    if (this.isLast) return false
     for (let index = 0; index < this.#pending.size; index++) {
       const { operation, isRepeatable, body } = this.#pending.at(index)
       if (operation.isWrite && !isRepeatable && operation.op !== Op.removeWatches) return false
@@ -460,6 +472,7 @@ export class Connection implements TransportHandler {
 
   /** Settles a request with the error code and the body of its reply. */
   deliver(request: AnyRequest, wireCode: number, body: ByteReader): void {
+    if (request.operation.isWrite) this.#owner.onWriteReply?.(request, wireCode, body)
     // The request already timed out or was aborted, so its reply is discarded.
     if (request.status === RequestStatus.settled) return
     if (wireCode === 0) this.#settle(request, body)

@@ -219,7 +219,7 @@ export class RequestRecovery {
       }
       this.#doubts.delete(xid)
       hasGap = false
-      if (isRefusal(request, wireCode, body)) this.#ineffective.add(request)
+      if (isRefusal(request, wireCode, body === null ? null : new ByteReader(body))) this.#ineffective.add(request)
       if (body === null) this.#reject(request, true)
       else connection.deliver(request, wireCode, new ByteReader(body))
     }
@@ -284,8 +284,8 @@ export class RequestRecovery {
   }
 }
 
-/** Whether an outcome says that the write failed. A multi that fails has the code OK, and errors as its results. */
-function isRefusal({ operation }: AnyRequest, wireCode: number, body: Uint8Array | null): boolean {
+/** Whether a reply or an outcome says that the write failed. A multi that fails has the code OK, and errors as its results. */
+export function isRefusal({ operation }: AnyRequest, wireCode: number, body: ByteReader | null): boolean {
   if (wireCode !== ErrorCode.OK) return true
-  return operation.op === Op.multi && body !== null && body.length >= 4 && new ByteReader(body).readInt() === Op.error
+  return operation.op === Op.multi && body !== null && body.remaining() >= 4 && body.view.getInt32(body.position) === Op.error
 }

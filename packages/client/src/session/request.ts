@@ -31,6 +31,8 @@ export interface Operation<Body, Result> {
   readonly isWrite: boolean
   /** Whether a request in flight rejects when its connection is lost, even with `retryWrites`. */
   readonly endsWithConnection?: boolean
+  /** Whether the reply may ask for a pin. The session must not end before that reply. */
+  readonly mayNeedPin?: boolean
   readonly watchKind: RequestWatchKind | null
   /** The result to return for NO_NODE, or undefined if NO_NODE is an error. */
   readonly resultIfMissing: Result | undefined
@@ -57,7 +59,11 @@ export interface WriteGuardWithServerPath extends WriteGuard {
 /** The option that carries a guard. A symbol is not public, and survives when a subclass spreads the options. */
 export const WRITE_GUARD_OPTION: unique symbol = Symbol.for('tskeeper.client.guard')
 
+/** The option of a request that completes an earlier call, and is therefore sent while `close` waits: see `Session.holdClose`. */
+export const PRECEDES_CLOSE_OPTION: unique symbol = Symbol('precedes close')
+
 export interface RequestOptions extends ReadOptions {
+  readonly [PRECEDES_CLOSE_OPTION]?: true
   readonly [WRITE_GUARD_OPTION]?: WriteGuardWithServerPath
 }
 

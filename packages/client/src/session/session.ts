@@ -40,12 +40,13 @@ import {
   EXPIRY_REMEDY,
   internalRequest,
   type Operation,
+  PRECEDES_CLOSE_OPTION,
   Request,
   type RequestOptions,
   RequestStatus,
   WRITE_GUARD_OPTION,
 } from './request.ts'
-import { RequestRecovery } from './request-recovery.ts'
+import { isRefusal, RequestRecovery } from './request-recovery.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from './server-selector.ts'
 import { SessionLiveness } from './session-liveness.ts'
@@ -55,7 +56,7 @@ import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'
 import { WatchRestorer } from './watch-renewal.ts'
 import { WriteGuards } from './write-guards.ts'
-import { pathsOf, WriteTracker } from './write-tracker.ts'
+import { deletedPathsOf, pathsOf, WriteTracker } from './write-tracker.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
@@ -81,6 +82,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly settings: SessionSettings
   readonly pathWrites: WriteTracker = new WriteTracker(pathsOf)
   readonly writeEffects: WriteTracker = new WriteTracker(effectsOf)
+  /** Counts a delete when it has succeeded, whereas the other trackers count a write when it is submitted. */
+  readonly deletedPaths: WriteTracker = new WriteTracker(deletedPathsOf)
   readonly deletions: DeletionListeners = new DeletionListeners()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
@@ -131,6 +134,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** When the connection ended in what may have been an early move from a live server. Null once a server refuses to connect: it has stopped. */
   #movedEarlyMs: number | null = null
   #closing: Promise<void> | null = null
+  /** The request that ends the session, until it is sent. It follows all other requests. */
+  #closeRequest: AnyRequest | null = null
+  #closeHoldCount = 0
   #resolveClosed: (() => void) | null = null
   readonly #closeLimits: TimerHandle[] = []
   #finalCause: Error | null = null
@@ -256,8 +262,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       request.recipient = showsCaller ? 'program' : 'library'
       request.credentialCount = this.#auth.count
       if (operation.isWrite) {
-        this.pathWrites.submitted(request)
-        this.writeEffects.submitted(request)
+        this.pathWrites.record(request)
+        this.writeEffects.record(request)
       }
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.endsWithConnection !== true
@@ -272,7 +278,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
         if (request.status === RequestStatus.settled) return
       }
       if (this.#hasOldServers && operation.substitute !== undefined) return this.#substitute(request)
-      if (this.#closing !== null || !this.#trySend(request)) this.#enqueueWaiting(request)
+      const isTooLate = this.#closing !== null && options[PRECEDES_CLOSE_OPTION] !== true
+      if (isTooLate || this.#isOver) request.abandon(this.#terminalCode, false, this.#finalCause, true)
+      else if (!this.#trySend(request)) this.#enqueueWaiting(request)
     })
   }
 
@@ -299,8 +307,29 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
 
   #sendWaiting(): void {
     if (this.#isOver) return
-    this.#waiting.send((request) => this.#trySend(request))
+    this.#waiting.send(
+      (request) => this.#trySend(request),
+      () => this.#guards?.isBatchOpen === true,
+    )
     this.#trySendCredentials(this.#auth.count)
+    this.#trySendClose()
+  }
+
+  #trySendClose(): void {
+    const request = this.#closeRequest
+    if (request === null || this.#ready === null || this.#isOver) return
+    this.#ready.isLast = true
+    if (this.#closeHoldCount > 0 || this.#ready.mayNeedPin || this.#waiting.oldest !== undefined) return
+    if (this.#trySend(request)) this.#closeRequest = null
+  }
+
+  /** Makes `close` wait for a call that needs further requests, until the returned function is called. */
+  holdClose(): () => void {
+    this.#closeHoldCount++
+    return () => {
+      this.#closeHoldCount--
+      this.#trySendClose()
+    }
   }
 
   /**
@@ -340,9 +369,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       else {
         const wait = afterDeadline(this.#runtime, waitMs, () => this.#ready === null && end())
         if (wait !== null) this.#closeLimits.push(wait)
-        const request = internalRequest(closeSession, undefined, end, end)
-        request.credentialCount = this.#auth.count
-        if (!this.#trySend(request)) this.#waiting.add(request)
+        this.#closeRequest = internalRequest(closeSession, undefined, end, end)
+        this.#closeRequest.credentialCount = this.#auth.count
+        this.#trySendClose()
         // The server may release our locks before the reply to `close` arrives.
         this.#liveness.beginClose()
       }
@@ -539,6 +568,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.watches.receive(input, zxidOffset, this.#context.lastZxid)
   }
 
+  onWriteReply(request: AnyRequest, wireCode: number, body: ByteReader): void {
+    if (!isRefusal(request, wireCode, body)) this.deletedPaths.record(request)
+    // Wait until the reply is decoded, which may hold the close.
+    if (this.#closeRequest !== null && request.operation.mayNeedPin === true)
+      this.#runtime.timers.soon(() => this.#trySendClose())
+  }
+
   onPing(zxid: bigint): void {
     this.watches.position.recordPing(zxid)
   }
@@ -662,20 +698,19 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.stateEmitter.emitState({ state, previous, sessionId: this.#sessionId, server: this.server, cause })
   }
 
-  /** Queues a request until there is a connection, or fails it if the session is ending. */
+  /** Queues a request until it can be sent. */
   #enqueueWaiting(request: AnyRequest): void {
-    if (this.#isOver || this.#closing !== null) {
-      const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
-      return request.abandon(code, false, this.#finalCause, true)
-    }
     this.#waiting.add(request)
     if (request.status !== RequestStatus.settled) this.start()
   }
 
+  get #terminalCode(): (typeof FINAL_CODES)[FinalState] {
+    return this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
+  }
+
   #terminalError(subject: string): ZooKeeperError {
-    const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
     return new ZooKeeperError(
-      code,
+      this.#terminalCode,
       `${subject}: the client is ${this.#isOver ? this.#state : 'being closed'}${this.#state === 'expired' ? EXPIRY_REMEDY : ''}`,
       {
         cause: this.#finalCause ?? undefined,

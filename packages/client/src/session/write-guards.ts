@@ -31,6 +31,11 @@ export class WriteGuards {
     return this.#pendingCount > 0
   }
 
+  /** Whether the check of a later write can still join the pending ones. */
+  get isBatchOpen(): boolean {
+    return this.#changing !== null
+  }
+
   /** Marks the write's guard as checked, so that the write may be sent on this connection. */
   pass(request: AnyRequest): void {
     request.passedGuards = this

@@ -1,4 +1,4 @@
-import { CONFIRMED_SYNC_PATH, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
+import { CONFIRMED_SYNC_PATH, ErrorCode, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { type ClientOptions, retries, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeServer, nodeBody, type ReceivedRequest } from '../fake-server.ts'
@@ -122,6 +122,9 @@ test('later requests and the end of the session do not overtake a read that wait
   void on.client.close()
   expect(await on.ops()).toEqual([Op.sync])
   await on.answerSync(0, CONFIRMED_SYNC_PATH)
+  expect(await on.ops()).toEqual([Op.sync, Op.sync, Op.getData, Op.setData])
+  await on.answerSync(1, CONFIRMED_SYNC_PATH)
+  for (const index of [2, 3]) await on.reply(index, undefined, ErrorCode.NO_NODE)
   expect(await on.ops()).toEqual([Op.sync, Op.sync, Op.getData, Op.setData, Op.closeSession])
 })
 

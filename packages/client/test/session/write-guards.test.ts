@@ -1,6 +1,7 @@
 import { ErrorCode, Op } from '@tskeeper/protocol'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { hooksOf } from '../../src/recipe-hooks.ts'
+import { WriteGuards } from '../../src/session/write-guards.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 const CHECK = [Op.sync, Op.exists]
@@ -31,6 +32,20 @@ test('checks share a round trip, but do not overtake a write that may change the
   expect(await roundTrip()).toEqual([...CHECK, ...CHECK, ...CHECK])
   expect(await roundTrip()).toEqual([Op.setData, Op.delete, Op.setData, Op.setData, ...CHECK])
   expect(await roundTrip()).toEqual([Op.setData])
+})
+
+test('the work for a pipeline grows linearly, although each check needs its own round trip', async () => {
+  const { zk, set, roundTrip } = await stage()
+  using admit = vi.spyOn(WriteGuards.prototype, 'admit')
+  const pairCount = 200
+  for (let index = 0; index < pairCount; index++) {
+    outcomeOf(zk.delete(`/${index}`))
+    set(`/${index}`)
+  }
+  const sent: number[] = []
+  for (let round = 0; round <= pairCount; round++) sent.push(...(await roundTrip()))
+  expect(sent).toEqual(Array.from({ length: pairCount }, () => [Op.delete, ...CHECK, Op.setData]).flat())
+  expect(admit.mock.calls.length).toBeLessThan(10 * pairCount)
 })
 
 test('a check waits for a transaction that may create its node with a sequence number', async () => {
