@@ -110,11 +110,12 @@ export class Lock implements Acquirable {
    * Runs `task` with the lock, and releases the lock afterwards, even if `task` throws.
    *
    * If the lock was lost while `task` ran, rejects after it with `LEASE_LOST`. The error has `mayHaveBeenApplied`, the task's
-   * `result`, and the reason as `cause`. A task keeps its own outcome if it throws, or if it ends a lease that it still holds: by
-   * `release`, `downgrade`, closing the client, or deleting the node through this client.
+   * `result`, and the reason as `cause`. A task keeps its own outcome if it throws, or if any code ends the lease through this
+   * client: by `release`, `downgrade`, `close`, or deleting the node.
    *
    * An aborted `lease.signal` is no loss if the release shows that the node survived. If the session may have expired when `task`
-   * ends, the call waits up to one session timeout for that answer, and rejects without it.
+   * ends, the call waits up to one session timeout for that answer, and rejects without it. If the session is certainly alive then, a
+   * release without an answer counts as a success, even if another client has deleted the node unnoticed.
    */
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(options), task)
