@@ -297,7 +297,7 @@ test("the manual's permissions suffice for a queue's producer and worker, and ke
   for (const _ of [1, 2]) await producer.put('d', { deduplicationKey: 'once' })
   const [name] = await web.children('/mails/entries')
   await expect(web.delete(`/mails/entries/${name}`)).rejects.toMatchObject({ code: 'NO_AUTH' })
-  await (await consumer.take()).fail('a reason')
+  await (await consumer.take()).fail({ reason: 'a reason' })
   await (await consumer.take()).retry({ delayMs: 0 })
   let count = 0
   for (let job = await consumer.poll(); job !== null; job = await consumer.poll(), count++) await job.acknowledge()
@@ -322,7 +322,7 @@ test.each([
   const work = async (): Promise<void> => {
     await queue.producer.put('a', { deduplicationKey: 'once' })
     await (await queue.consumer.take()).retry({ delayMs: 0 })
-    await (await queue.consumer.take()).fail('a reason')
+    await (await queue.consumer.take()).fail({ reason: 'a reason' })
   }
   await expect(work()).rejects.toMatchObject({ code: 'NO_AUTH' })
 })

@@ -109,3 +109,23 @@ test("each release's status and doctor find the admin ports of a mixed ensemble,
     })
   }
 })
+
+test('before the upgrade, doctor warns that a closed node will stop a backup job without credentials', async () => {
+  const adminPorts = await Promise.all(MEMBERS.map(() => freePort()))
+  await using ensemble = await ProcessEnsemble.start(MEMBERS, {
+    config: { 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1' },
+    memberConfig: (id) => ({ 'admin.serverPort': adminPorts[id - 1] ?? 0 }),
+    checkout: previousCheckout,
+  })
+  const server = `127.0.0.1:${ensemble.portsOf(1).client}`
+  const findings = (): unknown[] => {
+    const words = [join(REPOSITORY, 'packages/cli/dist/bundle/main.js'), 'doctor', '--json', server]
+    const report = JSON.parse(spawnSync(process.execPath, words, { encoding: 'utf8' }).stdout)
+    return report.findings.filter(({ check }: { check: string }) => check === 'backups after the upgrade')
+  }
+  await using zk = await connect(server)
+  await zk.create('/app')
+  expect(findings()).toEqual([])
+  await zk.create('/app/closed', '', { acl: [{ scheme: 'ip', id: '192.0.2.1', perms: 31 }] })
+  expect(findings()).toMatchObject([{ severity: 'warning', problem: expect.stringContaining('may not read /app/closed') }])
+})
