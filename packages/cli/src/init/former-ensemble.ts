@@ -221,12 +221,24 @@ ${lines.join('\n')}
 `
 }
 
+function isReachedOverTls(former: FormerEnsemble, member: NewMember): boolean {
+  return preferredClientAddress(former, member).endsWith(`:${listenersOf(former, member).get('secureClientPort')}`)
+}
+
+/** The command that loads the data. With TLS settings, it uses a remote admin port without HTTPS only if that is named with http://. */
+export function restoreCommandOf(former: FormerEnsemble, member: NewMember): string {
+  const hasHttps = ['admin.forceHttps', 'admin.portUnification'].some((key) => /^true$/i.test(former.settings.get(key) ?? ''))
+  const isLocal = member.isOnLoopback || isLoopbackHost(listenersOf(former, member).get('admin.serverAddress') ?? '')
+  const isRefused = isReachedOverTls(former, member) && !hasHttps && !isLocal
+  return `tskeeper restore BACKUP --end-sessions${isRefused ? ` --admin http://${member.host}:${member.adminPort}` : ''}`
+}
+
 export function inheritedSettingsSummary(former: FormerEnsemble, member: NewMember): string {
   const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`
   const thisMember = listenersOf(former, member)
-  const isTls = preferredClientAddress(former, member).endsWith(`:${thisMember.get('secureClientPort')}`)
+  const isTls = isReachedOverTls(former, member)
   const admin = { host: thisMember.get('admin.serverAddress') ?? '', port: member.adminPort }
   const isAdminLocal = !member.isOnLoopback && isLoopbackHost(admin.host)
   const listeners = [...thisMember].map(([key, value]) => formatProperty(key, value))

@@ -23,6 +23,7 @@ import {
   inheritedSettingsSummary,
   preferredClientAddress,
   readFormerEnsemble,
+  restoreCommandOf,
 } from './former-ensemble.ts'
 import { SUPER_DIGEST_KEY } from './inherited-settings.ts'
 import { type NewMember, parseMembersOption } from './init-members.ts'
@@ -205,7 +206,7 @@ ${members.map(installInstructionsText).join('')}
 They admit no client until you have restored the data:
   set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper status --wait
-  tskeeper restore BACKUP --end-sessions
+  ${restoreCommandOf(former, members[0])}
 `
   }
   return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.

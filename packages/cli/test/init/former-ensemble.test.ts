@@ -175,6 +175,15 @@ test.each([
   expect((await init(lines, { members: 'zk1' })).read('admin.env')).toContain(`TSKEEPER_SERVER='${address}'`)
 })
 
+test.each([
+  ['secureClientPort=2281', ' --admin http://zk1:8080'],
+  ['secureClientPort=2281 admin.portUnification=true', ''],
+  ['secureClientPort=2281 admin.serverAddress=127.0.0.1', ''],
+  ['clientPort=2181', ''],
+])('after "%s" the restore needs the options "%s"', async (lines, options) => {
+  expect((await init(lines, { members: 'zk1' })).out).toContain(`tskeeper restore BACKUP --end-sessions${options}\n`)
+})
+
 test('of two spellings of a setting, the one that a start uses is kept', async () => {
   const { config } = await init('clientPort=2181 jute.maxbuffer=3000000 zookeeper.jute.maxbuffer=2000000')
   expect(config?.juteMaxBuffer).toBe(3_000_000)
