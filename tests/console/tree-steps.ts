@@ -87,6 +87,9 @@ export async function find(stage: Stage): Promise<void> {
 export async function lockedNode(stage: Stage): Promise<void> {
   const { page } = stage
   await page.getByText('To edit, add the super user or a user that an ACL names').waitFor()
+  await stage.goTo('/')
+  await page.getByRole('button', { name: 'Export' }).click()
+  await page.getByRole('alert').getByText('The export would be incomplete: the ACL of /vault').waitFor()
   await page.getByRole('treeitem', { name: 'vault' }).click()
   await page.getByText('The ACL of /vault does not let you read it.').waitFor()
   await page.getByRole('button', { name: 'Reading as anyone' }).click()
