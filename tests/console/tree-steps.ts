@@ -162,13 +162,16 @@ export async function edit(stage: Stage): Promise<void> {
   const saved = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Download' }).click()
   assert.equal(readFileSync(await (await saved).path(), 'utf8'), '{"max":2,"min":0}')
-  const download = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Export' }).click()
-  assert.equal((await download).suggestedFilename(), 'limits.jsonl')
+  await page.getByRole('alert').getByText('Exporting the ACL of /app/limits needs the admin permission').waitFor()
 
   const document = (max: string): string => `\uFEFF{\r\n"z": 12345678901234567890,\n"max": ${max}\r\n}\r\n`
   await stage.client.create('/app/windows', document('1'))
   await stage.goTo('/app/windows')
+  await page.getByLabel('Data').getByText('12345678901234567890').waitFor()
+  const download = page.waitForEvent('download')
+  await page.getByRole('button', { name: 'Export' }).click()
+  assert.equal((await download).suggestedFilename(), 'windows.jsonl')
   await page.getByRole('button', { name: 'Edit' }).click()
   const draft = await page.getByLabel('New data').inputValue()
   await page.getByLabel('New data').fill(draft.replace('"max": 1', '"max": 2,'))
