@@ -153,15 +153,13 @@ test('the sweeps spare any number of containers that wait for their pins', async
   await using stage = await World.start(SWEEPING)
   const [zk, other] = [await stage.proxied({ sessionTimeoutMs: 40_000 }), await stage.client()]
   const paths = Array.from({ length: 17_000 }, (_, index) => `/all/${index}`)
-  const [creating, writing] = [other.transaction().create('/all'), other.transaction()]
-  for (const path of paths) creating.create(path, '', { mode: 'container' })
-  await creating.commit()
+  await other.create('/all')
+  await Promise.all(paths.map((path) => other.create(path, '', { mode: 'container' })))
   await directory(other, '/oldest')
   const cut = stage.proxy.loseReplyTo(Opcode.setData).then(() => stage.proxy.block())
   void zk.set('/oldest', 'value').catch(() => undefined)
   await cut
-  for (const path of paths) writing.set(path, 'v')
-  await writing.commit()
+  await Promise.all(paths.map((path) => other.set(path, 'v')))
   expect(await lastingValue(other, '/oldest')).toBe('value')
 })
 
