@@ -324,7 +324,7 @@ export class ZooKeeper implements AsyncDisposable {
       data: dataBytes(data),
       version: options.version ?? -1,
       session: this.#session,
-      limits: new CallLimits(this.#attempts, options),
+      limits: CallLimits.ifAny(this.#attempts, options),
     }))
   }
 

@@ -21,7 +21,7 @@ import { create2, type SetDataBody, setData } from './write-operations.ts'
 export interface PinContext {
   readonly session: Session
   /** The call's deadline and signal. They end its wait for a pin, but not the attempts to create one. */
-  readonly limits: CallLimits
+  readonly limits: CallLimits | null
 }
 
 interface Container {
@@ -67,7 +67,7 @@ export function pinningMulti(context: PinContext): Operation<readonly MultiOp[],
 /** Returns a promise in place of `result`. The request's own promise adopts it, which spares all other writes a wrapper. */
 function afterPins<T>({ session, limits }: PinContext, containers: readonly Container[], result: T): T {
   const path = containers[0]?.path ?? null
-  const { signal, deadlineMs } = limits.remaining()
+  const { signal, deadlineMs } = limits?.remaining() ?? {}
   return new Promise<T>((resolve, reject) => {
     const fail = (error: unknown): void => {
       stop()

@@ -85,6 +85,12 @@ export class CallLimits {
     this.#deadlineAtMs = deadlineMs === null ? null : context.runtime.clock.monotonicMs() + deadlineMs
   }
 
+  /** Returns null for a call without a signal or a deadline, which spares the usual call an object. */
+  static ifAny(context: RetryContext, options: RequestOptions): CallLimits | null {
+    const isLimited = options.signal !== undefined || (options.deadlineMs ?? context.requestTimeoutMs) !== null
+    return isLimited ? new CallLimits(context, options) : null
+  }
+
   /** Milliseconds until the deadline. */
   get remainingMs(): number {
     return this.#deadlineAtMs === null ? Number.POSITIVE_INFINITY : this.#deadlineAtMs - this.#runtime.clock.monotonicMs()

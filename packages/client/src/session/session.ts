@@ -8,7 +8,7 @@
 // Requests that were sent before a connection was lost continue on the next one: see `request-recovery.ts`. Without `retryWrites` they
 // fail with CONNECTION_LOSS. Requests made without a connection wait for the next one, for about one session timeout.
 
-import { type ByteReader } from '@tskeeper/protocol'
+import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
 import { callAndLogFailure } from '../callback-errors.ts'
@@ -569,7 +569,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   onWriteReply(request: AnyRequest, wireCode: number, body: ByteReader): void {
-    if (!isRefusal(request, wireCode, body)) this.deletedPaths.record(request)
+    if (request.operation.op !== Op.setData && !isRefusal(request, wireCode, body)) this.deletedPaths.record(request)
     // Wait until the reply is decoded, which may hold the close.
     if (this.#closeRequest !== null && request.operation.mayNeedPin === true)
       this.#runtime.timers.soon(() => this.#trySendClose())
