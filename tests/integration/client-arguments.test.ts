@@ -96,6 +96,8 @@ describe('a call that would not do what its author meant is refused with the rig
     [() => connect({ renewSesion: true }), 'write { renewSession: ... }'],
     [() => connect({ retryWrite: false }), 'write { retryWrites: ... }'],
     [() => connect({ watcher: noop }), "use zk.on('state', listener)"],
+    [() => connect({ requestTimeout: 5000 }), 'write { requestTimeoutMs: ... }'],
+    [() => zk.set('/v', 'lost', { acl: READ_ACL }), 'set /v: the existing node gives world:anyone more than acl does'],
     [() => connect({ retry: 3 }), 'retries.bounded'],
     [() => connect({ retry: 0 }), 'retries.none'],
     [() => connect({ recipeTimeoutMs: '5s' }), 'options.recipeTimeoutMs is the string "5s"'],
@@ -158,7 +160,9 @@ describe('no option takes an invalid value', () => {
 
   test.each(calls.flatMap(([keys, call]) => keys.split(' ').map((key) => [key, call] as const)))('%s', async (key, call) => {
     const timestamps = /Ms/.test(key) ? [Date.now() + 200, new Date()] : []
-    for (const value of ['never', '10m', '500', Number.NaN, { on: true }, ...timestamps]) {
+    // A policy's numbers may be strings.
+    const digits = /^(?:attempts|delay|elapsed)/.test(key) ? [] : ['500']
+    for (const value of ['never', '10m', ...digits, Number.NaN, { on: true }, ...timestamps]) {
       await expect(async () => await call({ [key]: value })).rejects.toMatchObject({
         code: 'BAD_ARGUMENTS',
         message: expect.stringMatching(`options.${key} .*${value === timestamps[0] ? 'a point in time' : 'must be'}`),
@@ -199,7 +203,7 @@ describe('a key that may be a setting of the program, or that cannot change the 
     [() => opened({ user: 'bob', password: 'secret' }), "write { auth: [{ scheme: 'digest'"],
     [() => opened({ namespace: '/app' }), 'put it into the connect string'],
     [() => opened({ timeout: 5 }), '{ deadlineMs: ... }'],
-    [() => opened({ requestTimeout: 5000 }), 'write { requestTimeoutMs: ... }'],
+    [() => opened({ requestTimeout: 0 }), 'write { requestTimeoutMs: ... }'],
     [() => opened({ sessionTimeout: 5, sessionTimeoutMs: 5000 }), 'write { sessionTimeoutMs: ... }'],
     [() => opened({ sessionId: 'abc' }), 'write { session: ... }'],
     [() => opened({ signals: ['SIGTERM'] }), 'write { signal: ... }'],

@@ -111,7 +111,7 @@ const ACL_ENTRY = "{ perms: Perm.read | Perm.write, scheme: 'world', id: 'anyone
 
 const aclEntry = rules.options<Acl>(
   {
-    perms: rules.required(rules.rule(`a number, as in ${ACL_ENTRY}; Perm.all is ${Perm.all}`, Number.isInteger)),
+    perms: rules.required(rules.numeric(rules.rule(`a number, as in ${ACL_ENTRY}; Perm.all is ${Perm.all}`, Number.isInteger))),
     scheme: rules.required(rules.text),
     id: rules.required(rules.secret(rules.rule('a string', (value) => typeof value === 'string' || value === null))),
   },
@@ -155,10 +155,7 @@ export const cleanupOptions: rules.Rule = {
     rules.options<Omit<OperationOptions, 'retry'>>(
       {
         signal: rules.lenient('signal', signal),
-        deadlineMs: rules.lenient('deadlineMs', {
-          ...deadlineMs,
-          check: (value, warning) => deadlineMs.check(rules.isNumeric(value) ? Number(value) : value, warning),
-        }),
+        deadlineMs: rules.lenient('deadlineMs', rules.numeric(deadlineMs)),
       },
       { instead: waitAdvice },
     ),

@@ -140,9 +140,10 @@ const sessionPassword: rules.Rule = {
 const positive = rules.number('a number that is more than 0 and at most 2147483647', Number.MIN_VALUE, 0x7fffffff)
 
 const limitMs = duration(rules.number('a number of milliseconds above 0, or Infinity', Number.MIN_VALUE))
-const defaultDeadline: rules.Rule = {
+const defaultDeadline: rules.Rule = neverIgnored({
+  usual: (value: unknown) => !isTimeLimit(value),
   check: (value, warn) => (value === Number.POSITIVE_INFINITY ? undefined : limitMs.check(value, warn)),
-}
+})
 
 /** A flag that changes a call's result when it is on. A similar key whose value is no flag is a setting of the program. */
 const decisiveFlag = neverIgnored(withDefault((value: unknown) => rules.parseBoolean(value) !== true, flag))
@@ -314,6 +315,12 @@ const VERSION_ADVICE = {
 } satisfies rules.OptionAdvice
 
 const versioned = operation<Options.VersionOptions>({ version }, VERSION_ADVICE)
+
+/** A program may share its options with `create`, so `set` takes `acl`, and checks the node against it. */
+const setOptions = operation<Options.VersionOptions & Pick<Options.CreateOptions, 'acl'>>(
+  { version, acl: rules.lenient('acl', acl) },
+  VERSION_ADVICE,
+)
 
 const MODES = Object.keys(CREATE_FLAGS)
 
@@ -542,7 +549,7 @@ export const CLIENT_METHOD_RULES: Rejecting<AsyncMethod> & Throwing<SyncMethod> 
   get: { isUnwrapped: true, rejects: { path, options: watchedRead } },
   getOrNull: { isUnwrapped: true, rejects: { path, options: watchedRead } },
   exists: { isUnwrapped: true, rejects: { path, options: watchedRead } },
-  set: { isUnwrapped: true, rejects: { path, data, options: versioned } },
+  set: { isUnwrapped: true, rejects: { path, data, options: setOptions } },
   put: {
     rejects: {
       path,

@@ -1,13 +1,22 @@
 // Calls that only the recipes need. They are not methods of the client, where they could collide with those of a subclass.
 
-import type { Acl } from '@tskeeper/protocol'
 import type { ZooKeeperError } from './errors.ts'
 import type { OperationOptions } from './options.ts'
+import type { AclValue } from './results.ts'
 import type { Stat } from './stat.ts'
 import type { WatchFn } from './watch/watch-event.ts'
 
 /** A node's Stat, or null if it is missing. Without read permission: `own` for this session's ephemeral node, else `unreadable`. */
 export type FoundNode = Stat | null | 'own' | 'unreadable'
+
+/** The reply to a getACL that also asks for the node's kind. A field is null if the server does not report it. */
+export interface NodeDescription extends AclValue {
+  readonly isContainer: boolean | null
+  /** 0 for a node without a TTL. */
+  readonly ttlMs: number | null
+  /** Whether the node is a container whose value will vanish with its last child. */
+  readonly isValueUnpinned: boolean | null
+}
 
 /** Checks a node each time that a write is about to be sent: see `WriteGuards`. */
 export interface WriteGuard {
@@ -16,8 +25,8 @@ export interface WriteGuard {
   readonly isTrusted: boolean
   /** Returns the error that fails the write, or null to send it. Must not throw. */
   refusal(found: FoundNode): ZooKeeperError | null
-  /** Like `refusal`, for the node's ACL. The write fails if the node is missing, and is sent if this client may not read the ACL. */
-  aclRefusal?(acl: readonly Acl[]): ZooKeeperError | null
+  /** Like `refusal`, for the node's ACL and kind. The write fails if the node is missing, and is sent if this client may not read the ACL. */
+  descriptionRefusal?(node: NodeDescription): ZooKeeperError | null
 }
 
 /** Observes how a client removes one of its own ephemeral nodes. Its functions must not throw. */

@@ -15,13 +15,13 @@ export interface BoundedRetryOptions {
   readonly repeatsAmbiguousWrites?: boolean
 }
 
-const time = rules.neverIgnored(rules.duration())
+const time = rules.neverIgnored(rules.numeric(rules.duration()))
 
 const BOUNDED = rules.options<BoundedRetryOptions>(
   {
     attemptsMax: rules.withDefault(
       5,
-      rules.neverIgnored(rules.number('a number'), (value) => typeof value === 'number'),
+      rules.neverIgnored(rules.numeric(rules.number('a number')), (value) => typeof value === 'number'),
     ),
     delayMs: rules.withDefault(100, time),
     delayMsMax: rules.withDefault(10_000, time),

@@ -20,7 +20,7 @@ import { multiRead } from './operations/multi-operations.ts'
 import { pinningSetData } from './operations/pinning-writes.ts'
 import { prepareMultiOps, prepareMultiReadOps } from './operations/prepare-multi.ts'
 import { ProtectedCreate } from './operations/protected-create.ts'
-import { putGuard, setOrCreate } from './operations/put.ts'
+import { overwriteGuard, setOrCreate } from './operations/put.ts'
 import {
   exists,
   getAcl,
@@ -320,7 +320,8 @@ export class ZooKeeper implements AsyncDisposable {
    * calls. So do `put` and transactions. Apache's servers do not report containers, so there the value vanishes with the last child.
    */
   set(path: string, data: DataInput, options: VersionOptions = {}): Promise<Stat> {
-    return this.#requester.write(pinningSetData, path, options, () => ({
+    const { acl }: CreateOptions = options
+    return this.#requester.write(pinningSetData, path, acl ? this.#guarded('set', path, { acl }, options) : options, () => ({
       data: dataBytes(data),
       version: options.version ?? -1,
       session: this.#session,
@@ -332,9 +333,10 @@ export class ZooKeeper implements AsyncDisposable {
    * Sets a node's data, or creates the node with `options` if it does not exist. If several clients do so concurrently, the last
    * write wins. Rejects with `NO_NODE` (no parent, unless `withParents`), `NO_AUTH`, `INVALID_ACL`.
    *
-   * An existing node keeps its mode and ACL. So `put` rejects with `BAD_ARGUMENTS` if the node's owner contradicts `mode`, as the
-   * ephemeral node of an earlier session does, or if the node gives `world:anyone` more than `acl` does. This check takes one more
-   * round trip. For a write that depends on a version, use `set`.
+   * An existing node keeps its mode, TTL and ACL. So `put` rejects with `BAD_ARGUMENTS` if the node contradicts `mode`, as the ephemeral
+   * node of an earlier session does, or gives `world:anyone` more than `acl` does. A container that is empty or pinned counts as persistent.
+   * Apache's servers do not tell containers and TTL nodes from persistent ones. The check takes one more round trip. For a write that
+   * depends on a version, use `set`.
    */
   async put(path: string, data: DataInput, options: CreateOptions = {}): Promise<Stat> {
     const plan = prepareCreateRequest(path, data, options, this.#chroot)
@@ -345,14 +347,18 @@ export class ZooKeeper implements AsyncDisposable {
       )
     }
     const { mode, ttlMs, acl, withParents, protected: _, ...limits } = options
-    const guard = putGuard(path, options, this.#session)
-    const setOptions: RequestOptions =
-      guard === null ? limits : { ...limits, [WRITE_GUARD_OPTION]: { ...guard, serverPath: plan.serverPath } }
+    const setOptions = this.#guarded('put', path, options, limits)
     // Write the copied data, because the caller may reuse its array before a later attempt.
     return setOrCreate(
       () => this.set(path, plan.body.data, setOptions),
       async () => (await this.#create(path, plan.body.data, options)).stat,
     )
+  }
+
+  /** Returns `options` with a guard that refuses a node that contradicts `expected`. */
+  #guarded(call: 'put' | 'set', path: string, expected: CreateOptions, options: OperationOptions): RequestOptions {
+    const guard = overwriteGuard(call, path, expected, this.#session)
+    return guard === null ? options : { ...options, [WRITE_GUARD_OPTION]: { ...guard, serverPath: this.#chroot.toServer(path) } }
   }
 
   /**

@@ -141,7 +141,8 @@ export const LINEARIZABLE_SYNC_PATH = '/zookeeper/linearizable'
 export const CONFIRMED_SYNC_PATH = '/zookeeper/linearizable/confirmed'
 /**
  * An int that a client appends to a `getACL` request to ask whether the node is a container. The server then appends a boolean to its
- * reply, and for a TTL node its TTL in milliseconds, as a long. Apache's servers ignore the int and append nothing.
+ * reply, then the TTL in milliseconds or 0 as a long, and whether a container holds a value that no pin will keep. A reply may end after
+ * the first boolean. Apache's servers ignore the int and append nothing.
  */
 export const CONTAINER_QUESTION = 0x74736b63
 /** Name of the node below `/zookeeper/quota/<path>` that holds the limits of that path. */

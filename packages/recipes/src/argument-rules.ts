@@ -2,7 +2,7 @@
 //
 // Rules convert values whose meaning is certain, such as a number as a member's id.
 
-import { internalChecks as checks, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { internalChecks as checks, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
 import type { LayoutOptions } from './wait-queue/node-name-layout.ts'
@@ -18,13 +18,87 @@ type Signature = checks.rules.Signature
 
 /** Validates a recipe constructor's arguments, and returns those after the client and the path. Missing options are undefined. */
 export function checkRecipeArguments<const Rest extends readonly unknown[]>(
-  recipe: string,
+  recipe: object,
+  name: string,
   signature: Signature,
   [zk, path, ...rest]: readonly [ZooKeeper, string, ...Rest],
 ): Rest {
   const all = { zk: checks.client, path: checks.path, ...signature }
-  return checks.checkArguments(`new ${recipe}`, all, [zk, path, ...rest], zk).slice(2) as unknown as Rest
+  const checked = checks.checkArguments(`new ${name}`, all, [zk, path, ...rest], zk).slice(2)
+  const index = Object.keys(signature).indexOf('options')
+  if (index >= 0) rememberOptions(recipe, rest[index], checked[index])
+  return checked as unknown as Rest
 }
+
+// ---- options in the wrong place
+//
+// A program may pass one object to a constructor and to its calls, and each ignores the keys of the other. So a misplaced option is an
+// error only if the right place lacks it, which shows at the call.
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** Throws a `ValidationFailure` if an option of the call or of the constructor would have no effect. */
+export type PlacementCheck = (call: Fields, constructed: Fields) => void
+
+const constructorOptions = new WeakMap<object, Fields>()
+
+/** Records the options with which `recipe` was constructed. `checked` lacks the unknown keys, and `given` may inherit the known ones. */
+export function rememberOptions(recipe: object, given: unknown, checked: unknown): void {
+  constructorOptions.set(recipe, { ...(rules.isOptionsObject(given) && given), ...Object(checked) })
+}
+
+/** Lets `part` of a recipe, such as one side of a lock, check its calls against the recipe's options. */
+export function shareOptions(recipe: object, part: object): void {
+  rememberOptions(part, undefined, constructorOptions.get(recipe))
+}
+
+/** Adds checks against the constructor's options to the rule for a method's options. */
+export function withPlacement(inner: Rule, ...placements: readonly PlacementCheck[]): Rule {
+  return {
+    ...inner,
+    crossCheck(value, recipe, values) {
+      inner.crossCheck?.(value, recipe, values)
+      const constructed = constructorOptions.get(Object(recipe))
+      if (constructed !== undefined) for (const check of placements) check(Object(value), constructed)
+    },
+  }
+}
+
+/** For the constructor's limit `option`, which a call may get under one of `keys`. */
+export function limitOfConstructor(option: string, keys: string, advice: string): PlacementCheck {
+  const names = keys.split(' ')
+  return (call, constructed) => {
+    const key = names.find((name) => isPositive(call[name]))
+    if (key !== undefined && !isPositive(constructed[option])) throw rules.unknownKeyError(key, advice)
+  }
+}
+
+/** For options of the call, of which one can replace another. `table` has their rules, which tell the values without an effect. */
+export function optionOfCall(table: Readonly<Record<string, Rule>>, aliases: readonly string[] = []): PlacementCheck {
+  const keys = Object.keys(table)
+  return (call, constructed) => {
+    const key = keys.find((name) => constructed[name] != null && !rules.isDefaultValue(constructed[name], table[name]))
+    if (key !== undefined && [...keys, ...aliases].every((name) => call[name] === undefined))
+      throw new rules.ValidationFailure(`has no ${key}, and the constructor ignores its own; pass { ${key} } to this call`)
+  }
+}
+
+const ACL_OF_CONSTRUCTOR: PlacementCheck = (call, constructed) => {
+  if (checks.acl.claims?.(call['acl']) === true && aclText(call['acl']) !== aclText(constructed['acl'] ?? OPEN_ACL))
+    throw rules.unknownKeyError('acl', 'pass this { acl } to the constructor')
+}
+
+function aclText(acl: unknown): string {
+  const entries = Array.from(acl as Iterable<unknown>, (entry) =>
+    ['perms', 'scheme', 'id'].map((key) => Object(entry)[key]).join(),
+  )
+  return entries.sort().join(' ')
+}
+
+/** For a call that waits for other clients, and would do so for ever. */
+export const WAIT_LIMIT_OF_CALL: PlacementCheck = optionOfCall({ deadlineMs: checks.deadlineMs, signal: checks.signal }, [
+  'timeoutMs',
+])
 
 // ---- values
 
@@ -125,14 +199,19 @@ export const WAIT_QUEUE_OPTION_RULES: OptionRuleTable<AccessOptions & LayoutOpti
 
 export type UnknownOptionHints = NonNullable<checks.rules.OptionAdvice['instead']>
 
+const WAIT_OPTION_RULES: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
+
 /** The rule for `WaitOptions` plus the options in `table`. */
 export function waitOptionsRule<T>(
   table: OptionRuleTable<T>,
   instead: UnknownOptionHints = {},
   claims: (value: unknown) => boolean = () => false,
 ): Rule {
-  const waits: OptionRuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: checks.deadlineMs }
-  return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, claims })
+  const rule = rules.options<object>(
+    { ...table, ...WAIT_OPTION_RULES },
+    { instead: { ...checks.waitAdvice, ...instead }, claims },
+  )
+  return withPlacement(rule, ACL_OF_CONSTRUCTOR)
 }
 
 const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
@@ -162,7 +241,7 @@ export function acquireOptionsRule<T>(
   instead: UnknownOptionHints = {},
   claims: (value: unknown) => boolean = isTimeLimit,
 ): Rule {
-  const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead }, claims)
+  const inner = withPlacement(waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead }, claims), WAIT_LIMIT_OF_CALL)
   return {
     ...inner,
     check(value, warn) {
@@ -180,7 +259,8 @@ export const TRY_ACQUIRE_OPTIONS_RULE: Rule = waitOptionsRule({}, {}, (value) =>
 export const WAIT_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
 /** `wait(100)` is meant to give up, and would wait for ever. */
 export const BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit)
-export const NON_BLOCKING_OPTIONS_RULE: Rule = waitOptionsRule({})
+/** These calls store no data of the program, so a misplaced `acl` is harmless. */
+export const NON_BLOCKING_OPTIONS_RULE: Rule = rules.options(WAIT_OPTION_RULES, { instead: checks.waitAdvice })
 
 /** Hints for calls that accept a signal but no deadline. */
 export const NO_DEADLINE_OPTION_HINTS: checks.rules.OptionAdvice = {
@@ -192,38 +272,15 @@ export function isPositive(value: unknown): boolean {
   return rules.isNumeric(value) && Number(value) > 0 && Number.isFinite(Number(value))
 }
 
-const MISPLACED_KEY = Symbol('misplaced key')
-
-/**
- * For a method whose callers may pass it a limit that belongs to the constructor, under one of `keys`. That is harmless if the constructor
- * got the limit too, as from a shared settings object. Only the method knows that, so it calls `refuseMisplacedLimit`.
- */
-export function notingMisplacedLimit(keys: string, inner: Rule): Rule {
-  const names = keys.split(' ')
-  return {
-    ...inner,
-    check(value, warn) {
-      const checked = inner.check(value, warn)
-      const key = checked === value ? undefined : names.find((name) => isPositive(Object(value)[name]))
-      return key === undefined ? checked : { ...Object(checked), [MISPLACED_KEY]: key }
-    },
-  }
-}
-
-/** Throws if a call got a limit that its recipe lacks. See `notingMisplacedLimit`. */
-export function refuseMisplacedLimit(path: string, options: object | undefined, advice: string): void {
-  const key: string | undefined = Object(options)[MISPLACED_KEY]
-  if (key !== undefined)
-    throw new ZooKeeperError('BAD_ARGUMENTS', `${path}: this call has no option "${key}"; ${advice}`, { path })
-}
-
 // ---- methods
 
 type Rejecting = { readonly rejects: Signature; readonly isUnwrapped?: boolean }
 type Throwing = { readonly throws: Signature }
 
 /** The signature of a method that takes only `WaitOptions` and waits for other clients. */
-export const BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: BLOCKING_OPTIONS_RULE } }
+export const BLOCKING_METHOD_SIGNATURE: Rejecting = {
+  rejects: { options: withPlacement(BLOCKING_OPTIONS_RULE, WAIT_LIMIT_OF_CALL) },
+}
 /** The signature of a method that waits only for the servers, not for other clients. */
 export const NON_BLOCKING_METHOD_SIGNATURE: Rejecting = { rejects: { options: NON_BLOCKING_OPTIONS_RULE } }
 

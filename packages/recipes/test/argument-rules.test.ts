@@ -1,6 +1,6 @@
 // Calls from plain JavaScript, without type checking.
 
-import { connect, OPEN_ACL, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { connect, OPEN_ACL, retries, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import * as typed from '../src/index.ts'
 import { World } from './support/test-world.ts'
@@ -47,7 +47,8 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['use tryAcquire', (zk) => new R.Lock(zk, '/a').acquire({ blocking: false })],
   ['use tryAcquire', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 1 }).acquire({ wait: false })],
   ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').tryAcquire(100)],
-  ['the options come last', (zk) => new R.ReentrantLock(zk, '/a').acquire({ deadlineMs: 100 })],
+  ['owner is missing', (zk) => new R.ReentrantLock(zk, '/a').withLock(() => undefined)],
+  ['owner is missing', (zk) => new R.ReentrantLock(zk, '/a').withLock(() => undefined, { deadlineMs: 5 })],
   ['write { permits: ... }', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 3 }).acquire({ count: 2 })],
   ['options.id is', (zk) => new R.LeaderLatch(zk, '/a', { id: { host: 'a' } }).close()],
   ['use tryAcquire', (zk) => new R.Lock(zk, '/a').withLock(() => undefined, { wait: 500 })],
@@ -59,7 +60,7 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['{ id,', (zk) => new R.LeaderLatch(zk, '/a', 'host-7')],
   ['write { id: ... }', (zk) => new R.LeaderSelector(zk, '/a', { identifier: 'host-7' })],
   ['write { termsMax: ... }', (zk) => new R.LeaderSelector(zk, '/a').run(() => undefined, { maxTerms: 1 })],
-  ['a number of terms', (zk) => new R.LeaderSelector(zk, '/a').run(() => undefined, { termsMax: '1' })],
+  ['a number of terms', (zk) => new R.LeaderSelector(zk, '/a').run(() => undefined, { termsMax: 'one' })],
   ['an array of paths', (zk) => R.MultiLock.of(zk, '/a')],
   ['{ permitsMax: 3 }', (zk) => new R.Semaphore(zk, '/a', 3)],
   ['is the string "2"', (zk) => new R.DoubleBarrier(zk, '/a', { participants: '2' })],
@@ -98,7 +99,9 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['no limit', (zk) => new R.AtomicValue(zk, '/a', { codec: NO_LIMIT, initial: {} }).get()],
   ['no limit', (zk) => queueOf(zk, { codec: NO_LIMIT }).put({})],
   ['returned a promise', (zk) => queueOf(zk, { codec: R.jsonCodec(() => Promise.reject(new Error('late'))) }).put({})],
-  ['initial is missing', (zk) => new R.AtomicValue(zk, '/a', { codec: R.textCodec })],
+  ['initial is missing', (zk) => new R.AtomicValue(zk, '/a', { codec: R.integerCodec }).get()],
+  ['initial is missing', (zk) => new R.AtomicValue(zk, '/a', { codec: JSON_CODEC }).update(() => 1)],
+  ['use compareAndSet', (zk) => new R.AtomicValue(zk, '/a', { codec: JSON_CODEC, initial: 1 }).update(() => 2, { version: 7 })],
   ['write { initial: ... }', (zk) => new R.AtomicCounter(zk, '/a', { start: 100n })],
   ['{ initial, acl }', (zk) => new R.AtomicCounter(zk, '/a', 100n)],
   ['a bigint such as 1n', (zk) => new R.AtomicCounter(zk, '/a', { initial: '5' })],
@@ -106,6 +109,11 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['write { delayMs: ... }', (zk) => new R.PriorityQueue(zk, '/a').put('job', { priority: 1, delaySeconds: 60 })],
   ['write { deduplicationKey: ... }', (zk) => queueOf(zk).put('job', { dedupKey: 'ann' })],
   ['write { deduplicationKey: ... }', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, jobId: 'ann' })],
+  ['time - Date.now()', (zk) => queueOf(zk).put('job', { runAt: new Date() })],
+  ['time - Date.now()', (zk) => queueOf(zk).put('job', { dueAt: Date.now() })],
+  ['time - Date.now()', (zk) => new R.PriorityQueue(zk, '/a').put('job', { priority: 1, delayUntil: Date.now() })],
+  ['write { deduplicationKey: ... }', (zk) => queueOf(zk).put('job', { dedupId: 'ann' })],
+  ['a point in time', (zk) => queueOf(zk).put('job', { delayMs: String(Date.now()) })],
   ['options is 60000', (zk) => queueOf(zk).put('job', 60_000)],
   ['delayMs is the string "10m"', (zk) => queueOf(zk).put('job', { delayMs: '10m' })],
   ['delayMs is NaN', (zk) => queueOf(zk).put('job', { delayMs: Number.NaN })],
@@ -141,7 +149,7 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['a finite number', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: Number.NaN })],
   ['write { done: ... }', (zk) => new R.ProgressReporter(zk, '/a', 'me', { current: 3 })],
   ['come after the progress', (zk) => new R.ProgressReporter(zk, '/a', 'me', { acl: [] })],
-  ['a number such as 8080', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { ...HERE, port: '8080' })],
+  ['a number such as 8080', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { ...HERE, port: 'http' })],
   ['call update(', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { ...HERE, enabled: false })],
   ['write { payload: ... }', (zk) => new R.ServiceRegistry(zk, '/a').register('b', { address: 'a', port: 1, metadata: {} })],
   ['write { balancer: ... }', (zk) => new R.ServiceRegistry(zk, '/a').provider('b', { payload: String, strategy: 'random' })],
@@ -153,6 +161,77 @@ test.each(MISTAKES)('an invalid call changes nothing, and its error says: %s', a
   const zk = fresh()
   await expect((async () => call(zk))()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS', message: expect.stringContaining(part) })
   expect(await zk.exists('/')).toBe(null)
+})
+
+const LOOPBACK_ACL = [{ perms: 31, scheme: 'ip', id: '127.0.0.1' }]
+const STOPPED = AbortSignal.abort()
+const idle = (): undefined => undefined
+
+/** An option, the place that ignores it, and a call with the options of the constructor and of the method. */
+const PLACES: readonly [object, 'constructor' | 'call', (zk: ZooKeeper, first?: object, second?: object) => unknown][] = [
+  [{ acl: LOOPBACK_ACL }, 'call', (zk, first, second) => queueOf(zk, first).put('secret', second)],
+  [{ acl: LOOPBACK_ACL }, 'call', (zk, first, second) => new R.Configuration(zk, '/a', JSON_CODEC, first).publish(1, second)],
+  [{ acl: LOOPBACK_ACL }, 'call', (zk, first, second) => new R.Group(zk, '/a', first).join('me', 'secret', second)],
+  [{ acl: LOOPBACK_ACL }, 'call', (zk, first, second) => new R.ReadWriteLock(zk, '/a', first).write.withLock(idle, second)],
+  [{ codec: JSON_CODEC }, 'call', (zk, first, second) => queueOf(zk, first).put('job', second)],
+  [{ codec: JSON_CODEC }, 'call', (zk, first, second) => queueOf(zk, first).process(idle, { ...second, signal: STOPPED })],
+  [{ delayMs: 60_000 }, 'constructor', (zk, first, second) => queueOf(zk, first).put('job', second)],
+  [{ deduplicationKey: 'ann' }, 'constructor', (zk, first, second) => queueOf(zk, first).put('job', second)],
+  [{ timeoutMs: 500 }, 'constructor', (zk, first, second) => queueOf(zk, first).process(idle, { ...second, signal: STOPPED })],
+  [{ signal: STOPPED }, 'constructor', (zk, first, second) => queueOf(zk, first).process(idle, second)],
+  [{ deadlineMs: 60_000 }, 'constructor', (zk, first, second) => new R.Lock(zk, '/a', first).withLock(idle, second)],
+  [{ signal: new AbortController().signal }, 'constructor', (zk, first, second) => new R.Lock(zk, '/a', first).acquire(second)],
+  [{ deadlineMs: 60_000 }, 'constructor', (zk, first, second) => new R.ReentrantLock(zk, '/a', first).withLock(1, idle, second)],
+  [{ deadlineMs: 60_000 }, 'constructor', (zk, first, second) => R.MultiLock.of(zk, ['/a', '/b'], first).withLock(idle, second)],
+  [{ deadlineMs: 60_000 }, 'constructor', (zk, first, second) => new R.Barrier(zk, '/a', first).wait(second)],
+]
+
+test.each(PLACES)('%j is refused if only the %s gets it, and works if both places do', async (options, place, call) => {
+  const zk = fresh()
+  await expect(place === 'call' ? call(zk, undefined, options) : call(zk, options)).rejects.toMatchObject({
+    code: 'BAD_ARGUMENTS',
+    message: expect.stringContaining(`{ ${Object.keys(options)[0]} } to ${place === 'call' ? 'the constructor' : 'this call'}`),
+  })
+  expect(await zk.exists('/')).toBe(null)
+  await call(zk, options, options)
+})
+
+test.each<object>([
+  { deadlineMs: 60_000 },
+  { deadlineMs: 60_000, label: 'x' },
+  { deadlineMs: 60_000, retry: retries.none },
+  { timeout: 60_000 },
+  { signal: new AbortController().signal },
+  new AbortController().signal,
+])('%j is the owner of a ReentrantLock only if options follow', async (owner) => {
+  const lock = new R.ReentrantLock(fresh(), '/a')
+  for (const call of [lock.acquire(owner), lock.tryAcquire(owner), lock.withLock(owner, idle)])
+    await expect(call).rejects.toThrow('If this is the owner, pass options too')
+  await using _ = await lock.tryAcquire(owner, {})
+  expect(await lock.withLock(owner, () => lock.entriesOf(owner), {})).toBe(2)
+})
+
+test("a request's context with a signal is an owner", async () => {
+  const context = { id: 7, signal: new AbortController().signal }
+  const lock = new R.ReentrantLock(fresh(), '/a')
+  expect(await lock.withLock(context, () => lock.entriesOf(context))).toBe(1)
+})
+
+test('numbers from environment variables are converted', async () => {
+  const zk = fresh()
+  const registry = new R.ServiceRegistry(zk, '/services')
+  expect((await registry.register('billing', { ...HERE, port: '8080' }, { deadlineMs: '60000' })).instance.port).toBe(8080)
+  const queue = queueOf(zk, { attemptsMax: '3' })
+  await queue.put('job', { delayMs: '600000' })
+  await queue.process(idle, { concurrency: '4', timeoutMs: '500', signal: STOPPED })
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 0, delayed: 1 })
+})
+
+test('an atomic value needs no initial value if it has one already, or holds text', async () => {
+  const zk = fresh()
+  expect((await new R.AtomicValue(zk, '/text', { codec: R.textCodec }).get()).value).toBe('')
+  await zk.create('/number', '5')
+  expect((await new R.AtomicValue(zk, '/number', { codec: JSON_CODEC }).update((old: number) => old + 1)).value).toBe(6)
 })
 
 /** Mistakes that do not change the result. */

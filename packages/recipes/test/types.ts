@@ -12,6 +12,7 @@ import {
   PriorityQueue,
   type QueueArguments,
   type QueueOptions,
+  type ReentrantLock,
   ServiceProvider,
   ServiceRegistry,
   type TakeSide,
@@ -33,8 +34,6 @@ export function refused(): unknown {
   // @ts-expect-error: no codec
   const limited: DelayQueue<Mail> = new DelayQueue(zk, '/a', { attemptsMax: 3 })
   // @ts-expect-error: no codec
-  const options: QueueOptions<Mail> = { attemptsMax: 3 }
-  // @ts-expect-error: no codec
   send(new FifoQueue(zk, '/a'))
   const plain = new FifoQueue(zk, '/a')
   // @ts-expect-error: no codec
@@ -43,11 +42,11 @@ export function refused(): unknown {
   // @ts-expect-error: no codec
   const generic = <T>(): FifoQueue<T> => new FifoQueue<T>(zk, '/a')
   return [
-    [annotated, limited, options, generic],
+    [annotated, limited, generic],
     // @ts-expect-error: no codec
     new FifoQueue<Mail>(zk, '/a'),
     // @ts-expect-error: no codec
-    new PriorityQueue<Mail>(zk, '/a', {}),
+    new PriorityQueue<Mail>(zk, '/a', { attemptsMax: 3 }),
     // @ts-expect-error: no codec
     new DelayQueue<Mail>(zk, '/a', { codec: undefined }),
     // @ts-expect-error: handlers get bytes, not text
@@ -90,6 +89,11 @@ export function accepted(): unknown {
   interface Settings extends QueueOptions<Mail> {
     readonly label: string
   }
+  interface GenericSettings<T> extends QueueOptions<T> {
+    readonly label: string
+  }
+  const limits: QueueOptions<Mail> = { attemptsMax: 3 }
+  expectTypeOf(new FifoQueue(zk, '/a', { ...limits, codec })).toEqualTypeOf<FifoQueue<Mail>>()
   class Plain extends FifoQueue {}
   class Mails extends FifoQueue<Mail> {
     constructor() {
@@ -119,6 +123,7 @@ export function accepted(): unknown {
     ],
     [new FifoQueue<Uint8Array>(zk, '/a'), new FifoQueue<DataInput>(zk, '/a'), new FifoQueue<unknown>(zk, '/a')],
     (settings: Settings) => new FifoQueue(zk, '/a', settings),
+    <T>(settings: GenericSettings<T>) => new FifoQueue<T>(zk, '/a', settings),
     (given?: QueueOptions) => new FifoQueue(zk, '/a', given),
     <T>(codec: Codec<T>): FifoQueue<T> => new FifoQueue(zk, '/a', { codec }),
     <T>(codec: Codec<T>) => new DelayQueue<T>(zk, '/a', { codec }),
@@ -126,4 +131,15 @@ export function accepted(): unknown {
     <T>(given: QueueOptions<T>): FifoQueue<T> => new FifoQueue(zk, '/a', { ...given, attemptsMax: given.attemptsMax ?? 3 }),
     <T>(...rest: QueueArguments<T>) => new FifoQueue<T>(zk, '/a', ...rest),
   ]
+}
+
+export class Owner {
+  lockedBy<Any, Some extends object>(
+    lock: ReentrantLock,
+    any: Any,
+    some: Some,
+    context: { signal: AbortSignal },
+  ): [Any, Some, ...unknown[]] {
+    return [any, some, lock.withLock(this, () => 1), lock.acquire(any), lock.tryAcquire(some), lock.acquire(context, context)]
+  }
 }

@@ -38,13 +38,13 @@ const MEMBER_PROPERTIES: Properties = {
   'observer.election.DelayMs': 0,
 }
 
-const { sameAdviceFor, integer, options, rule } = rules
+const { sameAdviceFor, integer, numeric, options, rule } = rules
 
 const START_ENSEMBLE: rules.Signature = {
-  voters: rules.number('a number such as 3'),
+  voters: numeric(rules.number('a number such as 3')),
   options: options<TestEnsembleOptions>(
     {
-      observers: rules.withDefault(0, integer(0)),
+      observers: rules.withDefault(0, numeric(integer(0))),
       ...commonOptionRules,
       logger: rule('a function from the id of a member to its logger', (value) => typeof value === 'function'),
     },

@@ -35,12 +35,12 @@ export const DEFAULT_TEST_SERVER_PROPERTIES: Properties = {
   '4lw.commands.whitelist': '*',
 }
 
-const { sameAdviceFor, integer, options, rule } = rules
+const { sameAdviceFor, integer, numeric, options, rule } = rules
 
 const START_SERVER: rules.Signature = {
   options: options<TestServerOptions>(
     {
-      port: rules.withDefault(0, integer(0, 65_535)),
+      port: rules.withDefault(0, numeric(integer(0, 65_535))),
       ...commonOptionRules,
       logger: rules.logger,
       time: rule('an object { clock, timers }', (value) => 'clock' in Object(value) && 'timers' in Object(value)),

@@ -5,7 +5,7 @@ import type { MemberNetwork } from './member-network.ts'
 import type { Storage } from './storage.ts'
 import type { TestServer } from './test-server.ts'
 
-const { implementing, list, optional } = rules
+const { implementing, list, numeric, optional } = rules
 
 const member = implementing('a server such as ensemble.server(1)', 'whenReady', 'kill')
 const members = list('an array of servers such as [ensemble.server(1)]', member)
@@ -23,7 +23,7 @@ const PARTITION: rules.Signature = {
 }
 
 const ENSEMBLE_METHODS: rules.MethodSignatures<TestEnsemble> = {
-  server: { throws: { id: rules.number('a number from 1') } },
+  server: { throws: { id: numeric(rules.number('a number from 1')) } },
   leader: { throws: { among: optional(members) } },
   followers: { throws: {} },
   observers: { throws: {} },

@@ -10,7 +10,7 @@ const kit: Loose = api
 let ensemble: Loose
 
 beforeAll(async () => {
-  ensemble = await kit.startEnsemble(2, { observers: 1 })
+  ensemble = await kit.startEnsemble(2, { observers: '1' })
 })
 
 afterAll(() => ensemble[Symbol.asyncDispose]())
@@ -18,7 +18,7 @@ afterAll(() => ensemble[Symbol.asyncDispose]())
 test.each<[() => unknown, string | RegExp]>([
   [() => kit.startServer({ properties: new Map() }), 'an object with keys of zoo.cfg'],
   [() => kit.startServer({ disk: 'file' }), "it must be 'memory', 'files' or a Disk"],
-  [() => kit.startServer({ port: '2181' }), 'options.port is the string "2181"'],
+  [() => kit.startServer({ port: 'any' }), 'options.port is the string "any"'],
   [() => kit.startEnsemble({ voters: 3 }), 'voters is an object'],
   [() => ensemble.partition([1], [2, 3]), 'groups[0][0] is 1; it must be a server such as ensemble.server(1)'],
   [() => kit.startServer({ properties: { tickTime: 'fast' } }), /tickTime.*fast/],
@@ -64,7 +64,7 @@ test('every public entry with parameters refuses a value that it cannot use', as
 test('harmless keys give one warning, and the server starts', async () => {
   using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   for (let round = 0; round < 2; round++) {
-    await using server = await kit.startServer({ port: 0, name: 'a', properties: { tickTime: undefined, colour: 'red' } })
+    await using server = await kit.startServer({ port: '0', name: 'a', properties: { tickTime: undefined, colour: 'red' } })
     expect(server.mode).toBe('standalone')
   }
   expect(warn.mock.calls.map(([message]) => message)).toEqual([

@@ -33,7 +33,7 @@ const WRITES: Record<string, (zk: ZooKeeper, path: string, value: string) => Pro
   set: (zk, path, value) => zk.set(path, value),
   'a retried set': (zk, path, value) => zk.set(path, value, { retry: retries.bounded(), deadlineMs: 60_000 }),
   put: (zk, path, value) => zk.put(path, value),
-  'a guarded put': (zk, path, value) => zk.put(path, value, { mode: 'persistent' }),
+  'a guarded put': (zk, path, value) => zk.put(path, value, { mode: path === '/born' ? 'container' : 'persistent' }),
   'a transaction': (zk, path, value) => zk.transaction().check('/', -1).set(path, value).commit(),
   'a transaction that deletes a pinned node': async (zk, path, value) => {
     await zk.create(`/other/${PIN}`, '', { withParents: true })

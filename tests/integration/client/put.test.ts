@@ -7,12 +7,13 @@ import { World } from '../../../packages/recipes/test/support/world.ts'
 const ANN = { auth: [{ scheme: 'digest', auth: 'ann:secret' }] }
 const WRITE_ONLY = [{ perms: Perm.write, scheme: 'world', id: 'anyone' }]
 const PUBLISHED = [...CREATOR_ALL_ACL, ...READ_ACL]
+const TTL = { mode: 'ttl', ttlMs: 600_000 } as const
 
 let world: World
 let count = 0
 
 beforeAll(async () => {
-  world = await World.start()
+  world = await World.start({ extendedTypesEnabled: 'true' })
 })
 
 afterAll(() => world[Symbol.asyncDispose]())
@@ -30,7 +31,15 @@ const CASES: ['own' | 'other', CreateOptions, CreateOptions, string | null][] = 
   ['own', { mode: 'ephemeral' }, { mode: 'ephemeral' }, null],
   ['own', { mode: 'ephemeral', acl: WRITE_ONLY }, { mode: 'ephemeral', acl: WRITE_ONLY }, null],
   ['other', { mode: 'ephemeral' }, {}, null],
-  ['other', { mode: 'container' }, { mode: 'persistent' }, null],
+  ['other', { mode: 'container' }, { mode: 'persistent' }, "has the mode 'container'"],
+  ['other', { mode: 'container' }, TTL, "has the mode 'container'"],
+  ['other', TTL, { mode: 'persistent' }, "has the mode 'ttl'"],
+  ['other', TTL, { mode: 'container' }, "has the mode 'ttl'"],
+  ['other', {}, TTL, "has the mode 'persistent'"],
+  ['other', {}, { mode: 'container' }, "has the mode 'persistent'"],
+  ['other', {}, { mode: 'persistent' }, null],
+  ['other', TTL, TTL, null],
+  ['other', { mode: 'container' }, { mode: 'container' }, null],
   ['other', { acl: PUBLISHED }, { acl: PUBLISHED }, null],
   ['other', { acl: CREATOR_ALL_ACL }, { acl: PUBLISHED }, null],
   ['other', { acl: CREATOR_ALL_ACL }, { acl: OPEN_ACL }, null],
@@ -73,4 +82,20 @@ test('a put that checks its node keeps its place among the calls', async () => {
     zk.set('/ordered', 'second'),
   ])
   expect([read.text(), (await zk.get('/ordered')).text()]).toEqual(['first', 'second'])
+})
+
+test('a container that put has pinned counts as persistent, also for a put that overtakes the pin', async () => {
+  const zk = await world.client()
+  await zk.create('/directory', '', { mode: 'container' })
+  const put = (value: string) => zk.put('/directory', value, { mode: 'persistent' })
+  await Promise.all([put('a'), zk.exists('/directory'), put('b')])
+  expect(await put('c')).toMatchObject({ version: 3, numChildren: 1 })
+})
+
+test('set may share its options with create', async () => {
+  const zk = await world.client(ANN)
+  const options = { acl: CREATOR_ALL_ACL, deadlineMs: 60_000 }
+  await expect(zk.set('/shared', 'new', options)).rejects.toMatchObject({ code: 'NO_NODE' })
+  await zk.create('/shared', 'old', options)
+  expect(await zk.set('/shared', 'new', options)).toMatchObject({ version: 1 })
 })

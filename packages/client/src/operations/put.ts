@@ -1,12 +1,13 @@
 // `put` sets a node's data or creates the node. Its `mode` and `acl` apply only to the create, so a guard keeps the set from writing to an
-// existing node that contradicts them: a predecessor's ephemeral node, which would vanish, or an open node, which would publish a secret.
+// existing node that contradicts them: a node that would vanish, such as a predecessor's ephemeral node, one that would never expire, or
+// an open node, which would publish a secret.
 
 import { type Acl, ErrorCode, Perm } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { expectingErrors } from '../caller-stack.ts'
 import { afterChange, errorFromWire, isZooKeeperError, type ZooKeeperError } from '../errors.ts'
 import type { CreateMode, CreateOptions } from '../options.ts'
-import type { FoundNode, WriteGuard } from '../recipe-hooks.ts'
+import type { FoundNode, NodeDescription, WriteGuard } from '../recipe-hooks.ts'
 import type { Stat } from '../stat.ts'
 import { badArgumentsError } from './arguments.ts'
 import { EARLIER_ATTEMPT_MAY_HAVE_APPLIED_TEXT } from './retry-loop.ts'
@@ -24,12 +25,17 @@ export async function setOrCreate(set: () => Promise<Stat>, create: () => Promis
   }
 }
 
-/** The guard of the set, or null if no node can contradict the options. */
-export function putGuard(path: string, { mode, acl }: CreateOptions, session: { readonly sessionId: bigint }): WriteGuard | null {
+/** The guard of a set, or null if no node can contradict the options. */
+export function overwriteGuard(
+  call: 'put' | 'set',
+  path: string,
+  { mode, acl }: CreateOptions,
+  session: { readonly sessionId: bigint },
+): WriteGuard | null {
   const allowed = acl === undefined ? Perm.all : worldPerms(acl)
   if (mode === undefined && allowed === Perm.all) return null
   const refuse = (problem: string | null): ZooKeeperError | null =>
-    problem === null ? null : badArgumentsError(path, `put ${path}: ${problem}`)
+    problem === null ? null : badArgumentsError(path, `${call} ${path}: ${problem}`)
   return {
     path,
     isTrusted: false,
@@ -38,18 +44,33 @@ export function putGuard(path: string, { mode, acl }: CreateOptions, session: { 
       if (found === null) return errorFromWire(ErrorCode.NO_NODE, 'setData', path)
       return mode === undefined ? null : refuse(ownerProblem(found, mode, session.sessionId))
     },
-    ...(allowed !== Perm.all && { aclRefusal: (present) => refuse(aclProblem(worldPerms(present) & ~allowed)) }),
+    ...((allowed !== Perm.all || mode !== 'ephemeral') && {
+      descriptionRefusal: (node) => refuse(aclProblem(worldPerms(node.acl) & ~allowed) ?? kindProblem(node, mode)),
+    }),
   }
 }
+
+const MODE_ADVICE = 'delete it first, or leave out mode to write to it'
 
 function ownerProblem(found: NonNullable<FoundNode>, mode: CreateMode, sessionId: bigint): string | null {
   const owner = found === 'own' ? sessionId : found === 'unreadable' ? null : found.ephemeralOwner
   if (mode === 'ephemeral' ? owner === sessionId : owner === null || owner === 0n) return null
-  const advice = 'delete it first, or leave out mode to write to it'
-  if (owner === null) return `mode is 'ephemeral', but the existing node is not this session's; ${advice}`
-  if (owner === 0n) return `mode is 'ephemeral', but the existing node is not; ${advice}`
+  if (owner === null) return `mode is 'ephemeral', but the existing node is not this session's; ${MODE_ADVICE}`
+  if (owner === 0n) return `mode is 'ephemeral', but the existing node is not; ${MODE_ADVICE}`
   const session = owner === sessionId ? 'this session' : `the session ${hexText(owner)}`
-  return `mode is '${mode}', but the existing node would vanish with ${session}; ${advice}`
+  return `mode is '${mode}', but the existing node would vanish with ${session}; ${MODE_ADVICE}`
+}
+
+/** Judges the nodes without an owner, if the server reports their kind. */
+function kindProblem(
+  { stat, isContainer, ttlMs, isValueUnpinned }: NodeDescription,
+  mode: CreateMode | undefined,
+): string | null {
+  if (mode === undefined || mode === 'ephemeral' || stat.ephemeralOwner !== 0n || ttlMs === null) return null
+  const kind = isContainer ? 'container' : ttlMs > 0 ? 'ttl' : 'persistent'
+  // A pin makes a container as lasting as a persistent node, and an empty one gets its pin with this value.
+  if (kind === mode || (mode === 'persistent' && isContainer && !isValueUnpinned)) return null
+  return `mode is '${mode}', but the existing node has the mode '${kind}'; ${MODE_ADVICE}`
 }
 
 function aclProblem(surplus: number): string | null {

@@ -1,6 +1,7 @@
 import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, PIN_NAME, readAcl } from '@tskeeper/protocol'
 import { decodeText } from '../data-encoding.ts'
 import { ReadValue } from '../readable-value.ts'
+import type { NodeDescription } from '../recipe-hooks.ts'
 import type { AclValue, ChildrenValue, Identity, ReadableValue } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
@@ -69,36 +70,31 @@ export const getAcl: Operation<undefined, AclValue> = {
   },
 }
 
-/** A getACL that also asks whether the node is a container. The result is null if the server lacks this extension. */
-export const isContainer: Operation<undefined, boolean | null> = {
-  op: Op.getACL,
-  name: 'getACL',
-  isWrite: false,
-  watchKind: null,
-  resultIfMissing: undefined,
-  encode: (out, request) => {
-    writePath(out, request)
-    out.writeInt(CONTAINER_QUESTION)
-  },
-  decode: (input, request) => {
-    getAcl.decode(input, request)
-    return input.remaining() === 0 ? null : input.readBoolean()
-  },
+/** A getACL with `CONTAINER_QUESTION`, whose result `pick` takes from the reply. */
+function describing<T>(pick: (node: NodeDescription) => T): Operation<undefined, T> {
+  return {
+    op: Op.getACL,
+    name: 'getACL',
+    isWrite: false,
+    watchKind: null,
+    resultIfMissing: undefined,
+    encode: (out, request) => {
+      writePath(out, request)
+      out.writeInt(CONTAINER_QUESTION)
+    },
+    decode: (input, request) =>
+      pick({
+        ...getAcl.decode(input, request),
+        isContainer: input.remaining() === 0 ? null : input.readBoolean(),
+        ttlMs: input.remaining() === 0 ? null : Number(input.readLong()),
+        isValueUnpinned: input.remaining() === 0 ? null : input.readBoolean(),
+      }),
+  }
 }
 
-/** The same question as `isContainer`. Only the reply for a TTL node continues after the boolean. */
-export const getTtlMs: Operation<undefined, number | null> = {
-  op: Op.getACL,
-  name: 'getACL',
-  isWrite: false,
-  watchKind: null,
-  resultIfMissing: undefined,
-  encode: (out, request) => isContainer.encode(out, request),
-  decode: (input, request) => {
-    isContainer.decode(input, request)
-    return input.remaining() === 0 ? null : Number(input.readLong())
-  },
-}
+export const describeNode: Operation<undefined, NodeDescription> = describing((node) => node)
+export const isContainer: Operation<undefined, boolean | null> = describing((node) => node.isContainer)
+export const getTtlMs: Operation<undefined, number | null> = describing((node) => node.ttlMs || null)
 
 /** Reads after a sync return data at least as new as the sync. It is idempotent, so it counts as a read. */
 export const sync: Operation<undefined, undefined> = {

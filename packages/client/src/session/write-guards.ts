@@ -7,7 +7,7 @@
 
 import { Op } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
-import { exists, getAcl, getEphemerals, sync } from '../operations/read-operations.ts'
+import { describeNode, exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
 import { type AnyRequest, type Operation, Request, RequestStatus, type WriteGuardWithServerPath } from './request.ts'
@@ -85,14 +85,14 @@ export class WriteGuards {
     this.pass(request)
     // Sync before reading the node, because the connected server may lag.
     read(sync, () => undefined, refuse)
-    if (guard.aclRefusal !== undefined) {
+    if (guard.descriptionRefusal !== undefined) {
       const failed = (error: ZooKeeperError): void => {
         if (error.code !== 'NO_AUTH') refuse(error)
       }
       read(
-        getAcl,
-        ({ acl }) => {
-          const error = guard.aclRefusal?.(acl)
+        describeNode,
+        (node) => {
+          const error = guard.descriptionRefusal?.(node)
           if (error) refuse(error)
         },
         failed,

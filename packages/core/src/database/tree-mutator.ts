@@ -218,9 +218,20 @@ export class TreeMutator {
     const { nodes } = tree
     if (nodes.kind(node) !== KIND_CONTAINER || nodes.getInt(node, DATA_LENGTH) === 0) return false
     if (!this.wasEmpty && !nodes.hasFlag(node, FLAG_PIN_REQUESTED)) return false
-    if (tree.findPath(childPath(tree.path(node), PIN_NAME)) !== 0) return false
+    if (this.hasPin(node)) return false
     nodes.setFlag(node, FLAG_PIN_REQUESTED, true)
     return true
+  }
+
+  /** Whether a node is a container with a value for which no pin exists or is requested, as when it was created with data. */
+  isValueUnpinned(node: number): boolean {
+    const { nodes } = this.tree
+    if (nodes.kind(node) !== KIND_CONTAINER || nodes.getInt(node, DATA_LENGTH) === 0) return false
+    return !nodes.hasFlag(node, FLAG_PIN_REQUESTED) && !this.hasPin(node)
+  }
+
+  private hasPin(container: number): boolean {
+    return this.tree.findPath(childPath(this.tree.path(container), PIN_NAME)) !== 0
   }
 
   /** Replaces the ACL. The caller has already added a reference to `aclId`. */

@@ -62,7 +62,7 @@ export class Barrier {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Barrier', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'Barrier', { options: ACL_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#acl = aclFromOptions(options)

@@ -102,7 +102,7 @@ export class DoubleBarrier {
   }
 
   constructor(zk: ZooKeeper, path: string, options: DoubleBarrierOptions) {
-    ;[options] = checkRecipeArguments('DoubleBarrier', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments(this, 'DoubleBarrier', { options: OPTIONS }, [zk, path, options])
     this.path = validateRecipePath(path)
     if (!Number.isSafeInteger(options.participants) || options.participants < 1) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `participants must be a whole number above 0, and is ${options.participants}`)

@@ -52,7 +52,7 @@ export class ChildrenCache implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipeArguments('ChildrenCache', {}, [zk, path])
+    checkRecipeArguments(this, 'ChildrenCache', {}, [zk, path])
     this.path = validateRecipePath(path)
     this.#follower = new WatchedCache(zk, path, createTreeObservationSource(), (tree) => viewOf(path, tree))
   }

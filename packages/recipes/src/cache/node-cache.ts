@@ -35,7 +35,7 @@ export class NodeCache implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipeArguments('NodeCache', {}, [zk, path])
+    checkRecipeArguments(this, 'NodeCache', {}, [zk, path])
     this.path = path
     this.#follower = new WatchedCache(zk, path, NODE_OBSERVATION_SOURCE, (observation) => observation)
   }

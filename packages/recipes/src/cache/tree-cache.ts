@@ -41,7 +41,7 @@ export class TreeCache implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipeArguments('TreeCache', {}, [zk, path])
+    checkRecipeArguments(this, 'TreeCache', {}, [zk, path])
     this.path = path
     this.#follower = new WatchedCache(zk, path, createTreeObservationSource(), (observation) => observation)
   }

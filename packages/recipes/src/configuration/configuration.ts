@@ -144,7 +144,7 @@ export class Configuration<T> {
   }
 
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>, options: AccessOptions = {}) {
-    ;[, options = {}] = checkRecipeArguments('Configuration', { codec: codecRule, options: ACL_OPTIONS_RULE }, [
+    ;[, options = {}] = checkRecipeArguments(this, 'Configuration', { codec: codecRule, options: ACL_OPTIONS_RULE }, [
       zk,
       path,
       codec,

@@ -22,7 +22,7 @@ export interface ServiceInstance<P = unknown> {
  */
 export const INSTANCE_FIELD_RULES: OptionRuleTable<Pick<ServiceInstance, 'address' | 'port' | 'payload'>> = {
   address: stringLikeRule,
-  port: rules.number('a number such as 8080', -Number.MAX_VALUE, Number.MAX_VALUE),
+  port: rules.numeric(rules.number('a number such as 8080', -Number.MAX_VALUE, Number.MAX_VALUE)),
   payload: rules.neverIgnored(notPromiseRule),
 }
 

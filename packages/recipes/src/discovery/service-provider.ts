@@ -28,7 +28,10 @@ export const PROVIDER_OPTIONS_RULE: Rule = rules.options(
 )
 const INSTANCE = rules.rule('an instance, as choose() gives it', (value) => typeof Reflect.get(Object(value), 'id') === 'string')
 const MARK_DOWN = rules.options({
-  durationMs: rules.neverIgnored(rules.duration(rules.number('a number of milliseconds, 0 or more', 0)), rules.isNumeric),
+  durationMs: rules.neverIgnored(
+    rules.numeric(rules.duration(rules.number('a number of milliseconds, 0 or more', 0))),
+    rules.isNumeric,
+  ),
 })
 
 /** Tracks the instances of one service and chooses one for each call. See `ServiceRegistry` for the guarantees. */
@@ -66,7 +69,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
     path: string,
     options: { readonly balancer?: LoadBalancer; readonly payload: (payload: unknown) => P },
   ) {
-    ;[options] = checkRecipeArguments('ServiceProvider', { options: PROVIDER_OPTIONS_RULE }, [zk, path, options])
+    ;[options] = checkRecipeArguments(this, 'ServiceProvider', { options: PROVIDER_OPTIONS_RULE }, [zk, path, options])
     this.path = path
     this.#zk = zk
     this.#balancer = options.balancer ?? balancers.roundRobin()

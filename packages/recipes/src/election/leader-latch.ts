@@ -78,7 +78,7 @@ export class LeaderLatch implements AsyncDisposable {
 
   /** Joins the election immediately. */
   constructor(zk: ZooKeeper, path: string, options: LeaderLatchOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderLatch', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'LeaderLatch', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.id = options.id ?? ''
     this.#zk = zk

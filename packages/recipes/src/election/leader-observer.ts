@@ -55,7 +55,7 @@ export class LeaderObserver {
 
   /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderObserver', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'LeaderObserver', { options: ACL_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#acl = options.acl === undefined ? null : aclFromOptions(options)

@@ -32,7 +32,7 @@ export interface LeaderSelectorOptions extends AccessOptions, LayoutOptions {
   readonly id?: string
 }
 
-const TERMS_MAX = rules.neverIgnored(rules.number('a number of terms', 0), (value) => Number.isFinite(value))
+const TERMS_MAX = rules.neverIgnored(rules.numeric(rules.number('a number of terms', 0)), (value) => Number.isFinite(value))
 const RUN = waitOptionsRule({ termsMax: TERMS_MAX }, { maxTerms: 'termsMax' })
 const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, NO_DEADLINE_OPTION_HINTS)
 
@@ -76,7 +76,7 @@ export class LeaderSelector {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LeaderSelectorOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('LeaderSelector', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'LeaderSelector', { options: CANDIDATE_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.id = options.id ?? ''
     this.#zk = zk

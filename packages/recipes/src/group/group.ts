@@ -65,7 +65,7 @@ export class Group {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Group', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'Group', { options: ACL_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#access = { acl: aclFromOptions(options) }

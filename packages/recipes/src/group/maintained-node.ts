@@ -134,7 +134,7 @@ export class MaintainedNode implements AsyncDisposable {
    * also through another view (`zk.at`).
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
-    ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS_RULE }, [
+    ;[data, options = {}] = checkRecipeArguments(this, 'MaintainedNode', { data: checks.data, options: ACL_OPTIONS_RULE }, [
       zk,
       path,
       data,

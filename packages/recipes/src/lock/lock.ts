@@ -84,7 +84,7 @@ export class Lock implements Acquirable {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('Lock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'Lock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
     const { kind } = options
     const data = contenderData(zk, options.data)
     const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK_MARKER) : { kind, kinds: [kind] }

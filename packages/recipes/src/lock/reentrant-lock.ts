@@ -24,33 +24,36 @@ interface Hold {
   readonly waiting?: Cancellation
 }
 
-/** The owner of a `ReentrantLock`: any value except null, undefined and an object that has only the keys of `WaitOptions`. */
-export type LockOwner<T> = T extends null | undefined
-  ? never
-  : [keyof T] extends [never]
-    ? T
-    : keyof T extends keyof WaitOptions
-      ? never
-      : T
-
 const OWNER_FORM = 'a value that identifies the caller, such as an object for the request'
-const OPTION_KEYS: readonly string[] = ['deadlineMs', 'signal', ...Object.keys(checks.waitAdvice)]
+const DEADLINE_KEYS: readonly string[] = ['deadlineMs', 'timeoutMs']
+/** Keys that a request's context may have among its own, so they show options only if there are no others. */
+const OPTION_KEYS: readonly string[] = ['signal', 'retry', 'timeout', 'deadline', ...Object.keys(checks.waitAdvice)]
 
-/** Refuses values that unrelated callers would share by accident, because all of them would hold the lock at once. */
-const OWNER: Rule = {
-  takesNull: true,
-  check(value) {
-    if (value === undefined || value === null) throw rules.mustBe(OWNER_FORM, value)
-    if (isWaitOptions(value)) throw rules.mustBe(`${OWNER_FORM}; the options come last`, value)
-    return value
-  },
+/**
+ * Refuses values that unrelated callers would share by accident, because all of them would hold the lock at once. An argument at
+ * `optionsIndex` shows that the first one is not meant as the options.
+ */
+function ownerRule(optionsIndex: number): Rule {
+  return {
+    ...rules.rule(OWNER_FORM, (value) => value !== undefined && value !== null),
+    takesNull: true,
+    crossCheck(owner, _, values) {
+      if (optionsIndex > 1 && typeof owner === 'function' && typeof values[1] !== 'function')
+        throw new rules.ValidationFailure(`is missing before the task; it must be ${OWNER_FORM}`)
+      if (!rules.isOptionsObject(values[optionsIndex]) && looksLikeOptions(owner))
+        throw new rules.ValidationFailure(
+          `is ${rules.formatValue(owner)} that looks like the options, which come last; pass ${OWNER_FORM}. If this is the owner, pass options too, such as {}`,
+        )
+    },
+  }
 }
 
-function isWaitOptions(value: unknown): boolean {
+function looksLikeOptions(value: unknown): boolean {
+  if (rules.kindOf(value) === 'AbortSignal') return true
   // Compare no constructors, because a plain object may come from another realm, as in Jest.
   if (typeof value !== 'object' || Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) !== null) return false
   const keys = Object.keys(Object(value))
-  return keys.length > 0 && keys.every((key) => OPTION_KEYS.includes(key))
+  return keys.some((key) => DEADLINE_KEYS.includes(key)) || (keys.length > 0 && keys.every((key) => OPTION_KEYS.includes(key)))
 }
 
 /**
@@ -58,7 +61,8 @@ function isWaitOptions(value: unknown): boolean {
  *
  * JavaScript has no threads to tell owners apart by, so the caller names the owner: any value, compared by identity (an object
  * made for a request or a job, for example). Nested acquisitions by one owner share one lease, which is released with the last of
- * them. A call without an owner, or with options in its place, rejects with `BAD_ARGUMENTS`.
+ * them. A call without an owner rejects with `BAD_ARGUMENTS`. So does one whose owner looks like options, such as `{ signal }`, unless it
+ * passes options too.
  *
  * **Guarantees and failure modes** are those of `Lock`. All nested acquisitions have the same `signal` and `fencingToken`, and
  * are lost together. The owner can get a new lease only after releasing all of them.
@@ -82,9 +86,9 @@ export class ReentrantLock {
       ReentrantLock.prototype,
       'ReentrantLock.',
       {
-        acquire: { rejects: { owner: OWNER, options: ACQUIRE_OPTIONS_RULE } },
-        tryAcquire: { rejects: { owner: OWNER, options: TRY_ACQUIRE_OPTIONS_RULE } },
-        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
+        acquire: { rejects: { owner: ownerRule(1), options: ACQUIRE_OPTIONS_RULE } },
+        tryAcquire: { rejects: { owner: ownerRule(1), options: TRY_ACQUIRE_OPTIONS_RULE } },
+        withLock: { rejects: { owner: ownerRule(2), task: rules.callback, options: ACQUIRE_OPTIONS_RULE } },
         entriesOf: null,
       },
       (self) => self.#zk,
@@ -92,14 +96,14 @@ export class ReentrantLock {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('ReentrantLock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'ReentrantLock', { options: LOCK_OPTIONS_RULE }, [zk, path, options])
     this.#zk = zk
     this.#lock = new Lock(zk, path, options)
     this.path = path
   }
 
   /** Acquires the lock for `owner`. Resolves immediately if the owner already holds it. */
-  async acquire<Owner>(owner: LockOwner<Owner>, options?: WaitOptions): Promise<Lease> {
+  async acquire(owner: unknown, options?: WaitOptions): Promise<Lease> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.path}`, options)
     const hold = this.#holds.get(owner) ?? this.#begin(owner)
     hold.entries += 1
@@ -115,7 +119,7 @@ export class ReentrantLock {
   }
 
   /** Acquires the lock if `owner` already holds it or it is free now. Returns null otherwise. */
-  async tryAcquire<Owner>(owner: LockOwner<Owner>, options?: WaitOptions): Promise<Lease | null> {
+  async tryAcquire(owner: unknown, options?: WaitOptions): Promise<Lease | null> {
     const hold = this.#holds.get(owner)
     if (hold !== undefined) return hold.isGranted ? this.acquire(owner, options) : null
     const lease = await this.#lock.tryAcquire(options)
@@ -131,11 +135,7 @@ export class ReentrantLock {
   }
 
   /** Runs `task` with the lock held for `owner`, as `Lock.withLock` does. Rejects with `LEASE_LOST` if the lock was lost. */
-  withLock<T, Owner = unknown>(
-    owner: LockOwner<Owner>,
-    task: (lease: Lease) => Promise<T> | T,
-    options?: WaitOptions,
-  ): Promise<T> {
+  withLock<T>(owner: unknown, task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(owner, options), task)
   }
 

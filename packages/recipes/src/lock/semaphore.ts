@@ -99,7 +99,7 @@ export class Semaphore {
   }
 
   constructor(zk: ZooKeeper, path: string, options: SemaphoreOptions) {
-    ;[options] = checkRecipeArguments('Semaphore', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments(this, 'Semaphore', { options: OPTIONS }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.permitsMax = checkCount(options.permitsMax, 'permitsMax')
     this.#zk = zk

@@ -49,7 +49,7 @@ export class NameRegistry {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('NameRegistry', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'NameRegistry', { options: ACL_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#access = { acl: aclFromOptions(options) }

@@ -66,7 +66,7 @@ export class UniqueIds {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipeArguments('UniqueIds', { options: ACL_OPTIONS_RULE }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'UniqueIds', { options: ACL_OPTIONS_RULE }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#acl = aclFromOptions(options)

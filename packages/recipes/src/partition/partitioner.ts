@@ -100,7 +100,7 @@ export class Partitioner {
   }
 
   constructor(zk: ZooKeeper, path: string, shards: readonly string[], options: PartitionerOptions = {}) {
-    ;[shards, options = {}] = checkRecipeArguments('Partitioner', { shards: SHARDS, options: OPTIONS }, [
+    ;[shards, options = {}] = checkRecipeArguments(this, 'Partitioner', { shards: SHARDS, options: OPTIONS }, [
       zk,
       path,
       shards,

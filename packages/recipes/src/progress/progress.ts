@@ -37,8 +37,8 @@ export interface WorkerProgress extends Progress {
 /** Validated here, because `ProgressBoard` ignores a report whose `done` is not a number. */
 const PROGRESS = rules.options<Progress>(
   {
-    done: rules.neverIgnored(rules.withDefault(0, rules.rule('a finite number', Number.isFinite)), isPositive),
-    total: rules.neverIgnored(rules.rule('a number or null', (value) => typeof value === 'number')),
+    done: rules.neverIgnored(rules.withDefault(0, rules.numeric(rules.rule('a finite number', Number.isFinite))), isPositive),
+    total: rules.neverIgnored(rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
     message: rules.neverIgnored(stringLikeRule, (value) => typeof value === 'string'),
   },
   {
@@ -85,6 +85,7 @@ export class ProgressReporter implements AsyncDisposable {
 
   constructor(zk: ZooKeeper, path: string, worker: string, progress: Partial<Progress> = {}, options: AccessOptions = {}) {
     ;[worker, progress = {}, options = {}] = checkRecipeArguments(
+      this,
       'ProgressReporter',
       { worker: childNameRule, progress: PROGRESS, options: ACL_OPTIONS_RULE },
       [zk, path, worker, progress, options],
@@ -141,7 +142,7 @@ export class ProgressBoard implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipeArguments('ProgressBoard', {}, [zk, path])
+    checkRecipeArguments(this, 'ProgressBoard', {}, [zk, path])
     this.#zk = zk
     this.#cache = new ChildrenCache(zk, path)
   }

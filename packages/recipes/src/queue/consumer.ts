@@ -5,7 +5,7 @@
 // applied, and the next handler starts only after the acknowledgement's reply.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, failureReasonText, isPositive, loggerOf, notingMisplacedLimit, type Rule, rules } from '../argument-rules.ts'
+import { checks, failureReasonText, isPositive, loggerOf, type Rule, rules } from '../argument-rules.ts'
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
@@ -120,26 +120,23 @@ const DELAY = rules.duration(
 )
 const isDelay = (value: unknown): value is number => checks.inspected(() => DELAY.check(value, () => undefined) === value, false)
 
-export const CONSUMER_OPTIONS_RULE: Rule = notingMisplacedLimit(
-  ATTEMPTS_KEYS,
-  rules.options<ProcessOptions>(
-    {
-      concurrency: rules.neverIgnored(
-        rules.withDefault(1, rules.integer(1)),
-        (value) => isPositive(value) && Number(value) !== 1,
-      ),
-      backoff: rules.neverIgnored({ check: (value, warn) => (typeof value === 'function' ? value : DELAY.check(value, warn)) }),
-      timeoutMs: TIME_LIMIT_RULE,
-      signal: checks.signal,
+export const CONSUMER_OPTIONS_RULE: Rule = rules.options<ProcessOptions>(
+  {
+    concurrency: rules.neverIgnored(
+      rules.withDefault(1, rules.numeric(rules.integer(1))),
+      (value) => isPositive(value) && Number(value) !== 1,
+    ),
+    backoff: rules.neverIgnored({ check: (value, warn) => (typeof value === 'function' ? value : DELAY.check(value, warn)) }),
+    timeoutMs: TIME_LIMIT_RULE,
+    signal: checks.signal,
+  },
+  {
+    instead: {
+      abortSignal: 'signal',
+      ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
+      ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE),
     },
-    {
-      instead: {
-        abortSignal: 'signal',
-        ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
-        ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE),
-      },
-    },
-  ),
+  },
 )
 
 /** `signal` is an own property, because programs may spread the context. */

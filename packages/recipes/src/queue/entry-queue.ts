@@ -1,7 +1,7 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, copiedDataRule, layouts, refuseMisplacedLimit } from '../argument-rules.ts'
+import { checks, copiedDataRule, layouts } from '../argument-rules.ts'
 import { untilDoneOrAborted } from '../lock/lease.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { ensureDirectory, makeContainerCollectable, validateRecipePath } from '../nodes/directory.ts'
@@ -18,7 +18,6 @@ import {
 } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
-import { ATTEMPTS_ADVICE } from './attempts.ts'
 import { readBacklog, retainQueueView, watchBacklog } from './backlog-cache.ts'
 import { cancelJobs, type JobSelector } from './cancel-jobs.ts'
 import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
@@ -50,19 +49,21 @@ type Batch = readonly TakenEntry[]
 /** The result of one attempt to claim entries: the claimed batch, the next entry's due time, a pause, or null to try again. */
 type Outcome = Batch | number | 'paused' | null
 
-/** The options that a queue can have. */
-export interface QueueOptionFields<T = NoCodec> extends AccessOptions {
+/** Options of a queue. */
+export interface QueueOptions<T = NoCodec> extends AccessOptions {
   /** The maximum number of attempts per entry, after which it is moved to the dead-letter queue `failed`. No limit by default. */
   readonly attemptsMax?: number
   /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
   readonly codec?: Codec<T>
 }
 
-/** Options of a queue. Jobs of a type other than bytes require `codec`. */
-export type QueueOptions<T = NoCodec> = QueueOptionFields<T> & IfBytes<T, unknown, { readonly codec: Codec<T> }>
-
-/** The last argument of a queue's constructor. Only a queue of bytes can leave it out, because the others need their codec. */
-export type QueueArguments<T> = [options?: QueueOptionFields<T> | undefined] & IfBytes<T, unknown, [options: QueueOptions<T>]>
+/**
+ * The last argument of a queue's constructor. Jobs of a type other than bytes need options with the key `codec`. The `Pick` admits a
+ * variable of the type `QueueOptions`, and no literal that has only other keys.
+ */
+export type QueueArguments<T> =
+  | [options: (QueueOptions<T> & { readonly codec: Codec<T> }) | Pick<QueueOptions<T>, 'codec'>]
+  | IfBytes<T, [options?: QueueOptions<T> | undefined], never>
 
 /** `Yes` if `T` describes the jobs of a queue without a codec, which are bytes. Otherwise `No`. */
 export type IfBytes<T, Yes, No> = [T] extends [NoCodec]
@@ -115,7 +116,7 @@ export class EntryQueue<T = NoCodec> {
   #batchMax = BATCH_MAX
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
-  constructor(zk: ZooKeeper, path: string, options: QueueOptionFields<T>, isRankTime = false) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = validateRecipePath(path)
     this.zk = zk
     this.key = `${isRankTime} ${path}`
@@ -137,7 +138,6 @@ export class EntryQueue<T = NoCodec> {
 
   /** Adds an entry via `EntryWriter`. Validates `job` here, because its type depends on the codec. `call` names the method in errors. */
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
-    this.#checkOptions(options)
     const key = options?.deduplicationKey
     const encoded = this.#codec === undefined ? job : encodeForWrite(this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
@@ -164,7 +164,6 @@ export class EntryQueue<T = NoCodec> {
 
   /** Runs a handler for each entry: see `Consumer`. */
   async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
-    this.#checkOptions(options)
     const source = {
       path: this.path,
       acl: this.#acl,
@@ -180,7 +179,6 @@ export class EntryQueue<T = NoCodec> {
 
   /** The first entry that may be taken; null if there is none. */
   async poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
-    this.#checkOptions(options)
     const what = `asking ${this.path} for an entry`
     return await withRecipeTimeout(this.zk, what, options, async (signal) => {
       for (;;) {
@@ -191,7 +189,6 @@ export class EntryQueue<T = NoCodec> {
   }
 
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
-    this.#checkOptions(options)
     const what = `waiting for an entry of ${this.path}`
     return await withCancellation(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
   }
@@ -221,10 +218,6 @@ export class EntryQueue<T = NoCodec> {
   /** The time from which consumers may take an entry. */
   dueMs(entry: EntryName): number {
     return this.#picker.dueMs(entry)
-  }
-
-  #checkOptions(options: object | undefined): void {
-    if (!Number.isFinite(this.#attemptsMax)) refuseMisplacedLimit(this.path, options, ATTEMPTS_ADVICE)
   }
 
   #listAhead(signal: AbortSignal): Promise<QueueListing> | null {

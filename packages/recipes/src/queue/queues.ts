@@ -7,30 +7,29 @@ import {
   countRule,
   isPositive,
   isTimeLimit,
+  limitOfConstructor,
   NO_DEADLINE_OPTION_HINTS,
   NON_BLOCKING_METHOD_SIGNATURE,
-  notingMisplacedLimit,
   OPTIONS_ITERATOR_SIGNATURE,
   type OptionRuleTable,
+  optionOfCall,
+  type PlacementCheck,
   type Rule,
   rules,
   type UnknownOptionHints,
+  WAIT_LIMIT_OF_CALL,
   waitOptionsRule,
+  withPlacement,
 } from '../argument-rules.ts'
 import { type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { coalesceReads } from '../session/coalesce-reads.ts'
+import { TIME_LIMIT_RULE } from '../session/time-limit.ts'
+import { textCodec } from '../value/codec.ts'
 import { ATTEMPTS_ADVICE, ATTEMPTS_KEYS } from './attempts.ts'
 import { type JobSelector } from './cancel-jobs.ts'
 import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
-import {
-  EntryQueue,
-  type Job,
-  type NoCodec,
-  type PutOptions,
-  type QueueArguments,
-  type QueueOptionFields,
-} from './entry-queue.ts'
+import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
 import { allFailures, countJobs, type JobCounts, readOldestFailedJobs, type TypedFailedJob } from './job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -54,9 +53,11 @@ export interface TakeSide {
   size(options?: PollOptions): Promise<number>
 }
 
-const COUNT_MAX = rules.rule(
-  'a whole number above 0',
-  (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
+const COUNT_MAX = rules.numeric(
+  rules.rule(
+    'a whole number above 0',
+    (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
+  ),
 )
 
 // Reject a bare zod schema: it has `encode` and `decode`, too, but would fail every job.
@@ -64,7 +65,7 @@ const CODEC = rules.rule(
   'a codec such as textCodec or schemaCodec(schema)',
   (value) => ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
 )
-const OPTIONS = rules.options<QueueOptionFields>(
+const OPTIONS = rules.options<QueueOptions>(
   {
     attemptsMax: rules.neverIgnored(
       rules.withDefault((value: unknown) => !isPositive(value), COUNT_MAX),
@@ -77,10 +78,20 @@ const OPTIONS = rules.options<QueueOptionFields>(
   { instead: { ...rules.sameAdviceFor(ATTEMPTS_KEYS, 'attemptsMax'), ...rules.sameAdviceFor('encode decode', 'codec') } },
 )
 
+const ATTEMPTS_OF_CONSTRUCTOR = limitOfConstructor('attemptsMax', ATTEMPTS_KEYS, ATTEMPTS_ADVICE)
+
+/** `harmless` is a codec that the call does not need. */
+function codecOfConstructor(harmless?: unknown): PlacementCheck {
+  return ({ codec }, constructed) => {
+    if (typeof Object(codec).decode === 'function' && codec !== harmless && constructed['codec'] === undefined)
+      throw rules.unknownKeyError('codec', 'pass { codec } to the constructor')
+  }
+}
+
 /** The options of `put`, `take` and `poll`. */
 function callOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints, claims?: (value: unknown) => boolean): Rule {
   const hints = { ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE), ...instead }
-  return notingMisplacedLimit(ATTEMPTS_KEYS, waitOptionsRule(table, hints, claims))
+  return withPlacement(waitOptionsRule(table, hints, claims), ATTEMPTS_OF_CONSTRUCTOR)
 }
 
 /** Deduplication keys are limited in length, because they are part of the entries' names, which consumers keep in memory. */
@@ -110,12 +121,19 @@ const LIST_OPTIONS = rules.options<JobListOptions>(
   { limit: rules.neverIgnored(COUNT_MAX, isPositive), after: rules.neverIgnored(rules.text), signal: checks.signal },
   NO_DEADLINE_OPTION_HINTS,
 )
+const PROCESS = withPlacement(
+  CONSUMER_OPTIONS_RULE,
+  ATTEMPTS_OF_CONSTRUCTOR,
+  codecOfConstructor(),
+  optionOfCall({ timeoutMs: TIME_LIMIT_RULE }),
+  optionOfCall({ signal: checks.signal }),
+)
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
-  take: { rejects: { options: callOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit) } },
+  take: { rejects: { options: withPlacement(callOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit), WAIT_LIMIT_OF_CALL) } },
   poll: { rejects: { options: callOptionsRule({}, {}, isPositive) } },
   size: NON_BLOCKING_METHOD_SIGNATURE,
-  process: { rejects: { handler: rules.callback, options: CONSUMER_OPTIONS_RULE } },
+  process: { rejects: { handler: rules.callback, options: PROCESS } },
   failures: NON_BLOCKING_METHOD_SIGNATURE,
   allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: NON_BLOCKING_METHOD_SIGNATURE,
@@ -127,26 +145,45 @@ const TAKE_METHODS = {
 
 const NO_PRIORITY = { priority: rules.errorWhenSet('only a PriorityQueue has it') }
 const NO_DUE_TIME = { dueMs: rules.errorWhenSet('only DelayQueue.putAt has it: write { delayMs: dueMs - Date.now() }') }
-const TIME = rules.number('a Date, or a number of milliseconds since 1970')
+const TIME = rules.numeric(rules.number('a Date, or a number of milliseconds since 1970'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
 /** A delay may be negative, as `time - Date.now()` is for a time that has passed. */
 const DELAY_MS = rules.neverIgnored(
-  rules.withDefault(0, rules.duration(rules.number('a number of milliseconds, such as 600_000', -RANK_MAX, RANK_MAX))),
+  rules.withDefault(
+    0,
+    rules.numeric(rules.duration(rules.number('a number of milliseconds, such as 600_000', -RANK_MAX, RANK_MAX))),
+  ),
   (value) => isPositive(value) || rules.kindOf(value) === 'Date',
 )
-const KEY_ADVICE = rules.sameAdviceFor('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey')
-const PUT = callOptionsRule({ ...KEY, delayMs: DELAY_MS }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...KEY_ADVICE })
-const PUT_WITH_PRIORITY = callOptionsRule(
-  { priority: rules.required(countRule), ...KEY, delayMs: DELAY_MS },
-  { ...NO_DUE_TIME, ...KEY_ADVICE },
-)
-const PUT_WITH_DELAY = callOptionsRule(
-  { delayMs: rules.required(DELAY_MS), ...KEY },
-  { ...NO_PRIORITY, ...NO_DUE_TIME, ...KEY_ADVICE },
-)
-const PUT_AT = callOptionsRule(
-  { dueMs: rules.required(DUE), ...KEY },
-  { ...NO_PRIORITY, delayMs: rules.errorWhenSet('add it to dueMs, or use put'), ...KEY_ADVICE },
+const PUT_ADVICE: UnknownOptionHints = {
+  ...rules.sameAdviceFor(
+    'key jobId dedupKey dedupeKey dedupId dedupeId deduplicationId idempotencyKey singletonKey',
+    'deduplicationKey',
+  ),
+  ...rules.sameAdviceFor<UnknownOptionHints[string]>(
+    'runAt dueAt delayUntil notBefore startAfter processAt executeAt availableAt',
+    (given, value, key) =>
+      (given['delayMs'] ?? given['dueMs']) === undefined
+        ? rules.errorWhenSet('write { delayMs: time - Date.now() }')(given, value, key)
+        : null,
+  ),
+}
+
+function putOptionsRule<T>(table: OptionRuleTable<T>, instead: UnknownOptionHints): Rule {
+  return withPlacement(
+    callOptionsRule<object>({ ...table, ...KEY }, { ...instead, ...PUT_ADVICE }),
+    codecOfConstructor(textCodec),
+    optionOfCall({ delayMs: rules.withDefault((value: unknown) => !checks.isTimeLimit(value), DELAY_MS) }, ['dueMs']),
+    optionOfCall(KEY),
+  )
+}
+
+const PUT = putOptionsRule({ delayMs: DELAY_MS }, { ...NO_PRIORITY, ...NO_DUE_TIME })
+const PUT_WITH_PRIORITY = putOptionsRule({ priority: rules.required(countRule), delayMs: DELAY_MS }, NO_DUE_TIME)
+const PUT_WITH_DELAY = putOptionsRule({ delayMs: rules.required(DELAY_MS) }, { ...NO_PRIORITY, ...NO_DUE_TIME })
+const PUT_AT = putOptionsRule(
+  { dueMs: rules.required(DUE) },
+  { ...NO_PRIORITY, delayMs: rules.errorWhenSet('add it to dueMs, or use put') },
 )
 
 /** A due time below this share of the current time is in the early 1970s, so it is a duration or a time in seconds. */
@@ -167,11 +204,11 @@ abstract class Queue<T> implements TakeSide {
   /** @internal */
   constructor(
     name: string,
-    given: readonly [zk: ZooKeeper, path: string, options?: QueueOptionFields<T> | undefined],
+    given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T> | undefined],
     isRankTime = false,
   ) {
     const [zk, path] = given
-    const [options = {}] = checkRecipeArguments(name, { options: OPTIONS }, given)
+    const [options = {}] = checkRecipeArguments(this, name, { options: OPTIONS }, given)
     this.#entries = new EntryQueue(zk, path, options, isRankTime)
     this.path = path
   }

@@ -4,11 +4,12 @@ import {
   checkRecipeArguments,
   checks,
   expectingErrors,
+  limitOfConstructor,
   loggerOf,
   NO_DEADLINE_OPTION_HINTS,
-  notingMisplacedLimit,
-  refuseMisplacedLimit,
+  optionOfCall,
   rules,
+  withPlacement,
 } from '../argument-rules.ts'
 import type { Lease } from '../lock/lease.ts'
 import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.ts'
@@ -93,9 +94,10 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
   { example: '{ schedule: 60_000 }', instead: rules.sameAdviceFor('makeUp catchUp', "missed: 'make-up'") },
 )
 const TIME_LIMIT_ADVICE = "pass { timeoutMs } to the job's constructor"
-const RUN = notingMisplacedLimit(
-  'timeoutMs timeout',
+const RUN = withPlacement(
   rules.options({ signal: checks.signal }, { instead: { ...NO_DEADLINE_OPTION_HINTS.instead, timeoutMs: TIME_LIMIT_ADVICE } }),
+  limitOfConstructor('timeoutMs', 'timeoutMs timeout', TIME_LIMIT_ADVICE),
+  optionOfCall({ signal: checks.signal }),
 )
 
 /**
@@ -134,7 +136,7 @@ export class ScheduledJob {
   }
 
   constructor(zk: ZooKeeper, path: string, options: ScheduledJobOptions) {
-    ;[options] = checkRecipeArguments('ScheduledJob', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments(this, 'ScheduledJob', { options: OPTIONS }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#schedule = options.schedule
@@ -150,7 +152,6 @@ export class ScheduledJob {
    * servers refuse a request, and with `SESSION_EXPIRED` if the client lacks `renewSession`.
    */
   async run(handler: (period: Period) => unknown, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    if (this.#timeoutMs === undefined) refuseMisplacedLimit(this.path, options, TIME_LIMIT_ADVICE)
     using shutdown = new Cancellation(this.#zk, `running ${this.path}`, options)
     const lock = new Lock(this.#zk, `${this.path}/lock`, { acl: this.#acl })
     await repeatAcrossSessions(this.#zk, shutdown.signal, async () => {

@@ -11,7 +11,7 @@ const GRACE_MS = 2_000
 export const TIME_LIMIT_RULE: Rule = rules.neverIgnored(
   rules.withDefault(
     (value: unknown) => !checks.isTimeLimit(value),
-    rules.duration(rules.number('a number of milliseconds above 0', 1)),
+    rules.numeric(rules.duration(rules.number('a number of milliseconds above 0', 1))),
   ),
 )
 

@@ -68,7 +68,7 @@ export class AtomicCounter implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & { readonly initial?: bigint } = {}) {
-    ;[options = {}] = checkRecipeArguments('AtomicCounter', { options: OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments(this, 'AtomicCounter', { options: OPTIONS }, [zk, path, options])
     this.#value = new AtomicValue(zk, path, { ...options, codec: integerCodec, initial: options.initial ?? 0n })
     this.path = path
     this.#zk = zk

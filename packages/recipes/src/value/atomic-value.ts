@@ -11,6 +11,7 @@ import {
 } from '@tskeeper/client'
 import {
   ACL_OPTION_RULES,
+  BLOCKING_OPTION_HINTS,
   CLEANUP_METHOD_SIGNATURE,
   checkRecipeArguments,
   checks,
@@ -19,7 +20,9 @@ import {
   NON_BLOCKING_METHOD_SIGNATURE,
   notPromiseRule,
   rules,
+  type UnknownOptionHints,
   WAIT_OPTIONS_RULE,
+  waitOptionsRule,
 } from '../argument-rules.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { createEphemeral } from '../nodes/create-ephemeral.ts'
@@ -44,7 +47,7 @@ import {
 } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
-import { type Codec, encodeForWrite } from './codec.ts'
+import { type Codec, encodeForWrite, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
 /** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
@@ -109,6 +112,17 @@ const OPTIONS = rules.options<AtomicValueOptions<unknown>>(
   { example: "{ codec: textCodec, initial: '' }", instead: { initialValue: 'initial', default: 'initial' } },
 )
 
+const UPDATE = waitOptionsRule(
+  {},
+  {
+    ...BLOCKING_OPTION_HINTS,
+    ...rules.sameAdviceFor<UnknownOptionHints[string]>('version expectedVersion ifVersion', (_, value, key) => {
+      if (checks.version.claims?.(value) !== true) return null
+      throw rules.unknownKeyError(key, 'update applies to any version: use compareAndSet(version, value)')
+    }),
+  },
+)
+
 /**
  * A shared value with atomic read-modify-write updates.
  *
@@ -134,7 +148,8 @@ export class AtomicValue<T> implements AsyncDisposable {
   readonly path: string
   readonly #zk: ZooKeeper
   readonly #codec: Codec<T>
-  readonly #initial: T
+  /** Throws if a JavaScript caller has left out `initial`, which is an error only when the value is needed. */
+  readonly #initial: () => T
   /** `initial`, encoded by the constructor. Null if encoding failed, which is an error only when the initial value is needed. */
   readonly #initialData: Uint8Array | null
   readonly #acl: readonly Acl[]
@@ -157,7 +172,7 @@ export class AtomicValue<T> implements AsyncDisposable {
       {
         get: NON_BLOCKING_METHOD_SIGNATURE,
         compareAndSet: { rejects: { version: checks.version, value: notPromiseRule, options: WAIT_OPTIONS_RULE } },
-        update: { rejects: { change: rules.callback, options: WAIT_OPTIONS_RULE } },
+        update: { rejects: { change: rules.callback, options: UPDATE } },
         close: CLEANUP_METHOD_SIGNATURE,
       },
       (self) => self.#zk,
@@ -165,17 +180,19 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AtomicValueOptions<T>) {
-    ;[options] = checkRecipeArguments('AtomicValue', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments(this, 'AtomicValue', { options: OPTIONS }, [zk, path, options])
     this.path = validateRecipePath(path)
     this.#zk = zk
     this.#codec = options.codec
-    if (!('initial' in options)) {
-      const message =
-        "new AtomicValue: options.initial is missing; it is the value of a new node, as in { codec: textCodec, initial: '' }"
+    // The empty text is the only value that a new node of `textCodec` can be meant to have.
+    const initial = options.initial ?? (Object.is(options.codec, textCodec) ? ('' as T) : options.initial)
+    const hasInitial = initial !== undefined || 'initial' in options
+    this.#initial = () => {
+      if (hasInitial) return initial
+      const message = `${path} has no value yet, and options.initial is missing; pass it to new AtomicValue`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
     }
-    this.#initial = options.initial
-    this.#initialData = checks.inspected(() => encodeForWrite(this.#codec, this.#initial), null)
+    this.#initialData = checks.inspected(() => encodeForWrite(this.#codec, this.#initial()), null)
     this.#acl = aclFromOptions(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
     this.#marker = childPath(path, `${MARKER_PREFIX}${makeUuid(zk.runtime.random)}`)
@@ -380,7 +397,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   #encodeInitial(): Uint8Array {
-    return this.#initialData?.slice() ?? encodeForWrite(this.#codec, this.#initial)
+    return this.#initialData?.slice() ?? encodeForWrite(this.#codec, this.#initial())
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {

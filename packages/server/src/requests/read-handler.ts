@@ -275,7 +275,8 @@ export class ReadHandler {
     if (input.remaining() === 4 && input.readInt() === CONTAINER_QUESTION) {
       const kind = tree.nodes.kind(node)
       out.writeBoolean(kind === NodeField.KIND_CONTAINER)
-      if (kind === NodeField.KIND_TTL) out.writeLong(BigInt(ownerTtlMs(tree.nodes.getLong(node, NodeField.STORED_OWNER))))
+      out.writeLong(kind === NodeField.KIND_TTL ? BigInt(ownerTtlMs(tree.nodes.getLong(node, NodeField.STORED_OWNER))) : 0n)
+      out.writeBoolean(this.database.changes.isValueUnpinned(node))
     }
     return ErrorCode.OK
   }

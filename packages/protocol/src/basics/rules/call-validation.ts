@@ -40,7 +40,9 @@ export function createValidator<Owner>(
     let index = 0
     try {
       for (; index < parts.length; index++) {
-        const checked = (parts[index] as Rule).check(values[index], warn)
+        const part = parts[index] as Rule
+        const checked = part.check(values[index], warn)
+        part.crossCheck?.(values[index], owner, values)
         if (checked !== values[index]) values[index] = checked
       }
       for (; index < values.length; index++) judgeSurplus(values[index], parts, values, warn)

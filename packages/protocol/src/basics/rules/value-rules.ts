@@ -19,6 +19,8 @@ export type Warn = (text: string) => void
 export interface Rule {
   /** Returns the value to work with, or throws a `ValidationFailure`. */
   readonly check: (value: unknown, warn: Warn) => unknown
+  /** For a parameter: throws a `ValidationFailure` if the value, as given, is valid but does not fit the receiver or the other arguments. */
+  readonly crossCheck?: (value: unknown, receiver: unknown, values: readonly unknown[]) => void
   /**
    * The option's default value. A misspelt or misplaced option that has it is harmless. A predicate accepts the default, and values
    * that cannot be meant for this option, because they belong to a setting of the program with a similar name.
@@ -112,6 +114,14 @@ export function isNumeric(value: unknown): boolean {
     : /^(?:number|bigint)$/.test(typeof value)
 }
 
+/** Also takes the number as a string, because such settings come from environment variables. */
+export function numeric(inner: Rule): Rule {
+  return {
+    ...inner,
+    check: (value, warn) => inner.check(typeof value === 'string' && isNumeric(value) ? Number(value) : value, warn),
+  }
+}
+
 /** A rule for a number from `min` to `max`. Infinite bounds also admit infinite values. */
 export function number(form: string, min: number = Number.NEGATIVE_INFINITY, max: number = Number.POSITIVE_INFINITY): Rule {
   return rule(form, (value) => typeof value === 'number' && value >= min && value <= max)
@@ -197,8 +207,8 @@ export function neverIgnored(inner: Rule, claims: (value: unknown) => boolean = 
 }
 
 /**
- * Ignores an invalid value with a warning, for cleanup calls: a refused `close` or `release` would keep locks, and a refused `stop` a
- * server. `name` is for that warning.
+ * Ignores an invalid value with a warning, for a key that may be the program's own, and for cleanup calls: a refused `close` or `release`
+ * would keep locks, and a refused `stop` a server. `name` is for that warning.
  */
 export function lenient(name: string, { claims: _, ...inner }: Rule): Rule {
   return {
