@@ -70,13 +70,13 @@ function firstLines(changed: Variables = {}): string[] {
     initLimit: '5',
     syncLimit: '2',
     'autopurge.snapRetainCount': '3',
-    'autopurge.purgeInterval': '0',
+    'autopurge.purgeInterval': null,
     maxClientCnxns: '60',
     standaloneEnabled: 'true',
     'admin.enableServer': 'true',
     ...changed,
   }
-  return Object.entries(values).map(([key, value]) => `${key}=${value}`)
+  return Object.entries(values).flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
 }
 
 const ALONE = 'server.1=localhost:2888:3888;2181'
@@ -247,8 +247,10 @@ test('only its owner can read a zoo.cfg with added lines, which may hold passwor
   expect(statSync(join(directory, 'conf', 'zoo.cfg')).mode & 0o777).toBe(0o600)
 })
 
-test('directories may have blanks in their names', () => {
+test('directories may have blanks and quotes in their names only if they exist', () => {
   const data = join(directory, 'my "data"  $x')
+  expect(() => enter({ ZOO_DATA_DIR: data })).toThrow('names no directory')
+  mkdirSync(data)
   enter({ ZOO_DATA_DIR: data, ZOO_MY_ID: '4' })
   expect(config().split('\n')[0]).toBe(`dataDir=${data}`)
   expect(readFileSync(join(data, 'myid'), 'utf8')).toBe('4\n')

@@ -194,7 +194,23 @@ test('the pid file can be in another directory, which is created', async () => {
   const elsewhere = join(directory, 'run', 'deep', 'server.pid')
   const { stdout } = await run('zkServer.sh', ['stop', config], { ZOOPIDFILE: elsewhere })
   expect(stdout).toContain(`(could not find file ${elsewhere})`)
-  expect(statSync(join(directory, 'run', 'deep')).isDirectory()).toBe(true)
+  await run('zkServer.sh', ['start', config], { ZOOPIDFILE: elsewhere })
+  try {
+    expect(statSync(elsewhere).isFile()).toBe(true)
+  } finally {
+    await run('zkServer.sh', ['stop', config], { ZOOPIDFILE: elsewhere })
+  }
+})
+
+test('no launcher creates a data directory with a remark in its name', async () => {
+  writeConfig(`dataDir=${dataDir} # fast disk\n`)
+  await run('zkServer.sh', ['stop', config])
+  expect(await run('zkServer.sh', ['start', config])).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('names no directory'),
+  })
+  expect((await run('zkServer-initialize.sh', [`--configfile=${config}`])).stdout).toContain('names no directory')
+  expect(statSync(`${dataDir} # fast disk`, { throwIfNoEntry: false })).toBeUndefined()
 })
 
 test('a pid file with invalid content causes no process to be signalled', async () => {
@@ -465,13 +481,13 @@ test('status reports a server as not running if nothing listens on its TLS port'
 })
 
 test.each(['start', 'start-foreground'])(
-  '%s: the CAs in NODE_EXTRA_CA_CERTS are trusted if there is no trust store',
+  '%s: without a trust store, optional certificates are checked against NODE_EXTRA_CA_CERTS',
   async (verb) => {
     const tls = (name: string): string =>
       fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url))
     const securePort = await freePort()
     writeConfig(
-      `secureClientPort=${securePort}\nsecureClientPortAddress=127.0.0.1\nssl.keyStore.location=${tls('server.jks')}\nssl.keyStore.password=storepass\n`,
+      `secureClientPort=${securePort}\nsecureClientPortAddress=127.0.0.1\nssl.keyStore.location=${tls('server.jks')}\nssl.keyStore.password=storepass\nssl.clientAuth=want\n`,
     )
     launch('zkServer.sh', [verb, config], { NODE_EXTRA_CA_CERTS: tls('authority.pem') })
     await untilServing(port)

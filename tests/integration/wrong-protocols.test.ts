@@ -8,7 +8,12 @@ import { ADMIN } from './admin-properties.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
 
 const KEYS = fileURLToPath(new URL('../../packages/server/test/security/tls/golden/server.pem', import.meta.url))
-const SECURE = { secureClientPort: 2281, secureClientPortAddress: HOST, 'ssl.keyStore.location': KEYS }
+const SECURE = {
+  secureClientPort: 2281,
+  secureClientPortAddress: HOST,
+  'ssl.keyStore.location': KEYS,
+  'ssl.trustStore.location': KEYS,
+}
 
 const HTTP = 'GET /health HTTP/1.1\r\n\r\n'
 const PROXY_1 = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'

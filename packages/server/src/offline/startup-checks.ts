@@ -58,7 +58,7 @@ export async function environmentErrors(config: ServerConfig, logger: Logger): P
   const runtime = nodeRuntime()
   return {
     sasl: await errorsOf([() => checkSasl(config, runtime, logger)]),
-    directories: await errorsOf([() => checkDirectories(config, runtime)]),
+    directories: await errorsOf([() => checkDataLocation(config, runtime.disk), () => checkDirectories(config, runtime)]),
     ports: await errorsOf([() => checkPorts(config)]),
   }
 }
@@ -124,7 +124,6 @@ async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Run
 }
 
 function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void {
-  checkDataLocation(config, disk)
   const { dataDir, dataLogDir, isDistributed } = config
   const directories = locateDirectories(dataDir, dataLogDir)
   const paths = [directories.snapshotDirectory, directories.logDirectory]
