@@ -2,6 +2,7 @@
 
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -61,7 +62,7 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   expect(JSON.parse(environment.stdout).findings).toContainEqual(
     expect.objectContaining({ severity: 'error', problem: expect.stringContaining(reason) }),
   )
-  const refusal = await start(path, here).catch((error: Error) => `${error.message} ${error.cause}`)
+  const refusal = await start(path, here).catch((error: Error) => `${error.message} ${messageOf(error.cause)}`)
   expect(refusal).toContain(reason)
   expect(readdirSync(directory, { recursive: true })).toEqual(before)
 })

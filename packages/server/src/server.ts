@@ -48,8 +48,15 @@ export async function startServer(config: ServerConfig, options: StartOptions): 
 
 /** Delays `closed` and `stop` until `cleanUp` has finished, because the process may exit as soon as they resolve. */
 function withCleanup(server: RunningServer, cleanUp: () => Promise<void>): RunningServer {
-  const closed = server.closed.finally(cleanUp)
-  const own: Partial<RunningServer> = { closed, stop: () => server.stop().finally(() => closed) }
+  const closed = server.closed.then((error) => cleanUp().then(() => error))
+  const stop = async (): Promise<void> => {
+    try {
+      await server.stop()
+    } finally {
+      await closed
+    }
+  }
+  const own: Partial<RunningServer> = { closed, stop }
   return new Proxy(server, {
     get(_, name: keyof RunningServer) {
       const value = own[name] ?? server[name]

@@ -140,7 +140,7 @@ test.each([
   ['audit.enable', 'true', 'false'],
   ['listenOnIPv4Only', 'true', 'false'],
 ])('a misspelt %s stops the start with %s, but not with %s or beside the right line', (key, closed, open) => {
-  const dropped = [...key].map((_, index) => key.slice(0, index) + key.slice(index + 1))
+  const dropped = Array.from({ length: key.length }, (_, index) => key.slice(0, index) + key.slice(index + 1))
   const typos = [...dropped, key.toUpperCase(), `${key}d`, `zookeeper.${key}`]
   for (const typo of typos) {
     expect(catchConfigError(() => start('TLS', `${PROMETHEUS} ${typo}=${closed}`)).cause, typo).toContain(`write ${key}`)
