@@ -136,6 +136,15 @@ test.each(['before', 'after'])('a close %s its client is released ends the sessi
   expect(isWritten).toBe(true)
 })
 
+test('a close that waits behind a write gives up if the stall goes on', async () => {
+  const { timeOf, clientAt, partition, ids } = await stage()
+  const zk = await clientAt(ids.follower)
+  await timeOf(() => zk.set('/', 'x'))
+  for (const id of [1, 2, 3]) partition(id)
+  const lost = { code: 'CONNECTION_LOSS', mayHaveBeenApplied: true }
+  expect(await timeOf(() => Promise.all([expect(zk.set('/', 'y')).rejects.toMatchObject(lost), zk.close()]))).toBeLessThan(12_000)
+})
+
 test.each([
   ['goes on', 8000],
   ['turns out to be a stop of all servers', 1000],

@@ -367,8 +367,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       const waitMs = this.#ready === null ? this.#closeWaitMs() : null
       if (this.#isOver || waitMs === 0) end()
       else {
-        const wait = afterDeadline(this.#runtime, waitMs, () => this.#ready === null && end())
-        if (wait !== null) this.#closeLimits.push(wait)
+        this.#endUnlessConnectedAfter(waitMs)
         this.#closeRequest = internalRequest(closeSession, undefined, end, end)
         this.#closeRequest.credentialCount = this.#auth.count
         this.#trySendClose()
@@ -382,6 +381,11 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (signal?.aborted === true) hurry()
     else if (!this.#isOver) this.#closeLimits.push({ cancel: whenAborted(signal, hurry) })
     return this.#closing
+  }
+
+  #endUnlessConnectedAfter(waitMs: number | null): void {
+    const wait = afterDeadline(this.#runtime, waitMs, () => this.#ready === null && this.#finish('closed', null))
+    if (wait !== null) this.#closeLimits.push(wait)
   }
 
   /** How long `close` may wait without a connection. Giving up after a short stall would keep the session's locks for its whole timeout. */
@@ -443,8 +447,12 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#requestRecovery.takeFrom(connection, error)
     // A listener of the state may have closed the client.
     if (this.#isOver) this.#requestRecovery.abandon()
-    if (this.#closing !== null && (this.#grantStage === 'adopted' || this.#movedEarlyMs === null))
-      return this.#finish('closed', error)
+    if (this.#closing !== null) {
+      // A partitioned member releases a client whose `closeSession` still waits behind a write.
+      const isCloseUnsent = wasEstablished && this.#closeRequest !== null
+      if (this.#movedEarlyMs === null || (this.#grantStage === 'adopted' && !isCloseUnsent)) return this.#finish('closed', error)
+      if (isCloseUnsent) this.#endUnlessConnectedAfter(EARLY_MOVE_CLOSE_MS)
+    }
     if (this.#grantStage !== 'adopted') {
       this.#lossDetector.onAttemptFailed(connection)
       this.#requestRecovery.onAttemptFailed(connection, error)
