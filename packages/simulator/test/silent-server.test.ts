@@ -136,6 +136,18 @@ test.each(['before', 'after'])('a close %s its client is released ends the sessi
   expect(isWritten).toBe(true)
 })
 
+test.each([200, 1500])('a paused server ends the session of a close behind a write, with deadlineMs %s', async (deadlineMs) => {
+  const { ensemble, timeOf, clientAt, ids } = await stage()
+  const [zk, witness] = [await clientAt(ids.follower), await clientAt(ids.leader)]
+  await timeOf(() => zk.create('/lock', '', { mode: 'ephemeral' }))
+  const { machine } = ensemble.node(ids.follower)
+  machine.pause()
+  await timeOf(() => Promise.allSettled([zk.set('/', 'y'), zk.close({ deadlineMs })]))
+  machine.resume()
+  await ensemble.pass(500)
+  await timeOf(async () => expect(await witness.exists('/lock', { linearizable: true })).toBeNull())
+})
+
 test('a close that waits behind a write gives up if the stall goes on', async () => {
   const { timeOf, clientAt, partition, ids } = await stage()
   const zk = await clientAt(ids.follower)

@@ -70,6 +70,9 @@ const ABORTED_CLOSE_MS = 250
  */
 const EARLY_MOVE_CLOSE_MS = 8_000
 
+/** How long `close` waits for a reply that may ask for a pin, before it sends `closeSession` all the same. */
+const CLOSE_SILENCE_MS = 1_000
+
 type FinalState = 'expired' | 'auth-failed' | 'closed'
 
 const FINAL_CODES = { expired: 'SESSION_EXPIRED', 'auth-failed': 'AUTH_FAILED', closed: 'CLOSED' } as const
@@ -137,6 +140,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** The request that ends the session, until it is sent. It follows all other requests. */
   #closeRequest: AnyRequest | null = null
   #closeHoldCount = 0
+  #isCloseOverdue = false
   #resolveClosed: (() => void) | null = null
   readonly #closeLimits: TimerHandle[] = []
   #finalCause: Error | null = null
@@ -319,8 +323,21 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     const request = this.#closeRequest
     if (request === null || this.#ready === null || this.#isOver) return
     this.#ready.isLast = true
-    if (this.#closeHoldCount > 0 || this.#ready.mayNeedPin || this.#waiting.oldest !== undefined) return
+    if (this.#closeHoldCount > 0 || this.#waiting.oldest !== undefined) return
+    if (this.#ready.mayNeedPin && !this.#isCloseOverdue) return
     if (this.#trySend(request)) this.#closeRequest = null
+  }
+
+  /** Few writes need a pin, so a silent server gets `closeSession` without their replies. It then releases the locks when it wakes. */
+  #closeIfSilentFor(silenceMs: number): void {
+    const { lastZxid } = this
+    const timer = this.#runtime.timers.after(silenceMs, () => {
+      if (this.#closeRequest === null) return
+      if (this.lastZxid !== lastZxid) return this.#closeIfSilentFor(silenceMs)
+      this.#isCloseOverdue = true
+      this.#trySendClose()
+    })
+    this.#closeLimits.push(timer)
   }
 
   /** Makes `close` wait for a call that needs further requests, until the returned function is called. */
@@ -377,6 +394,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     }
     const limit = this.#isOver ? null : afterDeadline(this.#runtime, deadlineMs, () => this.#finish('closed', null))
     if (limit !== null) this.#closeLimits.push(limit)
+    if (this.#closeRequest !== null && !this.#isOver)
+      this.#closeIfSilentFor(Math.min(CLOSE_SILENCE_MS, (deadlineMs ?? Number.POSITIVE_INFINITY) / 2))
     const hurry = (): void => void this.close(ABORTED_CLOSE_MS)
     if (signal?.aborted === true) hurry()
     else if (!this.#isOver) this.#closeLimits.push({ cancel: whenAborted(signal, hurry) })
