@@ -80,7 +80,9 @@ export class WholeTreeAccess {
   }
 
   private isGranted(list: AclList): boolean {
-    return (this.command === 'snapshot' ? [Perm.read] : EVERY_PERM).every((perm) => this.access.isGranted(list, perm))
+    // A snapshot also has the password hashes, which `getACL` shows only with the permission admin.
+    const toRead = list.some(({ scheme }) => scheme === 'digest') ? [Perm.read, Perm.admin] : [Perm.read]
+    return (this.command === 'snapshot' ? toRead : EVERY_PERM).every((perm) => this.access.isGranted(list, perm))
   }
 
   private hasDeniedNode(database: Database): boolean {
@@ -110,7 +112,7 @@ export class WholeTreeAccess {
     const acl = [...this.access.rootAcl().map(formatAcl), `ip:${address}:cdrwa`].join()
     const cause =
       this.command === 'snapshot'
-        ? 'A backup contains all nodes, and the caller may not read some of them'
+        ? 'A backup contains all nodes, and the caller may not read some of them, or their password hashes'
         : 'A restore replaces all nodes, and the caller lacks permissions on some of them'
     return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address, without a restart: tskeeper shell setAcl / ${shellQuote(acl)}`
   }

@@ -190,6 +190,8 @@ test.each<[Record<string, string>, string, number, number]>([
   [{ '/a': APP }, 'digest app:pw', 200, 200],
   [{ '/a': APP }, 'digest super:pw', 200, 200],
   [{ '/a': APP, '/b': 'sasl:kafka:cdrwa' }, 'digest app:pw', 403, 403],
+  [{ '/a': `world:anyone:r,${APP}` }, 'ip', 403, 403],
+  [{ '/a': 'world:anyone:r,sasl:kafka:cdrwa' }, 'ip', 200, 403],
   [{ '/a': 'world:anyone:cdwa' }, 'ip', 403, 403],
   ...['r', 'drwa', 'crwa', 'cdra', 'cdrw'].map((perms): [Record<string, string>, string, number, number] => [
     { '/a': `world:anyone:${perms}` },
