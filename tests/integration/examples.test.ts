@@ -59,11 +59,11 @@ function tokenOf(program: Program): bigint {
 }
 
 /** Returns the output of a first run. A second run on the same server must end in the same way, apart from its numbers. */
-async function outputOf(port: number, file: string): Promise<string[]> {
+async function outputOf(port: number, file: string, warning?: string): Promise<string[]> {
   using first = new Program(port, file)
-  const lines = await first.end()
+  const lines = await first.end(warning)
   using second = new Program(port, file)
-  expect((await second.end()).at(-1)?.replaceAll(/\d/g, '0')).toBe(lines.at(-1)?.replaceAll(/\d/g, '0'))
+  expect((await second.end(warning)).at(-1)?.replaceAll(/\d/g, '0')).toBe(lines.at(-1)?.replaceAll(/\d/g, '0'))
   return lines
 }
 
@@ -100,7 +100,7 @@ test('names are resolved while their owners live, and numbers are unique', async
 
 test('a subscriber follows a configuration and keeps its last valid value', async () => {
   await using server = await startServer({ properties: PROPERTIES })
-  expect(await outputOf(server.port, 'configuration.mjs')).toEqual([
+  expect(await outputOf(server.port, 'configuration.mjs', '/config/limits has an invalid value')).toEqual([
     '10 per second',
     '20 per second',
     'not usable: limits need a number perSecond; still 20 per second',

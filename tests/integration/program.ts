@@ -51,9 +51,9 @@ export class Program implements Disposable {
     }
   }
 
-  /** Waits for a successful end and returns the output. */
-  async end(): Promise<string[]> {
-    expect([await this.#ended, this.#errors]).toEqual([0, ''])
+  /** Waits for a successful end and returns the output. Only `warning` may be on stderr. */
+  async end(warning?: string): Promise<string[]> {
+    expect([await this.#ended, this.#errors]).toEqual([0, warning === undefined ? '' : expect.stringContaining(warning)])
     return this.lines
   }
 

@@ -206,7 +206,7 @@ test('reports nodes whose ACL is missing from the backup, and missing logs', asy
   const ofFile = await restore(file, [ensemble.adminUrl(leader)], '--accept-loss')
   expect([ofFile.exitCode, ofFile.stderr]).toEqual([0, expect.stringMatching(named)])
   // A node without an ACL is closed, and each restore opens the root again.
-  expect(await restore(file, [ensemble.adminUrl(leader)])).toMatchObject({
+  expect(await restore(file, [ensemble.adminUrl(leader)], '--accept-loss')).toMatchObject({
     exitCode: 1,
     stderr: expect.stringContaining('setAcl /'),
   })
