@@ -1,6 +1,6 @@
 // Without options, `cp`, `mv`, `export` and `import` open nothing and lose nothing.
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ZooKeeper } from '@tskeeper/client'
 import { formatAcl } from '@tskeeper/protocol'
@@ -92,6 +92,43 @@ test('export replaces only an export or an empty file', async () => {
   }
 })
 
+test('repeated exports keep the last good one after a loss, and a bounded number of others', async () => {
+  await using stage = await start(['create -p /app/a precious', 'create /app/b precious', 'create /app/c 1', 'export /app file'])
+  const { shell } = stage
+  const kept = (): string[] =>
+    readdirSync(stage.file('.'))
+      .filter((name) => name.startsWith('file.'))
+      .map((name) => readFileSync(stage.file(name), 'utf8'))
+  for (const line of ['set /app/a changed', 'delete /app/c', 'export /app file']) await shell.enter(line)
+  expect(kept()).toEqual([])
+  const good = readFileSync(stage.file('file'), 'utf8')
+  for (const line of ['deleteall /app', 'create -p /app/a', 'create /app/b']) await shell.enter(line)
+  expect(await shell.enter('export /app file')).toMatchObject({ exitCode: 0, err: expect.stringContaining('2 of its 3 nodes') })
+  for (let round = 0; round < 6; round++)
+    for (const line of [`create -p /other${round}/n${round}`, `export /other${round} file`])
+      expect((await shell.enter(line)).exitCode).toBe(0)
+  expect(kept()).toContain(good)
+  expect(kept()).toHaveLength(4)
+})
+
+test.runIf(process.platform !== 'win32').each([
+  ['/open', 0o644],
+  ['/closed', 0o600],
+  ['-noacl /closed', 0o600],
+])('export %s over a file that everybody may read', async (source, mode) => {
+  await using stage = await start(['create /open', 'create /closed', 'create /closed/key x ip:127.0.0.1:cdrwa'])
+  writeFileSync(stage.file('file'), '')
+  chmodSync(stage.file('file'), 0o644)
+  await stage.shell.ask(`export ${source} file`)
+  expect(statSync(stage.file('file')).mode & 0o777).toBe(mode)
+})
+
+test('cp -c does not call a copy without its children equal', async () => {
+  await using stage = await start(['create -p /a/child x'])
+  expect(await stage.shell.enter('cp -c /a /b')).toMatchObject({ exitCode: 1, err: expect.stringContaining('Add -r') })
+  expect(await stage.client.exists('/b')).toBeNull()
+})
+
 test('mv keeps containers, TTLs and quotas', async () => {
   const nodes = ['create /a', 'create -c /a/box', 'create /a/box/child', 'create -t 1h /a/brief', 'setquota -N 7 /a/box']
   await using stage = await start(nodes)
@@ -110,7 +147,7 @@ test('mv keeps containers, TTLs and quotas', async () => {
 
 test('mv changes nothing if a quota cannot move', async () => {
   await using stage = await start(['create /a', 'create /b', 'setquota -n 5 /a', 'setquota -n 9 /b'])
-  expect((await stage.shell.enter('mv /a /b/a')).err).toMatch(/quotas cannot be nested\n.*delquota \/a\n/)
+  expect((await stage.shell.enter('mv /a /b/a')).err).toMatch(/quotas cannot be nested\n.*remove that with delquota\n/)
   expect([await stage.client.children('/b'), await stage.shell.ask('ls /a')]).toEqual([[], '[]\n'])
 })
 

@@ -88,7 +88,10 @@ test('data comes from standard input byte for byte, and missing data erases noth
   expect((await script('t get -b /piped')).out).toBe('/wAK\n')
   expect(await script('echo new | t set /piped -')).toEqual({ code: 0, out: '', error: '' })
   expect((await script('t set /piped; echo $?; echo rest | { t set /piped; echo $?; cat; }')).out).toBe('2\n2\nrest\n')
-  expect(await script('false | t set /piped -')).toMatchObject({ code: 2, error: expect.stringContaining("set /piped ''") })
+  expect(await script('false | t set /piped -')).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("pass '' instead of -"),
+  })
   expect(await textOf('/piped')).toBe('new\n')
 })
 
@@ -96,9 +99,46 @@ test('create without data refuses a pipe or file, and leaves it unread', async (
   expect(await script('echo rest | { t create /looped; echo $?; cat; }; t create /looped < "$PROGRAM"')).toEqual({
     code: 2,
     out: '2\nrest\n',
-    error: expect.stringContaining("tskeeper create /looped ''"),
+    error: expect.stringContaining('After the path, add -'),
   })
   expect((await script("echo rest | { t create /looped ''; cat; }; t create /bare")).out).toBe('/looped\nrest\n/bare\n')
+})
+
+test('a remedy is never a command that lacks the options', async () => {
+  for (const line of ['set -v 0 /parent/child', 'set -b /parent/child two words', 'set -b /parent/child eA== 0']) {
+    const { code, error } = await run(line)
+    expect([code, error.includes('/parent/child')], line).toEqual([2, false])
+  }
+})
+
+test('create without data refuses a socket only if data is waiting', async () => {
+  const env = { ...process.env, TSKEEPER_SERVER: server.connectString }
+  const create = async (path: string, feed: (input: NodeJS.WritableStream) => void): Promise<unknown> => {
+    const child = spawn(process.execPath, [PROGRAM, 'create', path], { env, stdio: ['pipe', 'ignore', 'ignore'] })
+    feed(child.stdin)
+    return [(await once(child, 'exit'))[0], (await zk.exists(path)) !== null]
+  }
+  expect(await create('/fed', (input) => input.write('payload'))).toEqual([2, false])
+  expect(await create('/ended', (input) => input.end())).toEqual([0, true])
+  expect(await create('/idle', () => undefined)).toEqual([0, true])
+})
+
+test('an unknown command ends a script of tskeeper shell', async () => {
+  const { code, error } = await script(
+    String.raw`printf '// first save\nREM it\ncopy /parent /saved\ndeleteall /parent\n' | t shell`,
+  )
+  expect([code, error]).toEqual([127, expect.stringContaining('copy has failed, so no further line is run')])
+  expect(await textOf('/parent/child')).toBe('kept')
+})
+
+test('import refuses the output of a failed export', async () => {
+  await zk.create('/partial/a', 'x', { withParents: true })
+  await zk.create('/partial/z', 'x', { acl: [{ scheme: 'world', id: 'anyone', perms: 2 }] })
+  for (const source of ['export /partial', 'shell export /partial', 'shell export /partial >(cat)']) {
+    const { code, error } = await script(`t ${source} | t shell import - /whole`)
+    expect([code, error], source).toEqual([1, expect.stringContaining('the export has failed here')])
+  }
+  expect(await zk.exists('/whole')).toBeNull()
 })
 
 test('get writes exactly the bytes into a pipe', async () => {

@@ -149,6 +149,7 @@ test('a script ends at a failed export or copy, and an unknown long option runs 
     'cp /a /taken',
     'mv /a /taken',
     'import none /b',
+    'connect 127.0.0.1:21x81',
   ]) {
     const { err, code } = await zkCli(servers, `${line}\ndeleteall /a\n`)
     expect([err, code !== 0], line).toEqual([expect.stringMatching(/so no further line is run\n$/), true])

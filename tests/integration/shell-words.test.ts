@@ -19,12 +19,12 @@ test('surplus arguments are refused, and nothing is changed', async () => {
   await using stage = await shellOf(server)
   await stage.enter('create /x old')
   const refused = [
-    ['set /x new 7', 'set takes one word of data, not 2: new 7. Nothing was changed. For version 7 write: set -v 7 /x new. '],
+    ['set /x new 7', 'set takes one word of data, not 2: new 7. Nothing was changed. For version 7 put -v 7 before the path. '],
     [
       'setData /x hello big world',
-      'set takes one word of data, not 3: hello big world. Nothing was changed. For data with spaces write: ',
+      'set takes one word of data, not 3: hello big world. Nothing was changed. Data with spaces needs quotes: ',
     ],
-    ['set /x {"a": 1}', `write: set /x '{"a": 1}'`],
+    ['set /x {"a": 1}', `quotes: '{"a": 1}'`],
     ['create /y a world:anyone:r b', 'Unexpected word: b. Nothing was changed. '],
     ['setAcl /x world:anyone:r 0', 'Unexpected word: 0. Nothing was changed. '],
     ['delete /x 0 1', 'Unexpected word: 1. Nothing was changed. '],

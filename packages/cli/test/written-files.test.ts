@@ -71,7 +71,15 @@ const WRITERS: Readonly<Record<string, Writer>> = {
     },
     secrets: { 'conf/password': 0o600, 'conf/zoo.cfg': 0o600 },
   },
-  export: { write: () => writeExport(at('tree'), Readable.from(['a line\n'])), secrets: { tree: 0o600 } },
+  export: {
+    write: () =>
+      writeExport(
+        at('tree'),
+        Readable.from([{ path: '/', data: null, kind: 'persistent', acl: null, counter: null }]),
+        () => undefined,
+      ),
+    secrets: { tree: 0o600 },
+  },
 }
 
 function prepare(): void {

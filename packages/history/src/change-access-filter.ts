@@ -33,6 +33,7 @@ const VISIBLE: Present = { isVisible: true, isParentVisible: true, firstList: nu
 /** A caller with restricted access. */
 export interface Reader {
   readonly mayRead: (acl: readonly Acl[]) => Promise<boolean>
+  readonly mayAdminister: (acl: readonly Acl[]) => Promise<boolean>
   /** Returns the reader's access to `path` in the current tree. `top` is the path of the query. */
   readonly present: (path: string, top: string) => Promise<Present>
   /** True if the reader may read every node of the current tree. */
@@ -110,9 +111,16 @@ export class ChangeAccessFilter {
     // A node created later at the same path must not grant access to this one.
     const end = this.deletionAfter(path, zxid)
     if ((end !== null && !isParentVisible) || this.hasGap(zxid, end ?? Number.POSITIVE_INFINITY)) return false
-    const lists = this.lists.get(path) ?? []
-    const last = lists[end === null ? 0 : firstUpTo(lists, end - 1)]
-    return last === undefined || last.zxid <= zxid || reader.mayRead(last.acl)
+    const last = this.lastListAfter(path, zxid)
+    return last === null || reader.mayRead(last)
+  }
+
+  /** The ACL of a node that `mayRead` has admitted. Its password hashes require the admin permission both then and now. */
+  async visibleAcl(path: string, zxid: number, acl: readonly Acl[]): Promise<readonly Acl[]> {
+    const { reader } = this
+    if (reader === null || !acl.some(({ scheme }) => scheme === 'digest')) return acl
+    const isAdmin = (await reader.mayAdminister(acl)) && (await reader.mayAdminister(this.lastListAfter(path, zxid) ?? acl))
+    return isAdmin ? acl : maskAcl(acl)
   }
 
   /** Whether a log gap after `zxid` leaves ACLs unknown, which may hide readable nodes. The result depends only on the files. */
@@ -148,6 +156,14 @@ export class ChangeAccessFilter {
       acls.push(list.acl)
       if (list.zxid < zxid || !list.isReplacing) return acls
     }
+  }
+
+  /** The last ACL of the node that was at `path` after this transaction; null if the logs have no later one. */
+  private lastListAfter(path: string, zxid: number): readonly Acl[] | null {
+    const end = this.deletionAfter(path, zxid)
+    const lists = this.lists.get(path) ?? []
+    const last = lists[end === null ? 0 : firstUpTo(lists, end - 1)]
+    return last === undefined || last.zxid <= zxid ? null : last.acl
   }
 
   /** The zxid of the first deletion of the path after this transaction; null if there is none. */

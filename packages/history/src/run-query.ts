@@ -205,7 +205,7 @@ async function* queryTree(
         yield { item: 'denied', path: each }
         continue
       }
-      yield { item: 'node', path: each, node: visibleTo(reader, node) }
+      yield { item: 'node', path: each, node: { ...node, acl: await readable.visibleAcl(each, tree.zxid, node.acl) } }
       if (isDeep) for (const name of node.children) waiting.push(childPath(each, name))
     }
     if (isAnyDenied && readable.isUncertainAfter(tree.zxid)) yield { item: 'unknown-acls', zxid: tree.zxid }

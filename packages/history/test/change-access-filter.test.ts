@@ -3,7 +3,7 @@
 import { type Acl, Op, type TxnBody } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { ListInForce, Reader } from '../src/change-access-filter.ts'
+import { ChangeAccessFilter, type ListInForce, type Reader } from '../src/change-access-filter.ts'
 import { type ChangePage, type ChangePlace, readChangePage } from '../src/change-page.ts'
 import type { HistoryQuery } from '../src/query.ts'
 import { formatResultLine } from '../src/result-json.ts'
@@ -19,6 +19,7 @@ const readerWith = (firstLists: ReadonlyMap<string, ListInForce> = new Map()): R
   mayRead,
   journal: 'changes',
   readsAll: false,
+  mayAdminister: async () => false,
   present: async (path) => ({
     isVisible: true,
     isParentVisible: true,
@@ -47,6 +48,23 @@ test.each(QUERIES)('$ask reveals no password hash, and nothing from the time whe
   for await (const item of answer(source, query, readerWith())) text += formatResultLine(item)
   expect(text).toContain('ops:x')
   for (const hidden of ['HASH', btoa('secret'), '4242']) expect(text).not.toContain(hidden)
+})
+
+const ADMINISTERED = [...LOCKED, { perms: 17, scheme: 'world', id: 'anyone' }]
+
+test.each([
+  ['then and now', ADMINISTERED, [], true],
+  ['until the deletion', ADMINISTERED, [remove('/a'), create('/a', 'new', OPEN)], true],
+  ['only then', ADMINISTERED, [setAcl('/a', OPEN)], false],
+  ['only now', OPEN, [setAcl('/a', ADMINISTERED)], false],
+  ['only then, and on a new node', ADMINISTERED, [setAcl('/a', OPEN), remove('/a'), create('/a', 'new', ADMINISTERED)], false],
+  ['never', OPEN, [], false],
+])('password hashes in a past tree, for a reader who is admin %s', async (_when, acl, later: TxnBody[], isShown) => {
+  const { source } = directoryWith([create('/a', 'x', acl), ...later].map((body, index) => transaction(index + 1, 1n, body)))
+  const mayAdminister = async (list: readonly Acl[]) => list.some(({ perms }) => perms === 17)
+  const filter = new ChangeAccessFilter(source, '/a', true, { ...readerWith(), mayAdminister })
+  expect((await filter.visibleAcl('/a', 1, acl))[0]?.id).toBe(isShown ? 'ops:HASH' : 'ops:x')
+  filter.close()
 })
 
 test('access is denied if the ACL may have changed in a gap of the logs', async () => {

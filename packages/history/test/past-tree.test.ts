@@ -106,6 +106,7 @@ test('after a purge, when the logs begin before the oldest snapshot, readers sti
       present,
       journal: 'changes',
       readsAll: false,
+      mayAdminister: async () => false,
     })
     return changes.map(({ zxid }) => zxid)
   }

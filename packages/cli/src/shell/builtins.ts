@@ -55,6 +55,7 @@ export const builtins: readonly Builtin[] = [
     synopsis: 'host:port',
     purpose: 'Closes the session and opens a new one, with the same servers unless others are named.',
     wordsMin: 0,
+    isSafeguard: true,
     needsSession: false,
     run: async (call, shell) => {
       await shell.open(call.words[0])

@@ -80,7 +80,7 @@ export interface ShellCommand {
   readonly hasOptionTable?: boolean
   /** Apache's shell lacks this command, so it is omitted from the usage text that scripts compare. */
   readonly isExtra?: boolean
-  /** A script's next line may delete the nodes that this command should have saved, so its failure ends the script. */
+  /** Its failure ends a script, whose next line could delete nodes that were not saved, or those of the wrong server. */
   readonly isSafeguard?: boolean
   readonly run: ShellCommandHandler
 }

@@ -1,7 +1,6 @@
 // `tskeeper create`, `set`, `delete` and `watch`: the shell's commands with nothing but their result on stdout, and with an exit
 // code for each kind of failure.
 
-import { fstatSync } from 'node:fs'
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
@@ -25,7 +24,7 @@ import {
 import { createCommand } from './commands/create.ts'
 import { watchCommand } from './commands/watch-view.ts'
 import { deleteCommand, setCommand } from './commands/write.ts'
-import { DATA_FILE_OPTION, STANDARD_INPUT } from './input.ts'
+import { DATA_FILE_OPTION, mayHaveInput, STANDARD_INPUT } from './input.ts'
 
 type Name = 'create' | 'set' | 'delete' | 'watch'
 
@@ -122,9 +121,8 @@ function callOf(command: SessionCommand, args: readonly string[]): CommandInvoca
   if (command.options.includes(DATA_FILE_OPTION) && !options.has(DATA_FILE_OPTION.name)) {
     if (words.length === 1 && (command.name === 'set' || mayHaveInput())) {
       // Never guess: the input may be the data, or belong to an enclosing loop whose variable for the data is empty.
-      const start = `tskeeper ${command.name} ${words[0]}`
       throw new ShellError(
-        `The data is missing, so nothing was changed. For empty data, write: ${start} ''\nTo read standard input, write: ${start} -`,
+        "The data is missing, so nothing was changed. After the path, add - to read standard input, or '' for empty data",
       )
     }
     // After `--` a dash is data, so that a script can pass any value.
@@ -141,12 +139,6 @@ function callOf(command: SessionCommand, args: readonly string[]): CommandInvoca
   requireValidPath(command.name === 'create' && call.has('s') ? `${call.rawPath}1` : call.rawPath)
   command.check?.(call)
   return call
-}
-
-/** Whether standard input is a pipe, or a file that is not empty. Nothing can look into a pipe without consuming its data. */
-function mayHaveInput(): boolean {
-  const input = fstatSync(0)
-  return input.isFIFO() || (input.isFile() && input.size > 0)
 }
 
 /** Parses the options. Errors omit the Java exception name, which only scripts for Apache's shell expect. */

@@ -63,7 +63,7 @@ export async function runShell(args: readonly string[], environment: Environment
   if (parsed.isRefused) return EXIT_INVALID_OPTION
   const settings = new ConnectSettings(parsed.connect, environment)
   try {
-    return await new ShellRun(parsed, await shellOptions(parsed, settings, isZkCli), environment).run()
+    return await new ShellRun(parsed, await shellOptions(parsed, settings, isZkCli), environment, isZkCli).run()
   } catch (error) {
     if (!(error instanceof ShellError || error instanceof TextError)) throw error
     const isVariableWrong =
@@ -101,7 +101,7 @@ class ShellRun {
   /** Whether stdout has only the command's result. That holds for our extra commands, whose output may be saved and read back. */
   private readonly hasPlainOutput: boolean
 
-  constructor(parsed: ShellArguments, connection: Connection, environment: Environment) {
+  constructor(parsed: ShellArguments, connection: Connection, environment: Environment, isZkCli: boolean) {
     this.parsed = parsed
     const isAlone = parsed.command !== null
     this.hasPlainOutput = isAlone && isNonApacheCommand(parsed.command)
@@ -133,6 +133,7 @@ class ShellRun {
       isInteractive: isatty(STDERR),
       isSingleCommand: isAlone,
       isScript: !isAlone && !isatty(STDIN),
+      isStrict: !isZkCli,
       hasPlainOutput: this.hasPlainOutput,
     })
   }

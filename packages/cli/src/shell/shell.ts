@@ -39,6 +39,8 @@ export interface ShellOptions {
   readonly isSingleCommand: boolean
   /** Whether the lines come from a pipe or file, so that nobody can react to a failure. */
   readonly isScript?: boolean
+  /** Whether an unknown command ends a script. Apache's shell skips it. */
+  readonly isStrict?: boolean
   /** Whether stdout is reserved for results. Session events then go to stderr. */
   readonly hasPlainOutput?: boolean
 }
@@ -104,7 +106,8 @@ export class Shell implements ShellControl {
       return failure.exitCode
     })
     const [name = ''] = rest
-    if (exitCode !== 0 && this.options.isScript === true && meansSafeguard(name)) {
+    const { isScript, isStrict } = this.options
+    if (exitCode !== 0 && isScript && (meansSafeguard(name) || (isStrict && isUnknownCommand(name)))) {
       this.options.output.error(`${name} has failed, so no further line is run\n`)
       this.hasFailedSafeguard = true
       // The script's line was not skipped: it was the last.
@@ -285,10 +288,15 @@ export class Shell implements ShellControl {
 
 /** A mistyped `export` has saved no more than a failed one. */
 function meansSafeguard(word: string): boolean {
-  return serverCommands.some(
+  return [...builtins, ...serverCommands].some(
     ({ name, isSafeguard }) =>
       isSafeguard && (word.toLowerCase() === name || (name.length > 2 && rules.isMisspelling(word, name))),
   )
+}
+
+/** A line that starts like a comment of another language is skipped instead. */
+function isUnknownCommand(word: string): boolean {
+  return /^(?!rem$)[a-z]/i.test(word) && syntaxOf(word) === null
 }
 
 function syntaxOf(name: string): CommentSyntax | null {

@@ -213,6 +213,8 @@ export function recordFromJson(line: string, onIgnored: (field: string) => void 
     throw new ShellError('not a JSON object. Each line must be one, such as {"path":"/a","data":"text"}', { code: 'BAD_EXPORT' })
   }
   const fields = new Map(value !== null && typeof value === 'object' ? Object.entries(value) : [])
+  if (fields.has('error') && !fields.has('path'))
+    throw new ShellError('the export has failed here, so it is incomplete', { code: 'BAD_EXPORT' })
   if (!Array.isArray(value)) checkUnknownFields(fields, onIgnored)
   const path: unknown = fields.get('path')
   if (typeof path !== 'string' || !path.startsWith('/')) throw badField('path', 'text that begins with /', path)

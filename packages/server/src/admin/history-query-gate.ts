@@ -4,7 +4,7 @@
 import { type Database, NodeField } from '@tskeeper/core'
 import type { ListInForce } from '@tskeeper/history/change-access-filter'
 import type { HistoryQuery } from '@tskeeper/history/query'
-import { Perm, parentPath } from '@tskeeper/protocol/server'
+import { parentPath } from '@tskeeper/protocol/server'
 import type { CallerPermissions } from '../security/auth/access-control.ts'
 import { HistoryQueryQueue } from './history-query-queue.ts'
 import type { HistoryOrder, LiveReader } from './history-thread.ts'
@@ -82,7 +82,7 @@ function rightsOf({ access, isVisitor }: HistoryCaller, { accessControl }: Admin
 function liveReader(historyQuery: HistoryQuery, access: CallerPermissions, database: () => Database): LiveReader {
   const requested = ('path' in historyQuery ? historyQuery.path : null) ?? '/'
   return {
-    mayRead: (acl) => access.isGranted(acl, Perm.read),
+    isGranted: (acl, perm) => access.isGranted(acl, perm),
     present: (path, top) => ({
       isVisible: access.maySee(path, top),
       isParentVisible: access.maySee(parentPath(path)),

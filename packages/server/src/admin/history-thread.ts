@@ -9,7 +9,7 @@ import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { formatResultLine } from '@tskeeper/history/result-json'
 import { answer } from '@tskeeper/history/run-query'
-import { type Acl, parentPath } from '@tskeeper/protocol/server'
+import { type Acl, Perm, parentPath } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
@@ -36,7 +36,7 @@ export interface HistoryOrder {
 
 /** The main thread's side of a `Reader`: checks permissions against the live tree. */
 export interface LiveReader {
-  mayRead(acl: readonly Acl[]): boolean
+  isGranted(acl: readonly Acl[], perm: number): boolean
   present(path: string, top: string): Present
   /** Whether lines about these nodes may still be sent. A permission can be revoked during a long answer. */
   mayStillSee(paths: readonly string[]): boolean
@@ -46,7 +46,7 @@ export interface ThreadData extends HistoryOrder {
   readonly kind: typeof ORDER
 }
 
-type Query = { readonly acl: readonly Acl[] } | { readonly path: string; readonly top: string }
+type Query = { readonly acl: readonly Acl[]; readonly perm: number } | { readonly path: string; readonly top: string }
 /** Output lines of a history query, and the paths of the nodes whose names or data they contain. */
 type Batch = { text: string; readonly paths: string[] }
 type FromThread = Batch | (Query & { readonly number: number })
@@ -65,7 +65,7 @@ export async function* askInThread(
   const handlers: ThreadHandlers = {
     message(message) {
       const received = message as FromThread
-      if ('acl' in received) post({ number: received.number, reply: reader.mayRead(received.acl) })
+      if ('acl' in received) post({ number: received.number, reply: reader.isGranted(received.acl, received.perm) })
       else if ('path' in received) post({ number: received.number, reply: reader.present(received.path, received.top) })
       else batches.push(received)
       state.wake()
@@ -148,7 +148,8 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
   }
   const reader: Reader | null = rights && {
     ...rights,
-    mayRead: (acl) => queryServer({ acl }) as Promise<boolean>,
+    mayRead: (acl) => queryServer({ acl, perm: Perm.read }) as Promise<boolean>,
+    mayAdminister: (acl) => queryServer({ acl, perm: Perm.admin }) as Promise<boolean>,
     present: (path, top) => queryServer({ path, top }) as Promise<Present>,
   }
   const send = async (lines: Batch): Promise<void> => {

@@ -103,6 +103,7 @@ const stranger: Reader = {
   mayRead: async (acl) => acl.some(({ scheme }) => scheme === 'world'),
   present: async () => ({ isVisible: true, isParentVisible: true, firstList: null }),
   readsAll: false,
+  mayAdminister: async () => false,
   journal: 'changes',
 }
 

@@ -1,3 +1,4 @@
+import { ShellError } from '../../command/shell-error.ts'
 import { planSubtreeCopy } from '../../subtree/copy-plan.ts'
 import { absolutePathUnder, type NodeRecord, readSubtree } from '../../subtree/node-record.ts'
 import { COUNTERS_OPTION_HELP } from '../../subtree/sequence-counters.ts'
@@ -31,6 +32,12 @@ async function copy(call: CommandInvocation, outer: CommandContext): Promise<Com
   const target = await connectToNodeRef(to, outer)
   refuseTargetInSource(source, target, 'copied')
   return runInterruptibly(outer, async (context) => {
+    if (call.has('c') && !call.has('r') && (await source.client.children(source.path, context.operation)).length > 0)
+      throw new ShellError(`Nothing was changed: ${from} has children, so a copy without them would not be equal`, {
+        code: 'NOT_EQUAL',
+        path: source.path,
+        remedy: 'Add -r to copy the children, too, or omit -c to copy one node',
+      })
     const subtree = copyTargetOf(target, call, context)
     const hasAcl = subtree.acls !== 'none'
     const reading = { ...subtree, hasAcl, hasCounters: subtree.counters !== 'none' }

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { CLICKHOUSE_KEEPER_CHILDREN, CLICKHOUSE_KEEPER_PATH } from '../../subtree/clickhouse-keeper.ts'
 import { addSequenceCounterRaises, type CopyDestination, planSubtreeCopy, type SubtreeCopyPlan } from '../../subtree/copy-plan.ts'
-import { type NodeRecord, readSubtree, recordToJson } from '../../subtree/node-record.ts'
+import { type NodeRecord, readSubtree } from '../../subtree/node-record.ts'
 import { COUNTERS_OPTION_HELP, parseCounterPolicy } from '../../subtree/sequence-counters.ts'
 import { runInterruptibly } from '../../subtree/signal-interruption.ts'
 import {
@@ -15,7 +15,7 @@ import {
   requireValidPath,
   type ShellCommand,
 } from '../command.ts'
-import { readExport, writeExport } from '../subtree/export-file.ts'
+import { readExport, streamedLines, writeExport } from '../subtree/export-file.ts'
 import { ACL_OPTIONS, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
 export const exportCommand: ReadCommand = {
@@ -68,20 +68,13 @@ async function exportSubtree(call: CommandInvocation, context: ReadCommandContex
     hasCounters,
   })
   if (file === undefined || file === STANDARD_OUTPUT) {
-    for await (const record of records) {
-      context.print(JSON.stringify(recordToJson(record)))
+    for await (const line of streamedLines(records)) {
+      context.print(line)
       if (context.environment.isOutClosed?.()) break
     }
     return { json: null }
   }
-  let nodes = 0
-  const lines = async function* (): AsyncGenerator<string> {
-    for await (const record of records) {
-      nodes++
-      yield `${JSON.stringify(recordToJson(record))}\n`
-    }
-  }
-  await writeExport(resolve(context.environment.workingDirectory, file), lines())
+  const nodes = await writeExport(resolve(context.environment.workingDirectory, file), records, warn)
   return { out: [`Exported ${nodes} nodes`], json: { path, nodes } }
 }
 

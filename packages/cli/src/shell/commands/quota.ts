@@ -244,7 +244,7 @@ export async function planQuotaMove(source: NodeRef, target: NodeRef, context: C
     throw new ShellError(message, {
       code: 'BAD_ARGUMENTS',
       path,
-      remedy: `To move it without its quota, first run delquota ${path}`,
+      remedy: `To move it without its quota, first remove that with delquota${source.isHere ? '' : " on the source's servers"}`,
     })
   }
   const unreported = (): void => undefined

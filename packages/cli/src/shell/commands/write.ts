@@ -39,7 +39,7 @@ export const deleteCommand: SessionCommand = {
 }
 
 function checkSet(call: CommandInvocation): void {
-  const [path = '', data, ...more] = call.words
+  const [, data, ...more] = call.words
   if (call.has(DATA_FILE_OPTION.name)) maxArgumentsCheck(1)(call)
   else if (data === undefined) throw call.usage()
   refuseInvalidUtf8(data ?? '', 'The data')
@@ -49,9 +49,9 @@ function checkSet(call: CommandInvocation): void {
   // The shell has no escapes, so suggest the kind of quote that the text does not contain.
   const quote = text.includes('"') ? "'" : '"'
   const isVersion = more.length === 1 && /^-?\d+$/.test(version)
-  const advice = isVersion ? `For version ${version} write: set -v ${version} ${path} ${data}. ` : ''
+  const advice = isVersion ? `For version ${version} put -v ${version} before the path. ` : ''
   throw new SuperfluousWordsError(
-    `set takes one word of data, not ${more.length + 1}: ${text}. Nothing was changed. ${advice}For data with spaces write: set ${path} ${quote}${text}${quote}`,
+    `set takes one word of data, not ${more.length + 1}: ${text}. Nothing was changed. ${advice}Data with spaces needs quotes: ${quote}${text}${quote}`,
   )
 }
 
@@ -59,7 +59,7 @@ async function set(call: CommandInvocation, context: SessionCommandContext): Pro
   const data = (await readDataArgument(call, call.words[1], context)) ?? ''
   // A failed program in a pipeline must not erase the node's data.
   if (data.length === 0 && call.value(DATA_FILE_OPTION.name) === STANDARD_INPUT)
-    throw new ShellError(`Standard input is empty, so nothing was changed. For empty data, write: set ${call.rawPath} ''`)
+    throw new ShellError("Standard input is empty, so nothing was changed. For empty data, pass '' instead of -")
   const bytes = call.has('b')
     ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE_OPTION.name) ?? '').trim())
     : data

@@ -1,69 +1,177 @@
 // Writes the file of `export`, and reads it for `import`.
 
-import { createReadStream, createWriteStream } from 'node:fs'
-import { access, constants, realpath, rename, rm, stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { createReadStream, createWriteStream, type Stats, statSync } from 'node:fs'
+import { access, chmod, constants, link, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { isOpenAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { TextError, textLines } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
-import { type NodeRecord, recordFromJson } from '../../subtree/node-record.ts'
+import { type NodeRecord, recordFromJson, recordToJson } from '../../subtree/node-record.ts'
 import type { CommandContext } from '../command.ts'
 import { openInput, toShellFileError } from '../input.ts'
 
-/** Writes a temporary file and then renames it, so that a failed export leaves the previous file intact. */
-export async function writeExport(file: string, text: AsyncIterable<string>): Promise<void> {
+/** The lines of an export for a pipe. A failure adds a line that `import` refuses, because the reader cannot see the exit code. */
+export async function* streamedLines(records: AsyncIterable<NodeRecord>): AsyncGenerator<string> {
+  let hasBegun = false
+  try {
+    for await (const record of records) {
+      hasBegun = true
+      yield JSON.stringify(recordToJson(record))
+    }
+  } catch (error) {
+    if (hasBegun) yield JSON.stringify({ error: { code: 'BAD_EXPORT', message: 'The export is incomplete', path: null } })
+    throw error
+  }
+}
+
+/** Writes an export, and returns its number of nodes. A failure leaves the previous file intact. */
+export async function writeExport(
+  file: string,
+  records: AsyncIterable<NodeRecord>,
+  warn: (line: string) => void,
+): Promise<number> {
   try {
     const existing = await stat(file).catch(() => null)
-    const location = existing === null ? file : await realpath(file)
-    if (existing?.isFile() === true && existing.size > 0 && !(await isExport(location))) {
-      const message = `${file} exists and is no export, so it is not replaced. Name another file, or delete it first`
-      throw new ShellError(message, { code: 'BAD_EXPORT' })
-    }
-    if (existing === null || (existing.isFile() && (await isWritable(dirname(location)))))
-      await writeAndRename(location, text, existing === null)
-    // Write in place to pipes, devices, and files in read-only directories, which cannot be replaced.
-    else await pipeline(text, createWriteStream(location))
+    const location = existing?.isFile() ? await realpath(file) : file
+    const comparison = new ExportComparison(existing?.isFile() ? await nodesOfExport(location) : new Map())
+    const lines = streamedLines(comparison.observe(records))
+    if (existing?.isFile() === false) {
+      await using stream = await open(file, 'w')
+      for await (const line of lines) await stream.appendFile(`${line}\n`)
+    } else if (existing === null || (await isWritable(dirname(location))))
+      await replace(location, existing, lines, comparison, warn)
+    else await overwrite(location, existing, lines, comparison)
+    return comparison.nodes
   } catch (error) {
     throw error instanceof Error && 'syscall' in error ? toShellFileError(error) : error
   }
 }
 
-/** Enough for the first line of an export, whose data may be large and escaped. */
-const FIRST_LINE_BYTES_MAX = 64 << 20
-
-/** Judges a file by its first node. Other JSON lines with a `path`, such as an access log, have unknown fields. */
-async function isExport(file: string): Promise<boolean> {
+/**
+ * Whether each persistent node of an earlier export has data, by path. Throws if the first line is no node: other JSON lines with a `path`,
+ * such as an access log, have unknown fields.
+ */
+async function nodesOfExport(file: string): Promise<Map<string, boolean>> {
+  const nodes = new Map<string, boolean>()
+  let isExport = false
+  const onUnknownField = (): void => {
+    if (!isExport) throw new ShellError('unknown field')
+  }
   try {
-    for await (const { line } of textLines(createReadStream(file, { end: FIRST_LINE_BYTES_MAX }), file)) {
+    for await (const { line } of textLines(createReadStream(file), file)) {
       if (line.trim() === '' || SHELL_OUTPUT_LINE.test(line)) continue
-      let isKnown = true
-      recordFromJson(line, () => {
-        isKnown = false
-      })
-      return isKnown
+      const { path, kind, data } = recordFromJson(line, onUnknownField)
+      if (kind === 'persistent') nodes.set(path, Boolean(data?.length))
+      isExport = true
     }
-    return true
   } catch (error) {
-    if (error instanceof ShellError || error instanceof TextError) return false
-    throw error
+    if (!(error instanceof ShellError || error instanceof TextError)) throw error
+    const message = `${file} exists and is no export, so it is not replaced. Name another file, or delete it first`
+    if (!isExport) throw new ShellError(message, { code: 'BAD_EXPORT' })
+  }
+  return nodes
+}
+
+/** Compares a new export with the one that it replaces. */
+class ExportComparison {
+  nodes = 0
+  /** Whether the export may have data or password hashes that an ACL protects. */
+  hasSecrets = false
+  private readonly earlier: ReadonlyMap<string, boolean>
+  private surviving = 0
+
+  constructor(earlier: ReadonlyMap<string, boolean>) {
+    this.earlier = earlier
+  }
+
+  async *observe(records: AsyncIterable<NodeRecord>): AsyncGenerator<NodeRecord> {
+    for await (const record of records) {
+      const hadData = this.earlier.get(record.path)
+      this.nodes++
+      if (hadData === false || (hadData && record.data?.length)) this.surviving++
+      if (record.acl === null || !isOpenAcl(record.acl)) this.hasSecrets = true
+      yield record
+    }
+  }
+
+  /** Why the earlier export must stay, or null. An export does not name its origin, so only its nodes can reveal a loss. */
+  get loss(): string | null {
+    const lost = this.earlier.size - this.surviving
+    return lost > 0 && lost >= this.surviving
+      ? `${lost} of its ${this.earlier.size} nodes are missing or empty in the new one`
+      : null
   }
 }
 
-async function writeAndRename(file: string, text: AsyncIterable<string>, isNew: boolean): Promise<void> {
+/** The default mode lets everybody read, whereas a mode for the group alone was chosen on purpose. */
+function isPublic({ mode }: Stats): boolean {
+  return (mode & 0o007) !== 0
+}
+
+async function replace(
+  file: string,
+  existing: Stats | null,
+  lines: AsyncIterable<string>,
+  comparison: ExportComparison,
+  warn: (line: string) => void,
+): Promise<void> {
   const { createFile } = await import('@tskeeper/storage/disk/node-file-access')
   const { syncDirectoryEntry } = await import('../../command/sync-directory-entry.ts')
   const unfinished = `${file}.unfinished`
+  const text = async function* (): AsyncGenerator<string> {
+    for await (const line of lines) yield `${line}\n`
+  }
   try {
-    // A new export file is readable only by its owner, because it contains ACL-protected data and password digests.
-    const fd = createFile(unfinished, { like: file, isSecret: isNew })
-    await pipeline(text, createWriteStream(unfinished, { fd, flush: true }))
+    const fd = createFile(unfinished, { like: file, isSecret: existing === null || isPublic(existing) })
+    await pipeline(text(), createWriteStream(unfinished, { fd, flush: true }))
+    if (existing !== null && isPublic(existing) && !comparison.hasSecrets) await chmod(unfinished, existing.mode & 0o777)
+    if (comparison.loss !== null) warn(`The previous export is kept as ${await keep(file)}, because ${comparison.loss}`)
     await rename(unfinished, file)
     syncDirectoryEntry(file)
   } catch (error) {
     await rm(unfinished, { force: true })
     throw error
   }
+}
+
+/** Writes a file in a read-only directory, where it can be neither replaced nor kept. */
+async function overwrite(
+  file: string,
+  existing: Stats,
+  lines: AsyncIterable<string>,
+  comparison: ExportComparison,
+): Promise<void> {
+  const text: string[] = []
+  for await (const line of lines) text.push(`${line}\n`)
+  if (comparison.loss !== null)
+    throw new ShellError(`${file} is not replaced, because ${comparison.loss}. Name another file, or empty it first`, {
+      code: 'BAD_EXPORT',
+    })
+  if (comparison.hasSecrets && isPublic(existing)) await chmod(file, 0o600)
+  await pipeline(text, createWriteStream(file, { flush: true }))
+}
+
+/** How many of the latest kept exports stay. */
+const KEPT_MAX = 3
+
+/**
+ * Gives an export a second name, and returns that. A busy queue looks like a loss each time, so older ones are deleted, except for the
+ * largest: it is the likeliest to predate a real loss.
+ */
+async function keep(file: string): Promise<string> {
+  const prefix = `${basename(file)}.before-loss-`
+  const kept = join(dirname(file), prefix + new Date().toISOString().replaceAll(/[-:]/g, ''))
+  const earlier = (await readdir(dirname(file)))
+    .filter((name) => name.startsWith(prefix) && /^\d{8}T\d{6}\.\d{3}Z$/.test(name.slice(prefix.length)))
+    .toSorted()
+    .map((name) => join(dirname(file), name))
+  // Some file systems have no hard links.
+  await link(file, kept).catch(() => rename(file, kept))
+  const bySize = earlier.slice(0, 1 - KEPT_MAX).toSorted((one, other) => statSync(other).size - statSync(one).size)
+  for (const path of bySize.slice(1)) await rm(path, { force: true })
+  return kept
 }
 
 async function isWritable(folder: string): Promise<boolean> {
