@@ -36,6 +36,23 @@ export function warnOfDuplicateKeys(repeated: readonly DuplicateKey[], fileName:
     logger.warn(`${fileName} has several lines ${name}. The last one counts: ${counting}. Ignored: ${dropped.join(', ')}`)
 }
 
+/** Throws `ConfigError` if a later `acl.inherit` line would leave the subtrees of an earlier one open. */
+export function rejectDroppedInheritance(repeated: readonly DuplicateKey[]): void {
+  const lines = repeated.find(({ name }) => name === 'acl.inherit')
+  if (lines === undefined) return
+  const pathsOf = (line: string): string[] =>
+    line
+      .slice(line.indexOf('=') + 1)
+      .match(/[^,\s][^,]*/g)
+      ?.map((path) => path.trim()) ?? []
+  const counting = pathsOf(lines.counting)
+  if (counting.includes('/') || lines.dropped.flatMap(pathsOf).every((path) => counting.includes(path))) return
+  throw new ConfigError(
+    `only the last of these lines would count: ${[...lines.dropped, lines.counting].join(' and ')}`,
+    'keep one line, with / for all subtrees, or with a list, as in acl.inherit=/app,/kafka',
+  )
+}
+
 /** Throws `ConfigError` if duplicate server ids leave a single voter, which would accept writes that no other server sees. */
 export function rejectAccidentalSingleVoter(repeated: readonly DuplicateKey[], membership: Membership | null): void {
   const servers = repeated.find(({ name }) => name.startsWith('server.'))

@@ -25,9 +25,11 @@ const BIND_ADDRESSES = anyOf(String.raw`(secureC|c)lientPortAddress|admin\.serve
 /** Plausible names for a protection that are too far from its key to count as a typo. */
 const GUESSED_NAMES: readonly (readonly [guess: RegExp, key: string])[] = [
   [anyOf(String.raw`admin\.?(server\.?)?enabled?|enable\.?admin(\.?server)?`), 'admin.enableServer'],
+  [anyOf(String.raw`enable\.?console`), 'console.enabled'],
   [anyOf(String.raw`audit\.?(log\.?)?enabled?|enable\.?audit(\.?log)?`), 'audit.enable'],
-  [anyOf(String.raw`client(Port)?\.?(bind)?(Address|Host)`), 'clientPortAddress'],
-  [anyOf(String.raw`admin\.(server)?(bind)?(Address|Host)`), 'admin.serverAddress'],
+  [anyOf(String.raw`client(Port)?\.?(bind|listen)?(Address|Host)|(bind|listen)[._]?(Address|Host|IP)`), 'clientPortAddress'],
+  [anyOf(String.raw`acls?[._]?inherit\w*(\.paths?)?|inherit[._]?acls?`), 'acl.inherit'],
+  [anyOf(String.raw`admin\.(server)?(bind|listen)?(Address|Host)`), 'admin.serverAddress'],
 ]
 
 /** The other settings that protect a server, as `key=value`. */
@@ -36,7 +38,7 @@ const RESTRICTIONS = anyOf(
   String.raw`(java\.security\.auth\.login\.config|sasl\.serverconfig|security\.auth_to_local|quorum\.auth\.server\.\w+)=.+`,
   String.raw`.*ssl\..*(trustStore\.location|protocol|enabledProtocols|ciphersuites|authProvider)=.+|ssl\..*clientAuth=(?!none$).+`,
   String.raw`(DigestAuthenticationProvider\.enabled|allowSaslFailedClients|(client\.)?portUnification|skipACL)=(false|no)`,
-  String.raw`ssl\.quorum\.allowReverseDnsLookup=false|acl\.inherit=/.+`,
+  String.raw`ssl\.quorum\.allowReverseDnsLookup=false|acl\.inherit=.+`,
 )
 
 /** Keys about TLS or logins that are common in flags and files, and that restrict nothing on Apache's server either. */
@@ -67,6 +69,8 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
   const isQuorumTlsDecided = ['sslQuorum', 'admin.forceHttps', 'admin.portUnification'].some((key) => settings.isSet(key))
+  // Templates for Apache's server set details such as the protocol whether or not they use TLS. Only a store shows the intent.
+  const hasQuorumStore = configEntries.some(({ key }) => /^ssl\.quorum\..*Store\.location$/.test(key) && settings.given(key))
   const cases: IneffectiveSettingRule[] = [
     [
       String.raw`ssl\.(?!quorum\.|client\.).+`,
@@ -88,7 +92,7 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
       String.raw`ssl\.quorum\..+`,
       isDistributed && !isInUse('ssl.quorum.', config),
       'the members talk in plain text. Set sslQuorum=true, or portUnification=true for a rolling change',
-      isQuorumTlsDecided,
+      isQuorumTlsDecided || !hasQuorumStore,
     ],
     [
       'ssl.quorum.clientHostnameVerification',
@@ -155,8 +159,10 @@ export function checkIneffectiveSecuritySettings(settings: Settings, config: Ser
 /** A pattern of keys, whether they have no effect, why, and whether that only causes a warning. */
 type IneffectiveSettingRule = readonly [keys: string, isIdle: boolean, reason: string, isTolerated?: boolean]
 
-function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
-  const { key, hasPrefix } = withoutPrefix(name)
+function checkIgnoredKey({ name, text: given, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
+  const { key: bare, hasPrefix } = withoutPrefix(name)
+  const isNegated = /^(disable\.?(admin|console)|(admin|console).*disable)/i.test(bare) && meansTrue(given)
+  const [key, text] = isNegated ? [bare.replace(/disable/i, 'enable'), 'false'] : [bare, given]
   // Accept a misplaced `authProvider=x509`: x509 is the only scheme for certificates, so it is in effect anyway.
   if (text === '' || HARMLESS.test(key) || /authProvider=x509$/i.test(`${key}=${text}`)) return
   const guessed = isFromFile || hasPrefix ? GUESSED_NAMES.find(([guess]) => guess.test(key))?.[1] : undefined
@@ -170,7 +176,8 @@ function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, setting
   if (nearest !== null && meant !== null && (nearest === guessed || isTypo(key, nearest))) {
     if (!isLacking) return
     const locationText = isFromFile ? '' : ' in the configuration file'
-    const spelling = isFromFile || meant.property === null ? `${meant.key}${locationText}` : `-D${meant.property}`
+    const value = isNegated ? '=false' : ''
+    const spelling = isFromFile || meant.property === null ? `${meant.key}${value}${locationText}` : `-D${meant.property}${value}`
     throw refusal(`write ${spelling}, or remove it`)
   }
   // Any other flag without the prefix belongs to Java or to another program.

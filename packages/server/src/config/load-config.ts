@@ -23,7 +23,13 @@ import {
   withoutOverriddenAddresses,
   withoutUnusableClientPorts,
 } from './client-addresses.ts'
-import { type DuplicateKey, findDuplicateKeys, rejectAccidentalSingleVoter, warnOfDuplicateKeys } from './duplicate-keys.ts'
+import {
+  type DuplicateKey,
+  findDuplicateKeys,
+  rejectAccidentalSingleVoter,
+  rejectDroppedInheritance,
+  warnOfDuplicateKeys,
+} from './duplicate-keys.ts'
 import { formerMember } from './former-member.ts'
 import { checkIneffectiveSecuritySettings, rejectIgnoredSecuritySettings } from './ignored-security-settings.ts'
 import { readIpv4Settings } from './ipv4-settings.ts'
@@ -255,6 +261,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   }
   settings.checkUnread()
   rejectIgnoredSecuritySettings(settings, config)
+  rejectDroppedInheritance(origin.repeated)
   checkIneffectiveSecuritySettings(settings, config, logger)
   checkArchiveSettings(config, logger)
   return config

@@ -76,6 +76,10 @@ test.each([
   ['HTTPS', 'admin.needClientAuth=true ssl.quorum.trustStore.location=/a -Djavax.net.ssl.trustStore=/b'],
   ['ENSEMBLE', 'sslQuorum=true -Dzookeeper.sslQuorum=true'],
   ['ENSEMBLE', 'portUnification=true ssl.quorum.keyStore.location=/k ssl.quorum.trustStore.location=/a'],
+  ['PLAIN', 'admin.disable=false bindAddress=0.0.0.0'],
+  ['PLAIN', 'admin.disable=true admin.enableServer=false bindAddress=::1 clientPortAddress=::1'],
+  ['PLAIN', 'acl.inherit=/a acl.inherit=/'],
+  ['PLAIN', 'acl.inherit= acl.inherit=/a acl.inherit=/b,/a'],
   ['PLAIN', 'admin.httpVersion=11 audit.impl.class=org.example.Logger admin.idleTimeOut=5 admin.serverport=9090'],
   ['PLAIN', 'admin.enableServer=false admin.serverAdress=127.0.0.1 admin.snapshot.enable=false'],
 ])('a %s server with %s starts, because it is no more open than intended', (base, added) => {
@@ -120,6 +124,19 @@ test.each([
   ['PLAIN', 'listenOnIPv4Only=1', 'would count as false'],
   ['PLAIN', 'admin.enabled=false', 'write admin.enableServer'],
   ['PLAIN', 'admin.enableserver=no', 'write admin.enableServer'],
+  ['PLAIN', 'admin.disable=true', 'write admin.enableServer=false'],
+  ['PLAIN', 'disableAdminServer=yes', 'write admin.enableServer=false'],
+  ['PLAIN', '-Dzookeeper.admin.disableServer=true', 'write -Dzookeeper.admin.enableServer=false'],
+  ['PLAIN', 'admin.snapshot.disabled=true', 'write admin.snapshot.enabled=false'],
+  ['PLAIN', 'console.disable=true', 'write console.enabled=false'],
+  ['PLAIN', 'bindAddress=127.0.0.1', 'write clientPortAddress'],
+  ['PLAIN', 'listenAddress=10.0.0.1', 'write clientPortAddress'],
+  ['PLAIN', 'aclInherit=/', 'write acl.inherit'],
+  ['PLAIN', 'inheritAcl=true', 'write acl.inherit'],
+  ['PLAIN', 'acl.inherit=/a acl.inherit=/b', 'would count: acl.inherit=/a and acl.inherit=/b'],
+  ['PLAIN', 'acl.inherit=/ acl.inherit=/b', 'keep one line'],
+  ['PLAIN', 'acl.inherit=/a acl.inherit=', 'keep one line'],
+  ['ENSEMBLE', 'ssl.quorum.protocol=TLSv1.2 ssl.quorum.trustStore.location=/a', 'Set sslQuorum=true'],
   ['PLAIN', 'auditLog.enabled=true', 'write audit.enable'],
   ['PLAIN', 'clientAddress=10.0.0.1', 'write clientPortAddress'],
   ['PLAIN', '-Dzookeeper.clientPortAddress=127.0.0.1', 'write clientPortAddress in the configuration file'],
@@ -138,6 +155,8 @@ test.each([
   ['admin.history.enabled', 'false', 'true'],
   ['console.enabled', 'false', 'true'],
   ['audit.enable', 'true', 'false'],
+  ['acl.inherit', '/', ''],
+  ['acl.inherit', '/app', ''],
   ['listenOnIPv4Only', 'true', 'false'],
 ])('a misspelt %s stops the start with %s, but not with %s or beside the right line', (key, closed, open) => {
   const dropped = Array.from({ length: key.length }, (_, index) => key.slice(0, index) + key.slice(index + 1))
@@ -159,6 +178,8 @@ test.each([
   ['PLAIN', 'enforce.auth.schemes=digest enforce.auth.enabled=false', 'enforce.auth.enabled is not true'],
   ['PLAIN', 'admin.needClientAuth=true admin.portUnification=true', 'Set admin.forceHttps=true'],
   ['ENSEMBLE', 'ssl.quorum.keyStore.location=/k sslQuorum=false', 'Set sslQuorum=true'],
+  ['ENSEMBLE', 'ssl.quorum.hostnameVerification=true', 'Set sslQuorum=true'],
+  ['ENSEMBLE', 'ssl.quorum.protocol=TLSv1.2 ssl.quorum.keyStore.location=', 'Set sslQuorum=true'],
   ['ENSEMBLE', 'quorum.auth.enableSasl=true', 'quorum.auth.serverRequireSasl=true'],
 ])('a %s server with %s starts, and warns that it has no effect', (base, added, warning) => {
   expect(warningsOf(base, added)).toEqual([expect.stringContaining(warning)])
