@@ -135,6 +135,27 @@ test.each<[string, (log: string) => void, string[], string]>([
   })
 })
 
+test("a server's snapshot is restored without its later logs only with --accept-loss, unlike a backup beside them", async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a')
+  const early = await saveBackup(server, 'early')
+  await create(server, 'b')
+  const folder = copyFiles(server, 'folder')
+  writeFileSync(join(folder, 'backup.snap'), early)
+  await saveBackup(server, 'folder/snapshot.4')
+  const error = expect.stringMatching(/later writes. To include them, run tskeeper restore \S*folder'?\n.*--accept-loss/)
+  expect(await restore(server.adminUrl, 'folder/snapshot.0')).toEqual({ code: 1, out: '', error })
+  expect(await namesIn(server)).toBe('ab')
+  for (const [names, ...words] of [
+    ['', 'folder/snapshot.0', '--accept-loss'],
+    ['a', 'folder/backup.snap'],
+    ['ab', 'folder/snapshot.4'],
+  ]) {
+    expect(await restore(server.adminUrl, ...words)).toMatchObject({ code: 0 })
+    expect(await namesIn(server)).toBe(names)
+  }
+})
+
 test('a tree that its server has saved needs no logs', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   await create(server, 'a')

@@ -2,11 +2,13 @@
 // validates the backup, shows what it would replace, asks for confirmation, and finally compares the members.
 
 import { existsSync } from 'node:fs'
-import { hexText } from '@tskeeper/protocol/basics'
+import { dirname } from 'node:path'
+import { hexText, shellQuote } from '@tskeeper/protocol/basics'
 import {
   type Backup,
   CorruptSnapshotError,
   HistoryError,
+  hasLaterLogs,
   openBackup,
   StartupError,
   UnusableSnapshotError,
@@ -62,6 +64,8 @@ async function readBackup(
   try {
     const opened = await openBackup(source, logs, workDirectory, moment, isPiped)
     const losses = knownLosses(opened, logs ?? backup, await hasAppendedBackup(source, environment))
+    if (logs === null && hasLaterLogs(source, opened.zxid))
+      losses.push(`Its server's logs hold later writes. To include them, run tskeeper restore ${shellQuote(dirname(source))}`)
     if (losses.length > 0 && !acceptsLoss)
       throw new CommandError([`${name} is incomplete, so nothing was changed.`, ...losses, ACCEPT_ADVICE].join('\n'))
     for (const loss of losses) environment.error(`${loss}\n`)

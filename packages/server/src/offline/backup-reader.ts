@@ -1,6 +1,7 @@
 // Reads a backup for `restore`: either a snapshot file, or a data directory whose snapshots and logs are replayed. The backup is
 // never modified, and a server may be writing to the directory meanwhile.
 
+import { basename, dirname } from 'node:path'
 import {
   beginBackup,
   EphemeralChecksums,
@@ -15,6 +16,7 @@ import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readDirectoryPointers } from '@tskeeper/storage/directory/log-location'
+import { lastLoggedZxid } from '@tskeeper/storage/directory/txn-log-truncate'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -130,6 +132,19 @@ export async function openBackup(
   }
   const isWithoutLogs = !SAVED_TREE.test(directory) && listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
   return { ...(await save(await replayDirectory(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
+}
+
+/** Whether `path` is a server's own snapshot file, and that server's logs go on after `zxid`. */
+export function hasLaterLogs(path: string, zxid: number): boolean {
+  const disk = new OverlayDisk(new NodeDisk())
+  if (!/^snapshot\.[\da-f]+(\.gz|\.snappy)?$/.test(basename(path)) || isDirectory(disk, path)) return false
+  const logs = ownLogDirectory(disk, dirname(path))
+  try {
+    return lastLoggedZxid(disk, logs, BACKUP_ENTRY_LENGTH_MAX) > zxid
+  } catch {
+    // A log that cannot be read may hold later writes.
+    return true
+  }
 }
 
 /** Returns the log directory of a data directory. A copy is a point-in-time backup, so it must not use the original's logs. */
