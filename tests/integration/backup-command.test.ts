@@ -254,13 +254,13 @@ test('a file is replaced only by a backup that continues it, and no series of lo
   await writer.create('/again')
   expect(await nightly(fresh)).toBeUndefined()
   const lose = () => writer.delete('/again').then(() => writer.create('/again'))
-  for (let count = 1; count < 10; count++) expect(await lose().then(() => nightly(fresh))).toContain('nightly.before-loss-')
+  for (let count = 1; count < 10; count++) expect(await lose().then(() => nightly(fresh))).toContain('nightly.before-')
   await lose()
   expect(await backUp(fresh.port, 'nightly')).toMatchObject({ code: 1, error: expect.stringContaining('Delete those') })
   expect([nightlyFiles().length, readFileSync(good).includes('only-copy')]).toEqual([11, true])
 })
 
-test('restores leave the oldest and the two newest earlier contents of a file', async () => {
+test('no series of restores deletes an earlier content of a file', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   await (await server.connect()).create('/app')
   await nightly(server)
@@ -271,7 +271,7 @@ test('restores leave the oldest and the two newest earlier contents of a file', 
     kept.push(await nightly(server))
     expect(await nightly(server)).toBeUndefined()
   }
-  expect(nightlyFiles().map((name) => join(directory, name))).toEqual([join(directory, 'nightly'), kept[0], kept[3], kept[4]])
+  expect(nightlyFiles().map((name) => join(directory, name))).toEqual([join(directory, 'nightly'), ...kept])
 })
 
 test('a file that is no backup is refused, and a corrupt backup is kept', async () => {

@@ -29,11 +29,9 @@ import { adminUnavailableReason, findEnsemble } from '../survey/find-ensemble.ts
 import {
   backupPath,
   backupsBefore,
-  type Discontinuity,
   LocalDiskError,
   removeAbandonedBackups,
   rotateBackups,
-  rotateKeptVersions,
   TemporaryBackupFile,
 } from './backup-files.ts'
 import { hasAppendedBackup } from './backup-input.ts'
@@ -89,7 +87,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const isRotated = keep !== undefined && !mayBeCorrupt(ensembleStatus)
   if (keep !== undefined && !isRotated) environment.error('The older backups stay, because this one may hold corrupt data.\n')
-  const removed = isRotated ? rotateBackups(path, Number(keep)) : rotateKeptVersions(path)
+  const removed = isRotated ? rotateBackups(path, Number(keep)) : []
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
   if (isPiped) await writeToStdout(path)
@@ -168,15 +166,15 @@ async function keepOverwritten(
   environment: Environment,
 ): Promise<string | undefined> {
   const last = await openBackup(path, null, dirname(path)).catch(() => null)
-  let found: Discontinuity | null
-  if (last === null) found = loss('the old file cannot be read')
-  else if (await hasAppendedBackup(path, environment)) found = loss('the old file holds several backups')
-  else if (last.nodeCount <= EMPTY_NODE_COUNT) found = null
-  else found = isSuspect ? loss("the members' data differs") : discontinuityOf(backup, last)
-  if (found === null) return undefined
-  const kept = file.keepTarget(found)
+  let reason: string | null
+  if (last === null) reason = 'the old file cannot be read'
+  else if (await hasAppendedBackup(path, environment)) reason = 'the old file holds several backups'
+  else if (last.nodeCount <= EMPTY_NODE_COUNT) reason = null
+  else reason = isSuspect ? "the members' data differs" : discontinuityOf(backup, last)
+  if (reason === null) return undefined
+  const kept = file.keepTarget(reason)
   environment.error(
-    `Warning: the new backup may not continue the history of the old one: ${found.reason}. That one is kept as ${kept}\n`,
+    `Warning: the new backup may not continue the history of the old one: ${reason}. That one is kept as ${kept}\n`,
   )
   return kept
 }
@@ -191,8 +189,8 @@ async function keepPrevious(
   for (const earlier of backupsBefore(path)) {
     const last = await openBackup(earlier, null, dirname(path)).catch(() => null)
     if (last === null) continue
-    const reason = discontinuityOf(backup, last)?.reason
-    if (reason === undefined) break
+    const reason = discontinuityOf(backup, last)
+    if (reason === null) break
     const problem = `${basename(path)} does not continue the history of ${basename(earlier)}: ${reason}`
     environment.error(`Warning: ${problem}. That backup stays until you delete ${file.keep(earlier, problem)}\n`)
     return earlier
@@ -200,20 +198,16 @@ async function keepPrevious(
   return undefined
 }
 
-function loss(reason: string): Discontinuity {
-  return { cause: 'loss', reason }
-}
-
-function discontinuityOf({ zxid, origin }: Backup, last: Backup): Discontinuity | null {
+/** Why the new backup cannot stand in for the last one; null if it can. */
+function discontinuityOf({ zxid, origin }: Backup, last: Backup): string | null {
   if (origin === undefined || last.origin === undefined) return null
-  if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt)
-    return { cause: 'restore', reason: 'a backup was restored meanwhile' }
+  if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
   // The root's create counter also counts deleted children. If it grew by less than the number of new children, the cluster is new.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
-  if (zxid < last.zxid || !isCounted) return loss('the servers have lost their data, or belong to another ensemble')
+  if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'
   const isAnyLeft = last.origin.rootChildren.size === 0 || newCount < origin.rootChildren.size
-  return isAnyLeft ? null : loss('all persistent children of the root are gone')
+  return isAnyLeft ? null : 'all persistent children of the root are gone'
 }
 
 /** Throws if the backup lacks transactions that the leader had committed when the command began. */

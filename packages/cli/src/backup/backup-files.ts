@@ -36,14 +36,8 @@ const ABANDONED_MS = 3_600_000
  */
 const RETAINED_EARLIER_MS = 2000
 
-/** How many earlier contents of one backup file are kept for each cause. */
-const KEPT_MAX = { restore: 3, loss: 10 }
-
-/** Why a new backup cannot stand in for the previous one. A restore is deliberate, whereas a loss may go unnoticed. */
-export interface Discontinuity {
-  readonly cause: 'restore' | 'loss'
-  readonly reason: string
-}
+/** How many earlier contents of one backup file may gather. None is ever deleted, because any may be the only good one. */
+const KEPT_MAX = 10
 
 /** The path of the new backup. The user's `typed` path means a directory if it is one, ends with a slash, or `isRotated` is set. */
 export async function backupPath(typed: string, isRotated: boolean, workingDirectory: string): Promise<string> {
@@ -72,25 +66,6 @@ export async function backupPath(typed: string, isRotated: boolean, workingDirec
 
 function timeStamp(): string {
   return new Date().toISOString().replaceAll(/[-:]/g, '')
-}
-
-/** The files that `keepTarget` has made for a cause, the oldest first. */
-function keptVersions(target: string, cause: Discontinuity['cause']): string[] {
-  const prefix = `${basename(target)}.before-${cause}-`
-  return readdirSync(dirname(target))
-    .filter((name) => name.startsWith(prefix) && /^\d{8}T\d{6}\.\d{3}Z$/.test(name.slice(prefix.length)))
-    .toSorted()
-    .map((name) => join(dirname(target), name))
-}
-
-/**
- * Limits the files that restores leave beside a backup file, and returns the removed paths. The oldest stays, because it may be the only one
- * from before a series of attempts to recover.
- */
-export function rotateKeptVersions(target: string): string[] {
-  const removed = keptVersions(target, 'restore').slice(1, 1 - KEPT_MAX.restore)
-  for (const path of removed) rmSync(path, { force: true })
-  return removed
 }
 
 /** The temporary file of a backup download. It is removed on disposal, SIGINT, SIGTERM and SIGHUP. */
@@ -129,15 +104,16 @@ export class TemporaryBackupFile implements Disposable {
     return earlier + RETAINED_SUFFIX
   }
 
-  /** Gives the file that `publish` will replace a second name, and returns that. Throws if too many losses are on record. */
-  keepTarget({ cause, reason }: Discontinuity): string {
+  /** Gives the file that `publish` will replace a second name, and returns that. Throws if too many are kept already. */
+  keepTarget(reason: string): string {
     const { target } = this
-    if (cause === 'loss' && keptVersions(target, cause).length >= KEPT_MAX.loss)
+    const prefix = `${target}.before-`
+    if (readdirSync(dirname(target)).filter((name) => name.startsWith(basename(prefix))).length >= KEPT_MAX)
       throw new LocalDiskError(
-        `${target} is not replaced: ${reason}, and ${KEPT_MAX.loss} earlier backups are already kept as ${target}.before-loss-*. ` +
+        `${target} is not replaced: ${reason}, and ${KEPT_MAX} earlier backups are already kept as ${prefix}*. ` +
           'Delete those that you do not need, and give each ensemble a file of its own',
       )
-    const kept = `${target}.before-${cause}-${timeStamp()}`
+    const kept = prefix + timeStamp()
     this.onDisk(() => {
       try {
         linkSync(target, kept)
