@@ -35,7 +35,7 @@ const KAFKA_KEYS: Readonly<Record<string, string>> = {
   ),
 }
 /** Matches the keys that show a wish for TLS, also misspelt ones and other clients' switches. */
-const TLS_KEY = /^(zookeeper\.)?(client\.)?(ssl|tls)\b(?!\.quorum)|^javax\.net\.ssl\.trustStore$/i
+const TLS_KEY = /^(zo+ke+per\.|zk\.)?(client\.)?(ssl|tls)\b(?!\.quorum)|^javax\.net\.ssl\.trustStore$/i
 
 /** The supported TLS and authentication properties. */
 const KNOWN_KEYS = [
@@ -68,7 +68,10 @@ export class ClientConfiguration {
     if (file !== undefined)
       this.readFile(file, '', (bytes) => {
         const lines = parseProperties(bytes, file)
-        for (const [key, value] of lines) this.properties.set(key, value)
+        for (const [key, value] of lines) {
+          rejectTlsFlag(`${key}=${value}`)
+          this.properties.set(key, value)
+        }
         this.ownKeys.push(...lines.keys())
         this.unclear ??= findUnclearLine(bytes, file)
       })
@@ -316,6 +319,12 @@ function mayAskForTls(text: string): boolean {
 function findUnclearFlag(variables: Environment['variables']): string | null {
   const isUnclear = (word: string): boolean => !word.startsWith(`-D${SECURE}=`) && mayAskForTls(word)
   return JVM_FLAG_VARIABLES.find((name) => variables[name]?.split(/\s+/).some(isUnclear)) ?? null
+}
+
+/** A flag that was pasted into the file sets nothing, so the session would be plain, or trust other authorities. */
+function rejectTlsFlag(line: string): void {
+  const key = line.match(/(?<=(?:^|[\s"'=])-D)[\w.]+/g)?.find((name) => TLS_KEY.test(name))
+  if (key !== undefined) throw new Error(`-D${key} is a flag. Write ${key}=... on a line of its own, without -D`)
 }
 
 function findUnclearLine(bytes: Uint8Array, file: string): string | null {

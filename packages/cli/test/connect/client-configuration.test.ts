@@ -305,6 +305,17 @@ test.each([
   await expect(read('unclear')).rejects.toMatchObject({ exitCode: 2, message: expect.stringContaining('secure') })
 })
 
+test.each([
+  '-Dzookeeper.ssl.trustStore.location=ca.pem',
+  'zookeeper.client.secure=true\n  -Dzookeeper.ssl.trustStore.location=ca.pem',
+  'export CLIENT_JVMFLAGS="-Xmx1g -Dzookeeper.ssl.trustStore.location=ca.pem"',
+  '-Djute.maxbuffer=5 \\\n -Dzookeeper.ssl.trustStore.location=ca.pem',
+])('the TLS flag in the file %j is refused', async (text) => {
+  const message = expect.stringContaining('Write zookeeper.ssl.trustStore.location=... on a line of its own, without -D')
+  await expect(read(write(text))).rejects.toMatchObject({ exitCode: 2, message })
+  expect(await read(write('# -Dzookeeper.ssl.trustStore.location=ca.pem'))).toEqual({})
+})
+
 test('a malformed secure setting is reported with its location, and other uses of the word are ignored', async () => {
   await expect(read(write('a=b', 'set zookeeper.client.secure=true'))).rejects.toThrow('client.properties, line 2, mentions')
   await expect(read(null, { JVMFLAGS: '-Dzookeeper.client.secure' })).rejects.toThrow('JVMFLAGS mentions secure')
