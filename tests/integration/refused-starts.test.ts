@@ -1,6 +1,6 @@
 // Each configuration would leave a server unprotected, or let it serve an empty tree. `doctor --config` must predict the refusal.
 
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, freePort, removeServerDirectory } from '../support/server-process.ts'
+import { isPosix } from '../support/system.ts'
 
 const KEY = join(import.meta.dirname, '../../packages/server/test/security/tls/golden/server.pem')
 const TLS = ['secureClientPort=@', 'secureClientPortAddress=127.0.0.1', `ssl.keyStore.location=${KEY}`]
@@ -65,4 +66,14 @@ test.each<[reason: string, lines: string[], hasRunElsewhere?: boolean]>([
   const refusal = await start(path, here).catch((error: Error) => `${error.message} ${messageOf(error.cause)}`)
   expect(refusal).toContain(reason)
   expect(readdirSync(directory, { recursive: true })).toEqual(before)
+})
+
+test.runIf(isPosix)('a start through a link to the file finds the record of its data', async () => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const [path, link] = [join(directory, 'zoo.cfg'), join(directory, 'link.cfg')]
+  writeFileSync(path, `dataDir=./data\nclientPort=${await freePort()}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false`)
+  symlinkSync(path, link)
+  await start(path, join(directory, 'first'))
+  await expect(start(link, join(directory, 'second'))).rejects.toThrow('the data of the last start is in')
 })

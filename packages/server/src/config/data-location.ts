@@ -51,10 +51,10 @@ export function recordDataLocation(config: ServerConfig, disk: Disk, logger: Log
   const lines = relative.map(({ key, text }) => formatProperty(`${key}:${text}`, config[key]))
   const text = `# Where the relative paths led at the last start. The server writes this file.\n${lines.join('\n')}\n`
   try {
-    writeFileAtomically(disk, recordPath(config), Buffer.from(text))
+    writeFileAtomically(disk, recordPath(config, disk), Buffer.from(text))
   } catch (error) {
     logger.warn(
-      `Cannot write ${recordPath(config)} (${messageOf(error)}), so a start in another directory would serve an empty tree: write ${formatProperty('dataDir', config.dataDir)}`,
+      `Cannot write ${recordPath(config, disk)} (${messageOf(error)}), so a start in another directory would serve an empty tree: write ${formatProperty('dataDir', config.dataDir)}`,
     )
   }
 }
@@ -67,15 +67,18 @@ function relativeDirectories({ configPath, fileProperties }: ServerConfig): { ke
   })
 }
 
-/** Members can share one file, each with its own working directory and `myid`, so each has its own record. */
-function recordPath({ configPath, isDistributed, myId }: ServerConfig): string {
-  return `${configPath}.location${isDistributed ? `.${myId}` : ''}`
+/**
+ * All links to one file lead to the same record. Members can share a file, each with its own working directory and `myid`, so each has
+ * its own.
+ */
+function recordPath({ configPath, isDistributed, myId }: ServerConfig, disk: Disk): string {
+  return `${disk.realPath?.(configPath ?? '') ?? configPath}.location${isDistributed ? `.${myId}` : ''}`
 }
 
 /** The absolute directories by `key:path`, so that an edited path has no entry. Empty if the record is missing or unreadable. */
 function readRecord(config: ServerConfig, disk: Disk): ReadonlyMap<string, string> {
   try {
-    return parseProperties(disk.readFile(recordPath(config)))
+    return parseProperties(disk.readFile(recordPath(config, disk)))
   } catch {
     return new Map()
   }

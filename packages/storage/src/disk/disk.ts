@@ -35,6 +35,8 @@ export interface Disk extends BackgroundIo {
   modifiedMs?(path: string): number | undefined
   /** The number of hard links to the file; 0 if the path is a symbolic link. */
   linkCount?(path: string): number
+  /** The path without symbolic links; the path itself if it cannot be resolved. */
+  realPath?(path: string): string
   /** Bytes that may still be written to the file system that holds the directory. */
   freeBytes(path: string): number
   /** The total size of the file system that holds the path. */

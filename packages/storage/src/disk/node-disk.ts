@@ -78,6 +78,10 @@ export class NodeDisk implements Disk {
     return runBlocking(this.jobs.linkCount(path))
   }
 
+  realPath(path: string): string {
+    return runBlocking(nullOnError(fsCall<string>('realpath', path))) ?? path
+  }
+
   freeBytes(path: string): number {
     return runBlocking(this.jobs.freeBytes(path))
   }
