@@ -127,11 +127,16 @@ test('a revert of the parent changes no job, whatever the jobs went through', as
   const queues = [new FifoQueue(zk, '/app/mails'), new FifoQueue(zk, '/app/eu/failed'), new FifoQueue(zk, '/app/config')]
   const work = async (): Promise<void> => {
     for (let step = 0; step < 20; step++) {
-      const [queue, choice] = [queues[Math.floor(random.next() * 3)], Math.floor(random.next() * 6)]
+      const [queue, choice] = [queues[Math.floor(random.next() * 3)], Math.floor(random.next() * 9)]
       if (choice < 3) await queue?.put('job')
       else if (choice === 3) await (await queue?.poll())?.acknowledge()
       else if (choice === 4) await (await queue?.poll())?.fail()
-      else await (await queue?.poll())?.retry({ delayMs: 0 })
+      else if (choice === 5) await (await queue?.poll())?.retry({ delayMs: 0 })
+      else if (choice === 6)
+        await queue?.cancel(
+          (await jobsOf(zk, queue.path).catch(() => [])).find((path) => path.startsWith(`${queue.path}/entries/`)) ?? null,
+        )
+      else await (await queue?.failures())?.[0]?.[choice === 7 ? 'requeue' : 'discard']()
     }
   }
   for (let round = 0; round < 4; round++) {
@@ -225,10 +230,73 @@ test('why and the plan tell of a queue that was deleted and created again', asyn
   await queue.put('new')
   const why = async (): Promise<string> => (await stage.run(['why', '/app/mails', '--data', stage.data])).out
   await vi.waitFor(async () => expect(await why()).toMatch(/^An earlier node .* deleted .* \(digest:operator\)/m), 30_000)
-  expect((await stage.run(stage.argsOf('/app', to))).out).toMatch(/^Unfinished jobs were deleted .*: \/app\/mails$/m)
   expect((await stage.run(stage.argsOf('/app/mails', to))).effects).toEqual([
     'deletes 1 waiting job of /app/mails, and brings back 2 deleted ones',
   ])
+})
+
+async function payloadsOf(zk: ZooKeeper, queue: string): Promise<string[]> {
+  const nodes = [...(await readLiveSubtree(zk, queue, {}))].filter(([path]) => /entry-[\d-]+$/.test(path))
+  return nodes.map(([, { data }]) => Buffer.from(data ?? []).toString()).sort()
+}
+
+test.each([
+  ['is gone', []],
+  ['was created again', ['d']],
+])('no job or number is lost for good from a subtree that was deleted and %s', async (_, newJobs) => {
+  await using stage = await start()
+  const { zk } = stage
+  const [queue, counter] = [new FifoQueue(zk, '/app/mails'), new AtomicCounter(zk, '/app/numbers')]
+  for (const job of ['finished', 'failed', 'b']) await queue.put(job)
+  const running = await queue.take()
+  await (await queue.take()).fail()
+  const to = await stage.mistake()
+  await running.acknowledge()
+  await queue.put('c')
+  await counter.add(2n)
+  await zk.delete('/app', { recursive: true })
+  for (const job of newJobs) await queue.put(job)
+  const { code, out } = await stage.run(stage.argsOf('/app', to))
+  expect([code, await payloadsOf(zk, '/app')]).toEqual([0, ['b', ...newJobs, 'failed']])
+  expect(/^Jobs, counters .* do not return: (.*)$/m.exec(out)?.[1]?.split(', ').sort()).toEqual(['/app/mails', '/app/numbers'])
+  await stage.run(stage.argsOf('/app', /revert with --to (\w+)/.exec(out)?.[1] ?? ''))
+  expect((await stage.run(stage.argsOf('/app', to))).out).not.toContain('were deleted')
+  expect(await payloadsOf(zk, '/app')).toEqual(['b', 'c', ...newJobs, 'failed'])
+  expect([(await zk.get('/app/config')).text(), await counter.increment()]).toEqual(['good', 3n])
+})
+
+test.each(['/app/jobs', '/app/jobs/entries'])(
+  'deleted jobs in %s take the name of no new job, now or later',
+  async (directory) => {
+    await using stage = await start()
+    const { zk } = stage
+    const put = (job: string) => zk.create(`${directory}/entry-100-`, job, { mode: 'persistent-sequential', withParents: true })
+    for (const job of 'abcd') await put(job)
+    const to = await stage.mistake()
+    await zk.delete('/app/jobs', { recursive: true })
+    await put('new')
+    await put('finished')
+    const claim = '/app/jobs/taken/entry-100-0000000001'
+    await zk.create(claim, '', { withParents: true })
+    await zk.transaction().delete(claim).delete(`${directory}/entry-100-0000000001`).commit()
+    const { out } = await stage.run(stage.argsOf('/app', to))
+    expect(/^Deleted jobs that do not return.*: (.*)$/m.exec(out)?.[1]).toBe(`${directory}/entry-100-0000000000`)
+    await put('next')
+    expect(await payloadsOf(zk, directory)).toEqual(['b', 'c', 'd', 'new', 'next'])
+  },
+)
+
+test('the plan names the --except that spares plain sequential nodes', async () => {
+  await using stage = await start()
+  const work = async (): Promise<string> => {
+    const to = await stage.mistake()
+    await stage.zk.create('/app/jobs/job-', 'new', { mode: 'persistent-sequential', withParents: true })
+    return to
+  }
+  const { out } = await stage.run(stage.argsOf('/app', await work()))
+  const advice = /^If they are jobs, add (.*)$/m.exec(out)?.[1]
+  expect((await stage.run(stage.argsOf('/app', await work(), ...wordsOf(advice)))).code).toBe(0)
+  expect([await stage.zk.children('/app/jobs'), (await stage.zk.get('/app/config')).text()]).toEqual([['job-0000000000'], 'good'])
 })
 
 test('the plan is short with 200 queues, whether it leaves them out or not', async () => {

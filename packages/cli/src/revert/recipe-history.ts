@@ -2,6 +2,7 @@
 // deleted one, a drained queue as absent as a deleted one, and a counter without connected writers looks like any number.
 
 import type { Change } from '@tskeeper/history/node-change'
+import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
 import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import { CommandError } from '../command/command-error.ts'
@@ -14,9 +15,11 @@ export class RecipeHistory {
   readonly endings: Map<string, 'finished' | 'deleted'> = new Map()
   /** The past nodes that the servers removed because they were empty. */
   readonly drained: Set<string> = new Set()
+  /** The zxid at which a client last deleted each node. */
+  readonly deletions: Map<string, number> = new Map()
   /** The nodes below which an `AtomicCounter` or an `AtomicValue` has put its marker. */
   readonly marked: Set<string> = new Set()
-  /** The data with the highest value or time that each past counter or record has had. */
+  /** The data with the highest value or time that each counter or record has had. */
   readonly highest: Map<string, { readonly number: bigint; readonly data: Uint8Array | null }> = new Map()
   private readonly trees: RevertedTrees
 
@@ -48,15 +51,21 @@ export class RecipeHistory {
     const deleted = new Set(changes.filter(({ deed }) => deed.type === 'deleted').map(({ path }) => path))
     // A worker deletes a job together with its claim. So does a recursive delete, but that also takes their directories.
     const isRecursive = [...deleted].some((path) => [CLAIMS_DIRECTORY, ENTRIES_DIRECTORY].includes(baseName(path)))
-    for (const { path, deed } of changes) {
+    for (const { path, deed, zxid } of changes) {
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))
-      if ('data' in deed && this.trees.past.has(path)) this.raise(path, deed.data)
+      if ('data' in deed) this.raise(path, deed.data)
+      const [job, past] = [jobNodeAt(path, this.trees), this.trees.past.get(path)]
+      // A queue that was created again can give a name twice. What became of the later job says nothing about the earlier one.
+      if (job !== null && deed.type === 'created' && past !== undefined && !isSameNodeData(past.data, deed.data))
+        this.endings.delete(job.identity)
       if (deed.type !== 'deleted') continue
-      if (deed.by === 'servers' && this.trees.past.has(path)) this.drained.add(path)
+      if (deed.by === 'servers' && past !== undefined) this.drained.add(path)
       else this.drained.delete(path)
-      const job = jobNodeAt(path, this.trees)
-      if (!job?.entry || this.endings.has(job.identity) || !this.trees.includes(claimOf(path))) continue
-      this.endings.set(job.identity, deleted.has(claimOf(path)) && !isRecursive ? 'finished' : 'deleted')
+      if (deed.by !== 'servers' && deed.by !== 'session' && !this.deletions.has(path)) this.deletions.set(path, zxid)
+      if (job === null || this.endings.has(job.identity)) continue
+      if (job.entry !== null && this.trees.includes(claimOf(path)))
+        this.endings.set(job.identity, deleted.has(claimOf(path)) && !isRecursive ? 'finished' : 'deleted')
+      else if (job.entry === null && deleted.has(job.queue)) this.endings.set(job.identity, 'deleted')
     }
   }
 

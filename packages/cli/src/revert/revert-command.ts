@@ -36,12 +36,13 @@ import { forEachConcurrently, ignoreErrorCodes } from '../subtree/tree-walk.ts'
 import { toShellError } from '../text/error-text.ts'
 import { CLOCK_SKEW_TOLERANCE_MS, POINT_IN_TIME_HELP, parsePointInTime, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
+import type { Recipe } from './recipe-nodes.ts'
 import { requiredSequenceCounters, sequenceCountersAfterRevert } from './revert-counters.ts'
-import { effectsText, leftOutText } from './revert-effects.ts'
+import { adviceText, effectsText } from './revert-effects.ts'
 import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
 import { checkScopePath, RevertScope } from './revert-scope.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
-import { type LeftOutRecipe, spareRecipes } from './spare-recipes.ts'
+import { spareRecipes } from './spare-recipes.ts'
 
 /** The number of lines about nodes of queues, schedules and counters in a plan. Sentences summarize all of them. */
 const RECIPE_LINES_MAX = 10
@@ -144,7 +145,7 @@ interface Report {
   readonly doneCount: number
   /** The nodes that a client's change, an ephemeral node or a missing permission kept from being reverted. */
   readonly skipped: readonly string[]
-  readonly leftOut: readonly LeftOutRecipe[]
+  readonly leftOut: readonly Recipe[]
 }
 
 interface RevertOptions {
@@ -175,21 +176,20 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   const skipped = [...plan.blocked, ...plan.locked]
   const subject = shownText(path) + (scope.exceptions.size === 0 ? '' : `, except ${truncatedPathList([...scope.exceptions])},`)
   const isComplete = skipped.length === 0
+  const advice = adviceText(plan.steps, found, scope, options.chroot)
   const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped, leftOut }
   if (plan.steps.length === 0 && raises.size === 0) {
     show(plan, raises, found.recipes, environment)
-    environment.out(leftOutText(leftOut, options.chroot))
+    environment.out(advice)
     const state = now.size === 0 && source.nodes.size === 0 ? 'does not exist now, and did not exist' : 'is what it was'
     environment.out(
-      isComplete && leftOut.length === 0
-        ? `${subject} ${state} after ${source.momentText}. Nothing to do.\n`
-        : 'Nothing was changed.\n',
+      isComplete && advice === '' ? `${subject} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n',
     )
     return { ...undone, exitCode: isComplete ? 0 : 1 }
   }
   environment.out(`Reverting ${subject} to what it was after ${source.momentText}:\n`)
   show(plan, raises, found.recipes, environment)
-  environment.out(effectsText(plan.steps, found, Date.now()) + leftOutText(leftOut, options.chroot))
+  environment.out(effectsText(plan.steps, found, Date.now()) + advice)
   if (!isAgreed) {
     if (!(await askConfirmation('Go on?', environment))) {
       environment.out('Nothing was changed.\n')

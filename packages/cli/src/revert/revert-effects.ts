@@ -1,13 +1,14 @@
 // Says in words what a revert does to queues, pauses, schedules and counters, whose nodes mean little to the reader of a plan.
 
-import { baseName } from '@tskeeper/protocol'
-import { shellQuote, shownText } from '@tskeeper/protocol/basics'
+import { baseName, counterAfterName, parentPath } from '@tskeeper/protocol'
+import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
 import { dueMs, PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { timeText } from '../text/time-arguments.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
 import type { RevertStep } from './revert-plan.ts'
-import type { LeftOutRecipe, SparedRecipes } from './spare-recipes.ts'
+import type { RevertScope } from './revert-scope.ts'
+import type { SparedRecipes } from './spare-recipes.ts'
 
 const STATES = ['waiting', 'waiting or running', 'delayed', 'running', 'failed'] as const
 
@@ -46,21 +47,47 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
   return `${lines.join('')}It also changes ${truncatedPathList(others)}. Jobs that it deletes in all: ${deletedCount}.\n`
 }
 
-/** `--include` is relative to `chroot`, which is `/` if there is none. */
-export function leftOutText(leftOut: readonly LeftOutRecipe[], chroot: string): string {
-  const damaged = leftOut.filter(({ deletedJobCount }) => deletedJobCount > 0)
-  const example = (damaged[0] ?? leftOut[0])?.path
-  if (example === undefined) return ''
-  const groups = [
-    ['Queues left out, so that no job is lost or repeated', leftOut.filter(({ kind }) => kind === 'queue')],
-    ['Schedules left out, so that no period runs twice', leftOut.filter(({ kind }) => kind === 'schedule')],
-    ['Counters left out, so that no number repeats', leftOut.filter(({ kind }) => kind === 'counter')],
-    ['Unfinished jobs were deleted from these queues, and do not come back', damaged],
-  ] as const
-  const lines = groups.flatMap(([title, group]) =>
-    group.length === 0 ? [] : `${title}: ${truncatedPathList(group.map(({ path }) => path))}\n`,
+/** Says what a revert leaves out, cannot bring back or cannot recognise. Options are relative to `chroot`, which is `/` if there is none. */
+export function adviceText(
+  steps: readonly RevertStep[],
+  { leftOut, displaced, laterLosses, recipes }: SparedRecipes,
+  scope: RevertScope,
+  chroot: string,
+): string {
+  const argument = (path: string): string => shellQuote(chroot === '/' ? path : path.slice(chroot.length))
+  const lines: string[] = []
+  const list = (title: string, items: readonly { readonly path: string }[]): void => {
+    if (items.length > 0) lines.push(`${title}: ${truncatedPathList([...new Set(items.map(({ path }) => path))])}`)
+  }
+  const titles = {
+    queue: 'Queues not rolled back, so that new jobs stay and finished ones do not return',
+    schedule: 'Schedules left out, so that no period runs twice',
+    counter: 'Counters left out, so that no number repeats',
+  }
+  for (const [kind, title] of Object.entries(titles))
+    list(
+      title,
+      leftOut.filter((recipe) => recipe.kind === kind),
+    )
+  if (leftOut[0] !== undefined) lines.push(`To revert one of them too, add --include ${argument(leftOut[0].path)}`)
+  list(
+    'Deleted jobs that do not return, since new jobs have their names (read them with get --at)',
+    displaced.map((path) => ({ path })),
   )
-  return `${lines.join('')}To revert one of them too, add --include ${shellQuote(chroot === '/' ? example : example.slice(chroot.length))}\n`
+  list('Jobs, counters or schedules created after that moment were deleted, and do not return', laterLosses)
+  if (laterLosses[0] !== undefined)
+    lines.push(
+      `To bring them back, revert with --to ${hexText(laterLosses[0].zxid)}, just before the deletion, and then to this moment`,
+    )
+  const directories = steps
+    .filter(
+      ({ type, path }) => (type === 'create' || type === 'delete') && !recipes.has(path) && counterAfterName(baseName(path)) > 0,
+    )
+    .map(({ path }) => ({ path: parentPath(path) }))
+    .filter(({ path }) => path !== scope.root && scope.includes(path))
+  list('Sequential nodes cannot be told from settings, so they are reverted in', directories)
+  if (directories[0] !== undefined) lines.push(`If they are jobs, add --except ${argument(directories[0].path)}`)
+  return lines.map((line) => `${line}\n`).join('')
 }
 
 function compareText(left: string, right: string): number {

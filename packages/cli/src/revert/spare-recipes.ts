@@ -2,7 +2,7 @@
 //
 //   the recipe                       its nodes
 //   is named, or in `--include`      are reverted like any others
-//   exists                           keep their present state; only their ACLs are reverted
+//   exists                           keep their present state; only their ACLs are reverted, and deleted jobs come back
 //   was deleted                      come back, without the jobs that had finished and with the highest value that they had
 
 import type { PastNode } from '@tskeeper/history/past-tree'
@@ -15,9 +15,10 @@ import { findRecipeNodes, jobNodeAt, type Recipe, type RevertedTrees, stateNumbe
 import { isAtOrBelow } from './revert-scope.ts'
 import type { RevertRequest, RevertSource } from './revert-source.ts'
 
-export interface LeftOutRecipe extends Recipe {
-  /** The number of jobs that were deleted before they had finished. */
-  readonly deletedJobCount: number
+/** A recipe that lost jobs or numbers which did not exist yet at the target moment. */
+export interface LaterLoss extends Recipe {
+  /** The last transaction before the deletion. */
+  readonly zxid: number
 }
 
 export interface SparedRecipes {
@@ -28,7 +29,11 @@ export interface SparedRecipes {
   /** The live nodes that must not be deleted: spared nodes and their ancestors. */
   readonly staying: ReadonlySet<string>
   /** The recipes that a full revert would have changed, sorted by path. */
-  readonly leftOut: readonly LeftOutRecipe[]
+  readonly leftOut: readonly Recipe[]
+  /** The deleted jobs that cannot come back, because newer jobs have their names. */
+  readonly displaced: readonly string[]
+  /** Sorted by zxid. */
+  readonly laterLosses: readonly LaterLoss[]
   readonly trees: RevertedTrees
   readonly recipes: ReadonlyMap<string, Recipe>
   readonly history: RecipeHistory
@@ -42,23 +47,22 @@ export async function spareRecipes(
   const { scope } = request
   const trees = { past: source.nodes, now, includes: (path: string) => scope.includes(path) }
   const history = new RecipeHistory(trees)
-  const find = (): Map<string, Recipe> => findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
-  const mayBeCounter = ([path, { data }]: [string, PastNode | LiveNode]): boolean =>
-    stateNumberOf('counter', data) !== null && differs(path, trees)
-  if ([...find().keys()].some((path) => differs(path, trees)) || [...source.nodes, ...now].some(mayBeCounter))
-    await history.read(source, request)
-  const recipes = find()
+  await history.read(source, request)
+  const recipes = findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
+  const isProtected = (path: string, recipe: Recipe): boolean => !isAtOrBelow(scope.root, recipe.path) && !scope.isIncluded(path)
+  const { returning, displaced } = findDeletedJobs(trees, history)
   const target = new Map(source.nodes)
   const [spared, staying] = [new Set<string>(), new Set<string>()]
   for (const [path, recipe] of recipes) {
-    if (isAtOrBelow(scope.root, recipe.path) || scope.isIncluded(path)) continue
+    if (!isProtected(path, recipe)) continue
     const [past, live] = [source.nodes.get(path), now.get(path)]
     if (recipe.kind === 'queue') {
+      if (live === undefined && returning.has(path)) continue
       if (now.has(recipe.path) || spared.has(parentPath(path)) || hasEnded(path, trees, history)) spared.add(path)
     } else if (past === undefined || past.stat.czxid === live?.stat.czxid) spared.add(path)
     else target.set(path, { ...past, data: highestData(recipe, [past, live, history.highest.get(path)]) })
   }
-  const leftOut = new Map<string, LeftOutRecipe>()
+  const leftOut = new Map<string, Recipe>()
   for (const [path, recipe] of recipes) {
     if (!spared.has(path)) continue
     const [past, live] = [source.nodes.get(path), now.get(path)]
@@ -68,19 +72,68 @@ export async function spareRecipes(
     const job = jobNodeAt(path, trees)
     // The directories and claims of a queue come and go, which is not worth a mention.
     if (!differs(path, trees) || (recipe.kind === 'queue' && job === null && baseName(path) !== PAUSE_NODE)) continue
-    const isDeleted = job !== null && live === undefined && history.endings.get(job.identity) === 'deleted'
-    const key = `${recipe.path}\0${recipe.kind}`
-    leftOut.set(key, { ...recipe, deletedJobCount: (leftOut.get(key)?.deletedJobCount ?? 0) + Number(isDeleted) })
+    leftOut.set(`${recipe.path}\0${recipe.kind}`, recipe)
   }
   return {
     target,
-    spared,
+    // A directory's sequence counter must pass the numbers of the jobs that return to it.
+    spared: new Set([...spared].filter((path) => !returning.has(path))),
     staying,
     leftOut: [...leftOut.keys()].sort().flatMap((key) => leftOut.get(key) ?? []),
+    displaced: displaced.filter((path) => spared.has(path)),
+    laterLosses: findLaterLosses(trees, history, isProtected),
     trees,
     recipes,
     history,
   }
+}
+
+function jobIdentities(nodes: ReadonlyMap<string, unknown>, trees: RevertedTrees): Set<string> {
+  return new Set([...nodes.keys()].flatMap((path) => jobNodeAt(path, trees)?.identity ?? []))
+}
+
+/** Finds the past jobs that were deleted before they had finished. `returning` includes their ancestors. */
+function findDeletedJobs(
+  trees: RevertedTrees,
+  { endings, deletions }: RecipeHistory,
+): { returning: Set<string>; displaced: string[] } {
+  const [returning, displaced, present] = [new Set<string>(), [] as string[], jobIdentities(trees.now, trees)]
+  for (const path of trees.past.keys()) {
+    const job = jobNodeAt(path, trees)
+    // Without claims, any job of a deleted queue may be unfinished.
+    if (job === null || !(job.entry === null ? deletions.has(job.queue) : endings.get(job.identity) === 'deleted')) continue
+    if (!present.has(job.identity)) for (let above = path; !returning.has(above); above = parentPath(above)) returning.add(above)
+    else if (trees.now.has(path) && differs(path, trees)) displaced.push(path)
+  }
+  return { returning, displaced }
+}
+
+function findLaterLosses(
+  trees: RevertedTrees,
+  { deletions, endings, highest, marked }: RecipeHistory,
+  isProtected: (path: string, recipe: Recipe) => boolean,
+): LaterLoss[] {
+  const known = new Set([...jobIdentities(trees.past, trees), ...jobIdentities(trees.now, trees)])
+  const loserOf = (path: string): Recipe | null => {
+    const job = jobNodeAt(path, trees)
+    if (job !== null)
+      return endings.get(job.identity) === 'deleted' && !known.has(job.identity) ? { kind: 'queue', path: job.queue } : null
+    const [most, live] = [highest.get(path), trees.now.get(path)]
+    const kind = marked.has(path) ? 'counter' : 'schedule'
+    if (most === undefined || stateNumberOf(kind, most.data) === null || trees.past.has(path)) return null
+    if (live !== undefined && (stateNumberOf(kind, live.data) ?? most.number) >= most.number) return null
+    return { kind, path: kind === 'counter' ? path : parentPath(path) }
+  }
+  const losses = new Map<string, LaterLoss>()
+  // Deletions are newest first, so each recipe ends up with its earliest.
+  for (const [path, zxid] of deletions) {
+    const recipe = trees.includes(path) ? loserOf(path) : null
+    if (recipe === null || !isProtected(path, recipe)) continue
+    // An earlier deletion of the same job only renamed it.
+    known.add(jobNodeAt(path, trees)?.identity ?? path)
+    losses.set(recipe.path, { ...recipe, zxid: zxid - 1 })
+  }
+  return [...losses.values()].sort((left, right) => left.zxid - right.zxid)
 }
 
 function differs(path: string, { past, now }: RevertedTrees): boolean {
