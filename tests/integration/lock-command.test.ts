@@ -1,6 +1,7 @@
 // Tests `tskeeper lock` as a real process, with shell scripts as its commands.
 
 import { spawn, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -312,7 +313,7 @@ test.each([
   await using own = await ServerFixture.start(properties)
   const address = `127.0.0.1:${own.port}`
   const loginOf = (user: string) => ({ scheme: 'digest', auth: `${user}:secret` })
-  await using both = await connect(address, { auth: ['bob', 'eve'].map(loginOf) })
+  await using both = await connect(address, { auth: readers.map(loginOf) })
   await both.create('/team', '', { acl: [{ scheme: 'auth', id: '', perms: 15 }] })
   const variables = { TSKEEPER_SERVER: address, TSKEEPER_AUTH: 'digest bob:secret' }
   using run = start(['/team/job', '--once-per', '1ms', '--', 'sh', '-c', 'echo $$; cat'], variables)
@@ -323,6 +324,35 @@ test.each([
     expect((await both.getAcl(path)).acl.map(({ id }) => id).sort()).toEqual(readers.map((user) => `${user}:x`))
   run.child.stdin.end()
   expect((await run.ended).code).toBe(0)
+})
+
+test.each([
+  ['is missing', '/shared-a', []],
+  ['has the ACL of its parent', '/shared-b', ['/job']],
+])('a lock whose directory %s is refused if it would shut others out, and the remedy serves all', async (_, parent, below) => {
+  const idOf = (user: string): string => `${user}:${createHash('sha1').update(`${user}:secret`).digest('base64')}`
+  const as = (user: string) => ({ TSKEEPER_SERVER: server.connectString, TSKEEPER_AUTH: `digest ${user}:secret` })
+  await using admin = await connect(server.connectString, { auth: [{ scheme: 'digest', auth: 'admin:secret' }] })
+  const acl = ['bob', 'eve', 'admin'].map((user) => ({ scheme: 'digest', id: idOf(user), perms: user === 'admin' ? 31 : 15 }))
+  for (const name of ['', ...below]) await admin.create(parent + name, '', { acl })
+  const path = `${parent}/job`
+  const lock = (user: string) => start([path, '--once-per', '1ms', '--', 'sh', '-c', 'echo $$; cat'], as(user))
+  using refused = lock('bob')
+  const { code, out, error } = await refused.ended
+  expect([code, out]).toEqual([125, ''])
+  expect(await admin.children(parent + below.join())).toEqual([])
+  const remedy = /^ {2}tskeeper (.*)$/m.exec(error)?.[1]?.replace(/(\w+):HASH/g, (_, user) => idOf(user))
+  const shell = spawn('sh', ['-c', `"$0" "$1" ${remedy}`, process.execPath, PROGRAM], { env: as('admin'), stdio: 'ignore' })
+  expect((await once(shell, 'close'))[0]).toBe(0)
+  using first = lock('bob')
+  await first.started()
+  using second = lock('eve')
+  await vi.waitFor(async () => expect(await admin.children(path)).toHaveLength(3), 60_000)
+  for (const run of [first, second]) run.child.stdin.end()
+  for (const run of [first, second]) expect(await run.ended).toMatchObject({ code: 0, error: '' })
+  await expect(zk.get(`${path}/record`)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await admin.setAcl(`${path}/record`, acl)
+  await admin.delete(path, { recursive: true })
 })
 
 test('Ctrl-Z stops the command, and fg continues it', async () => {

@@ -66,7 +66,7 @@ Exit code: that of the command; 75 if the lock was not acquired or the command h
     },
     'once-per': {
       value: 'TIME',
-      help: 'run at most once in each period of this length, such as 1h or 1d. Whole days begin at local midnight, other periods at their multiples since 1970 (UTC)',
+      help: 'run at most once in each period of this length, such as 1h or 1d. Whole days, and periods over 1h that divide a day, count from local midnight; others from 1970 (UTC)',
     },
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
     ...SESSION_CONNECT_OPTIONS,
@@ -347,7 +347,7 @@ function failureText({ code, path, message }: ZooKeeperError): string {
   const login = "set TSKEEPER_AUTH='digest user:password'"
   // The ACL is invalid if it must name the caller, who has not logged in.
   if (code === 'NO_AUTH' || code === 'INVALID_ACL')
-    return `No permission for ${shownText(path ?? 'the lock')}: ${login}, or choose a path below a node in which you may create nodes. Users who share a lock need all permissions on its directory`
+    return `No permission for ${shownText(path ?? 'the lock')}: ${login}, or choose a path below a node in which you may create nodes`
   const isLogin = code === 'AUTH_FAILED' || code === 'SESSION_CLOSED_REQUIRE_SASL_AUTH'
   return isLogin
     ? `The server requires another login: ${login} or 'sasl user:password' (${message})`

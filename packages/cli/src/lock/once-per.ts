@@ -10,7 +10,8 @@ import type { Lease } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
 
-const DAY_MS = 86_400_000
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
 
 export interface Period {
   readonly startMs: number
@@ -18,14 +19,18 @@ export interface Period {
   readonly endMs: number
 }
 
-/** Periods of whole days begin at local midnight, because cron follows the local clock through daylight saving. */
+/**
+ * Periods of whole days, and those that divide a day, follow the local clock, as cron does through daylight saving. Periods up to
+ * an hour do not, because cron also runs their jobs in the hour that the clock repeats.
+ */
 export function periodAt(timeMs: number, lengthMs: number): Period {
-  const startOf = (ms: number): number => Math.floor(ms / lengthMs) * lengthMs
-  if (lengthMs % DAY_MS !== 0) return { startMs: startOf(timeMs), endMs: startOf(timeMs) + lengthMs }
-  const date = new Date(timeMs)
-  const firstDayMs = startOf(Date.UTC(date.getFullYear(), date.getMonth(), date.getDate()))
-  const midnightOf = (dayMs: number): number => new Date(1970, 0, 1 + dayMs / DAY_MS).getTime()
-  return { startMs: midnightOf(firstDayMs), endMs: midnightOf(firstDayMs + lengthMs) }
+  const isLocal = lengthMs % DAY_MS === 0 || (lengthMs > HOUR_MS && DAY_MS % lengthMs === 0)
+  const startOf = (index: number): number =>
+    isLocal ? new Date(1970, 0, 1, 0, 0, 0, index * lengthMs).getTime() : index * lengthMs
+  let index = Math.floor(timeMs / lengthMs)
+  while (startOf(index) > timeMs) index--
+  while (startOf(index + 1) <= timeMs) index++
+  return { startMs: startOf(index), endMs: startOf(index + 1) }
 }
 
 /** One call's use of `<path>/record`. */

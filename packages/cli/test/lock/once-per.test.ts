@@ -14,7 +14,7 @@ test.each([
   ['America/Havana', 300],
   ['Australia/Lord_Howe', -660],
   ['Pacific/Auckland', -780],
-])('in %s, a job at any local time has a period of its own on each day of its schedule', (zone, januaryOffset) => {
+])('in %s, a job at any local time has a period of its own for each run of its schedule', (zone, januaryOffset) => {
   vi.stubEnv('TZ', zone)
   expect(new Date(2027, 0, 1).getTimezoneOffset()).toBe(januaryOffset)
   const faults: string[] = []
@@ -30,7 +30,25 @@ test.each([
       }
     }
   }
+  for (const hours of [2, 3, 6, 12]) {
+    for (const minute of [0, 59]) {
+      let previousEndMs: number | undefined
+      for (let hour = 0; hour < 380 * 24; hour += hours) {
+        const time = new Date(2027, 0, 1, hour, minute)
+        const { startMs, endMs } = periodAt(time.getTime(), hours * HOUR_MS)
+        const isInside = startMs <= time.getTime() && time.getTime() < endMs
+        if (!isInside || startMs !== (previousEndMs ?? startMs)) faults.push(`${hours}h at ${time.toString()}`)
+        previousEndMs = endMs
+      }
+    }
+  }
   expect(faults).toEqual([])
+})
+
+test('the hour that the clock repeats is a period of its own', () => {
+  vi.stubEnv('TZ', 'Europe/London')
+  for (const startMs of [Date.UTC(2027, 9, 31, 0), Date.UTC(2027, 9, 31, 1)])
+    expect(periodAt(startMs + 5000, HOUR_MS)).toEqual({ startMs, endMs: startMs + HOUR_MS })
 })
 
 test.each([
