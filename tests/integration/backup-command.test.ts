@@ -317,12 +317,19 @@ test('with an open root and a closed node, backup and restore fail with a comman
   }
   expect(await run('create', '/app', 'secret', `digest:${generateDigest('app:secret')}:cdrwa`)).toEqual([0, expect.any(String)])
   const ADMITTED = 'world:anyone:cdrwa,ip:127.0.0.1:cdrwa'
-  const refused = [1, expect.stringMatching(new RegExp(`tskeeper shell setAcl / '?${ADMITTED}'?\\n`))]
+  const refused = [1, expect.stringMatching(new RegExp(`tskeeper shell --server ${address} setAcl / '?${ADMITTED}'?\\n`))]
   expect(await run('backup', 'closed-node')).toEqual(refused)
-  expect(await run('shell', 'setAcl', '/', ADMITTED)).toEqual([0, ''])
+  expect(await run('shell', '--server', address, 'setAcl', '/', ADMITTED)).toEqual([0, ''])
   expect((await run('backup', 'closed-node'))[0]).toBe(0)
   await run('shell', 'setAcl', '/', 'world:anyone:cdrwa')
   expect(await run('restore', 'closed-node', '--yes')).toEqual(refused)
+  for (const words of [
+    ['backup', 'closed-node'],
+    ['restore', 'closed-node', '--yes'],
+  ]) {
+    const environment = new FakeEnvironment({}, directory)
+    expect([await runCommand([...words, '--admin', server.adminUrl], environment), environment.stderr]).toEqual(refused)
+  }
 
   await using fresh = await ServerFixture.start(UNLIMITED)
   expect(await run('restore', 'closed-node', `127.0.0.1:${fresh.port}`, '--yes')).toEqual([0, ''])

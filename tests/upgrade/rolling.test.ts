@@ -128,4 +128,5 @@ test('before the upgrade, doctor warns that a closed node will stop a backup job
   expect(findings()).toEqual([])
   await zk.create('/app/closed', '', { acl: [{ scheme: 'ip', id: '192.0.2.1', perms: 31 }] })
   expect(findings()).toMatchObject([{ severity: 'warning', problem: expect.stringContaining('may not read /app/closed') }])
+  expect(findings()).toMatchObject([{ remedy: expect.stringContaining(`tskeeper shell --server ${server} setAcl / `) }])
 })

@@ -35,6 +35,7 @@ import {
   TemporaryBackupFile,
 } from './backup-files.ts'
 import { hasAppendedBackup } from './backup-input.ts'
+import { withServerNamed } from './name-server.ts'
 import { pluralize } from './restore-summary.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
@@ -148,7 +149,7 @@ async function takeBackup(
         return { backup, source, kept }
       } catch (error) {
         if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error
-        failures.push(error.message)
+        failures.push(withServerNamed(error.message, admin, [info]))
       }
     }
   }

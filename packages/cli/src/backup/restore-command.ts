@@ -24,6 +24,7 @@ import { hasAppendedBackup, isPipe, rejectNonSnapshotFormat, spoolToFile } from 
 import { pollMemberComparison } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
 import { knownLosses } from './known-losses.ts'
+import { withServerNamed } from './name-server.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { fillUnknownMemberStatuses, queryRestoreStatus, type RestoreStatus, withoutStrangers } from './restore-status.ts'
 import { backupSummaryText, restoreImpactText } from './restore-summary.ts'
@@ -35,7 +36,7 @@ const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
 const ACCEPT_ADVICE = 'If there is no better source, repeat the command with --accept-loss.'
 const OPENS_ROOT =
-  'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
+  'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell --server HOST:PORT setAcl / world:anyone:r\n'
 /** Uploads above this size are announced with a message, because they take a while. */
 const LARGE_BYTES = 16 * MIB
 
@@ -92,11 +93,13 @@ async function restore(
   const { server, forecast, members } = await chooseServer(given, environment)
   const sessions = predictRestoreSessionImpact(forecast, backup, given.ending)
   environment.out(restoreImpactText(forecast, sessions))
+  if (forecast.refusal !== undefined)
+    throw new CommandError(`Nothing was changed. ${withServerNamed(forecast.refusal, server, members)}`)
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
     environment.error(warning)
-  if (backup.isRootOpen && !forecast.is_root_open) environment.error(OPENS_ROOT)
+  if (backup.isRootOpen && !forecast.is_root_open) environment.error(withServerNamed(OPENS_ROOT, server, members))
   if (!isAgreed && !(await askConfirmation(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
     return 'declined'
@@ -153,8 +156,7 @@ async function chooseServer(
   return { server: chosen.server, forecast, members }
 }
 
-function checkRestorable({ has_quorum, members, refusal }: RestoreStatus): void {
-  if (refusal !== undefined) throw new CommandError(`Nothing was changed. ${refusal}`)
+function checkRestorable({ has_quorum, members }: RestoreStatus): void {
   if (!has_quorum) {
     throw new CommandError('The ensemble has no quorum. Start more members: a restore needs an ensemble that is serving')
   }

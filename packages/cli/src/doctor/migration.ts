@@ -233,8 +233,16 @@ function compareDefaults(
   const hadAdminPort = minor < 10 && (admin.port === 0 || listeners.some(({ port }) => port === admin.port))
   const defaults: [key: string, applies: boolean, meaning: string][] = [
     ['admin.enableServer', admin.isEnabled && !hadAdminPort, 'The admin port opens.'],
-    ['admin.snapshot.enabled', admin.isEnabled && minor === 8, 'If the root is open, any login can download all data.'],
-    ['admin.restore.enabled', admin.isEnabled && minor === 8, 'If the root is open, any login can replace all data.'],
+    [
+      'admin.snapshot.enabled',
+      admin.isEnabled && minor === 8,
+      'If the root is open, any client can add itself to its ACL, and download all data.',
+    ],
+    [
+      'admin.restore.enabled',
+      admin.isEnabled && minor === 8,
+      'If the root is open, any client can add itself to its ACL, and replace all data.',
+    ],
     ['ssl.quorum.allowReverseDnsLookup', peerTls !== null && minor === 10, "Reverse DNS can vouch for a member's certificate."],
   ]
   const findings = defaults

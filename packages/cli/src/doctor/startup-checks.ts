@@ -140,7 +140,7 @@ export async function checkLocalCertificateName(config: ServerConfig): Promise<r
 export function checkExposedBackupCommands(config: ServerConfig): Finding[] {
   const exposed = findingFactory(
     'note',
-    'If the root is open, any login can download or replace all data, whatever its ACLs.',
+    'If the root is open, any client can add itself to its ACL, and then download or replace all data.',
     UNPROTECTED_BACKUPS_ADVICE,
   )
   const commands = exposedBackupCommands(config).join(' and ')

@@ -36,7 +36,7 @@ async function examine(address: string, connector: Connector): Promise<Finding[]
   await using client = await connectTo(connector, target, {}, { deadlineMs: DEADLINE_MS })
   const { acl } = await client.getAcl('/', { deadlineMs: DEADLINE_MS })
   if (permsOf(acl.filter(({ scheme }) => scheme === 'world')) !== Perm.all) return []
-  const remedy = `Give each backup job the super user's TSKEEPER_AUTH, or admit its address: tskeeper shell setAcl / ${shellQuote(shownText(`${acl.map(formatAcl).join()},ip:ADDRESS:cdrwa`))}`
+  const remedy = `Give each backup job the super user's TSKEEPER_AUTH, or admit its address: tskeeper shell --server ${shellQuote(address)} setAcl / ${shellQuote(shownText(`${acl.map(formatAcl).join()},ip:ADDRESS:cdrwa`))}`
   const { closedPath, isComplete } = await findClosedNode(client)
   if (closedPath === null)
     return isComplete

@@ -106,7 +106,10 @@ export class WholeTreeAccess {
     return count
   }
 
-  /** Names no node, because the caller may not know it. It may see the root's ACL, on which it has the permission admin. */
+  /**
+   * Names no node, because the caller may not know it. It may see the root's ACL, on which it has the permission admin. Only the
+   * caller knows where it reaches the client port, and without `--server` the command could change another server's root.
+   */
   private advice(): string {
     const address = this.access.identities.find(({ scheme }) => scheme === 'ip')?.id ?? 'ADDRESS'
     const acl = [...this.access.rootAcl().map(formatAcl), `ip:${address}:cdrwa`].join()
@@ -114,6 +117,6 @@ export class WholeTreeAccess {
       this.command === 'snapshot'
         ? 'A backup contains all nodes, and the caller may not read some of them, or their password hashes'
         : 'A restore replaces all nodes, and the caller lacks permissions on some of them'
-    return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address, without a restart: tskeeper shell setAcl / ${shellQuote(acl)}`
+    return `${cause}. Log in as the super user (TSKEEPER_AUTH='digest super:PASSWORD'), or admit this address, without a restart: tskeeper shell --server HOST:PORT setAcl / ${shellQuote(acl)}`
   }
 }
