@@ -286,6 +286,14 @@ test.each(['/app/jobs', '/app/jobs/entries'])(
   },
 )
 
+test.each(['entry-100-', 'queue-', 'qn-'])("another library's new job called %s stays", async (prefix) => {
+  await using stage = await start()
+  const to = await stage.mistake()
+  await stage.zk.create(`/app/jobs/${prefix}`, 'new', { mode: 'persistent-sequential', withParents: true })
+  expect((await stage.run(stage.argsOf('/app', to))).out).toMatch(/^Queues not rolled back.*: \/app\/jobs$/m)
+  expect(await stage.zk.children('/app/jobs')).toEqual([`${prefix}0000000000`])
+})
+
 test('the plan names the --except that spares plain sequential nodes', async () => {
   await using stage = await start()
   const work = async (): Promise<string> => {

@@ -23,7 +23,7 @@ export const DEAD_LETTER_DIRECTORY = 'failed'
  */
 export const PAUSE_NODE = '_tskeeper_paused'
 /** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
-export const FLAT_JOB: RegExp = /^(?:entry-\d{3}-|queue-.*)\d{10}$/s
+export const FLAT_JOB: RegExp = /^(?:entry-\d{3}-|queue-.*|qn-)\d{10}$/s
 
 /** The parts of an entry's name. */
 export interface EntryName {
