@@ -8,6 +8,7 @@ export const compareEntries: typeof layouts.compareEntries = layouts.compareEntr
 export const entryNamePrefix: typeof layouts.entryPrefix = layouts.entryPrefix
 export const isDelayed: typeof layouts.isDelayed = layouts.isDelayed
 export const isRepeatedRetry: typeof layouts.isRepeatedRetry = layouts.isRepeatedRetry
+export const jobIdOf: typeof layouts.jobIdOf = layouts.jobIdOf
 export const deduplicationKeyPrefix: typeof layouts.keyPrefix = layouts.keyPrefix
 export const deduplicationKeyPrefixOf: typeof layouts.keyPrefixOf = layouts.keyPrefixOf
 export const entryNameBeforeFailure: typeof layouts.nameBeforeFailure = layouts.nameBeforeFailure
