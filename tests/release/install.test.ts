@@ -101,9 +101,9 @@ test('the published libraries work together: a test server, a client and a lock'
   using machine = new CleanMachine()
   const project = join(machine.home, 'project')
   mkdirSync(project)
-  // Their only third-party dependency, taken from this checkout's node_modules.
-  const foreign = join(REPOSITORY, 'node_modules', 'properties-file')
-  await machine.must('npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', machine.home, foreign)
+  // Their third-party dependencies, taken from this checkout's node_modules.
+  const foreign = ['properties-file', '@exodus/bytes'].map((name) => join(REPOSITORY, 'node_modules', name))
+  await machine.must('npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', machine.home, ...foreign)
   const archives = readdirSync(machine.home).filter((name) => name.endsWith('.tgz'))
   const ours = ['protocol', 'core', 'storage', 'history', 'client', 'recipes', 'server', 'testing'].map((name) =>
     released(new RegExp(`^tskeeper-${name}-.*\\.tgz$`)),

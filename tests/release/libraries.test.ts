@@ -50,7 +50,7 @@ export const wrong: number = portable
 // @ts-expect-error
 export const noClient = new Lock({}, '/lock')
 
-export const queueOf = <T>(zk: ZooKeeper, codec: Codec<T>): FifoQueue<T> => new FifoQueue(zk, '/jobs', { codec })
+export const queueOf = <T,>(zk: ZooKeeper, codec: Codec<T>): FifoQueue<T> => new FifoQueue(zk, '/jobs', { codec })
 export const producerOf = (zk: ZooKeeper): { put(job: string): Promise<unknown> } => new FifoQueue(zk, '/jobs')
 // @ts-expect-error
 export const noCodec = (zk: ZooKeeper) => new FifoQueue<{ to: string }>(zk, '/jobs')

@@ -28,7 +28,8 @@ export function auditLease(lease: Auditable): () => Promise<Loss> | Loss {
   return lease.startAudit?.() ?? (() => lossShownBy(lease.signal))
 }
 
-export function lossShownBy({ reason }: AbortSignal): Loss {
+export function lossShownBy(signal: AbortSignal): Loss {
+  const { reason } = signal
   return isZooKeeperError(reason) && reason.code !== 'ABORTED' && reason.code !== 'CLOSED' ? reason : null
 }
 
