@@ -6,6 +6,8 @@ import { expect, test } from 'vitest'
 import { Opcode, until, World } from '../../../packages/recipes/test/support/world.ts'
 
 const SWEEPING = { 'znode.container.checkIntervalMs': 1, enforceQuota: true }
+/** Settings give a test a server of its own. Only ours asks for pins. */
+const OUR_SERVER = {}
 const PIN = '_tskeeper_pin'
 const world = (perms: number) => [{ perms, scheme: 'world', id: 'anyone' }]
 
@@ -120,7 +122,7 @@ test('a write succeeds if its container is deleted right after it', async () => 
 })
 
 test("a container's successor gets no pin", async () => {
-  await using stage = await World.start()
+  await using stage = await World.start(OUR_SERVER)
   const zk = await stage.client()
   await zk.create('/a', '', { mode: 'container' })
   await Promise.all([zk.set('/a', 'value'), zk.delete('/a'), zk.create('/a', 'born', { mode: 'container' })])
@@ -142,7 +144,7 @@ test('a write rejects if its container vanishes before the pin, and no delete of
 })
 
 test('containers of one transaction are pinned independently', async () => {
-  await using stage = await World.start()
+  await using stage = await World.start(OUR_SERVER)
   const zk = await stage.client()
   await zk.transaction().create('/first', '', { mode: 'container' }).create('/born', 'old', { mode: 'container' }).commit()
   for (const path of ['/first', '/born']) await zk.set(path, 'new')
