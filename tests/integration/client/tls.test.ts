@@ -2,7 +2,7 @@
 
 import { connect as connectSocket } from 'node:net'
 import { createServer, type Server } from 'node:tls'
-import { connect, decodeText, type TlsOptions } from '@tskeeper/client'
+import { type ClientRuntime, connect, decodeText, nodeRuntime, type TlsOptions } from '@tskeeper/client'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ClientTarget } from './client-target.ts'
 import { CERTIFICATE, KEY } from './tls-certificate.ts'
@@ -10,10 +10,13 @@ import { CERTIFICATE, KEY } from './tls-certificate.ts'
 let target: ClientTarget
 let relay: Server
 let port = 0
+/** The server name of the latest handshake, or false if it had none. */
+let sentName: unknown
 
 beforeAll(async () => {
   target = await ClientTarget.start()
   relay = createServer({ key: KEY, cert: CERTIFICATE }, (client) => {
+    sentName = client.servername
     const server = connectSocket({ host: '127.0.0.1', port: target.port })
     for (const socket of [client, server]) {
       socket.on('error', () => undefined)
@@ -43,13 +46,19 @@ test('requests work over TLS, including those larger than a TLS record', async (
   expect(values.every(({ data }) => decodeText(data) === text)).toBe(true)
 })
 
+/** Resolves every name to loopback. */
+const runtime: ClientRuntime = {
+  ...nodeRuntime(),
+  resolver: { ...nodeRuntime().resolver, resolve: (_host, done) => done(null, ['127.0.0.1']) },
+}
+
 /** Rejects with the reason of a failed attempt. On a busy machine, a short deadline can pass before the first attempt has ended. */
-async function connectInVain(tls: TlsOptions, deadlineMs = 500): Promise<unknown> {
+async function connectInVain(tls: TlsOptions, host = '127.0.0.1', deadlineMs = 500): Promise<unknown> {
   try {
-    return await connect(`127.0.0.1:${port}`, { tls, deadlineMs })
+    return await connect(`${host}:${port}`, { tls, deadlineMs, runtime })
   } catch (error) {
     if (String(error).includes('the last attempt')) throw error
-    return connectInVain(tls, 2 * deadlineMs)
+    return connectInVain(tls, host, 2 * deadlineMs)
   }
 }
 
@@ -67,6 +76,21 @@ test('a certificate for another name is refused unless verifyHostName is false',
   })
   await using zk = await connect(`127.0.0.1:${port}`, { tls: { ...tls, verifyHostName: false }, deadlineMs: 20_000 })
   expect(zk.state).toBe('connected')
+})
+
+test.each([
+  ['localhost.', { ca: CERTIFICATE }, 'localhost'],
+  ['localhost.', { verifyCertificate: () => true }, 'localhost'],
+  ['shop_zk', { ca: CERTIFICATE, verifyHostName: false }, false],
+])('the host %s is reached with a server name that Java accepts (%#)', async (host, tls, name) => {
+  await using zk = await connect(`${host}:${port}`, { tls, runtime, deadlineMs: 20_000 })
+  await zk.exists('/')
+  expect(sentName).toBe(name)
+})
+
+test('a host that is not sent as the server name must still be in the certificate, even if its address is', async () => {
+  await expect(connectInVain({ ca: CERTIFICATE }, 'shop_zk')).rejects.toThrow(/does not match certificate/)
+  await expect(connectInVain({ verifyCertificate: () => true }, 'shop_zk')).rejects.toThrow(/is not for shop_zk/)
 })
 
 test('a client without TLS gets no answer from a server with it', async () => {

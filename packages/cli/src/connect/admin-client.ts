@@ -2,9 +2,9 @@
 // the size of the data. Callers can set their own limit with a signal.
 
 import { type ClientRequest, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { asError } from '@tskeeper/protocol/basics'
-import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
+import { awaitLookup, connectForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 
@@ -86,28 +86,35 @@ export async function streamAdminCommand(
   })
 }
 
-/** Opens an HTTP request, which the caller must `end()`. All admin requests use this. Throws a `CommandError` if TLS fails. */
+/** Opens an HTTP request, which the caller must `end()`. All admin requests use this. Throws a `CommandError` if it cannot connect. */
 export async function openAdminRequest(
   url: URL,
   caller: AdminConnector,
   options: Pick<RequestOptions, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
 ): Promise<ClientRequest> {
-  const signal = AbortSignal.any([AbortSignal.timeout(CONNECT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
+  // Not `AbortSignal.timeout`, which Node 20 may collect before it fires if only `AbortSignal.any` refers to it.
+  const timeout = new AbortController()
+  setTimeout(() => timeout.abort(), CONNECT_TIMEOUT_MS).unref()
+  const signal = AbortSignal.any([timeout.signal, ...(options.signal ? [options.signal] : [])])
   const secure = await caller.secure(url, signal).catch((error: Error & { readonly kind?: string }) => {
     throw error.kind === 'unreachable'
       ? noResponseError(url, error)
       : new CommandError(`No HTTPS with ${url.host}: ${error.message}`)
   })
+  const socket =
+    secure?.socket ??
+    (await connectForCommand(hostPortOf(url), signal).catch((error: unknown) => {
+      throw noResponseError(url, error)
+    }))
   try {
     const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url) }
-    const createConnection = (): Socket => secure?.socket ?? connect({ ...hostPortOf(url), lookup: commandLookup })
-    const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection })
+    const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection: () => socket })
     if (secure !== null) request.on('error', (error) => Object.assign(error, { advice: secure.refusalAdvice() }))
     return request.on('response', ({ statusCode }) => {
       if (statusCode === 401 || statusCode === 403) caller.onRefusal?.()
     })
   } catch (error) {
-    secure?.socket.destroy()
+    socket.destroy()
     throw error
   }
 }
@@ -124,14 +131,7 @@ export function noResponseError({ host }: URL, error: unknown): CommandError {
 
 function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => request.destroy(new Error('no connection')), CONNECT_TIMEOUT_MS)
-    request.on('socket', (socket) =>
-      socket.connecting ? socket.once('connect', () => clearTimeout(timer)) : clearTimeout(timer),
-    )
-    request.on('error', (error) => {
-      clearTimeout(timer)
-      reject(error)
-    })
+    request.on('error', reject)
     request.on('response', resolve)
     send(request, body).catch((error: unknown) => request.destroy(asError(error)))
   })
@@ -171,10 +171,8 @@ function fieldsIn(text: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** For a host with several addresses, Node reports the failed attempts in an `AggregateError` without a message. */
 function reasonOf(error: Error): string {
   if (error.name === 'AbortError') return 'it did not answer in time'
-  if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map(String).join('; ')
   // Prefer an OpenSSL error's `reason`, because its `message` includes a source file and line.
   if ('reason' in error && typeof error.reason === 'string') return error.reason
   return error.message === '' ? error.name : error.message

@@ -1,9 +1,9 @@
 // Probes a client port without a session: tests whether it is open, and sends four-letter words.
 
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
-import { addressText } from '@tskeeper/protocol/basics'
-import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
+import { addressText, serverNameOption } from '@tskeeper/protocol/basics'
+import { awaitLookup, connectForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { CommandError } from '../command/command-error.ts'
 import { clientAddresses, type HostPort } from './member-endpoints.ts'
 
@@ -28,37 +28,40 @@ export async function sendFourLetterWord(
   word: string,
   tls: ConnectionOptions = {},
 ): Promise<FourLetterResult> {
-  const { host, port, isSecure } = address
+  const { host, isSecure } = address
+  const connectTls = isSecure ? (await import('node:tls')).connect : null
   await awaitLookup(host)
-  const target = { host, port, lookup: commandLookup }
-  const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, ...target }) : connect(target)
+  let plain: Socket
+  try {
+    plain = await connectForCommand(address, AbortSignal.timeout(TIMEOUT_MS))
+  } catch (error) {
+    return { isConnected: false, text: '', isDropped: isReset(error as Error) }
+  }
+  const socket = connectTls?.({ ...tls, socket: plain, host, ...serverNameOption(host) }) ?? plain
   return new Promise((resolve) => {
-    let isConnected = false
-    let isAccepted = false
+    let isConnected = !isSecure
     let hasFailed = false
     let text = ''
     socket.setEncoding('utf8')
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error('timeout')))
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-      // A reset means that the peer accepted the connection, even if it arrives before the `connect` event.
-      if (code === 'ECONNRESET' || code === 'EPIPE') isAccepted = true
-      else hasFailed = true
+    socket.on('error', (error) => {
+      if (!isReset(error)) hasFailed = true
       socket.destroy()
     })
-    socket.on('connect', () => {
-      isAccepted = true
-    })
-    socket.on(isSecure ? 'secureConnect' : 'connect', () => {
+    socket.on('secureConnect', () => {
       isConnected = true
     })
     socket.on('data', (chunk: string) => {
       text += chunk
     })
-    socket.on('close', () =>
-      resolve({ isConnected, text, isDropped: isAccepted && !hasFailed && text === '' && !(isSecure && isConnected) }),
-    )
+    socket.on('close', () => resolve({ isConnected, text, isDropped: !hasFailed && text === '' && !(isSecure && isConnected) }))
     socket.write(word)
   })
+}
+
+/** A reset means that the peer accepted the connection, even if it arrives before the `connect` event. */
+function isReset({ code }: NodeJS.ErrnoException): boolean {
+  return code === 'ECONNRESET' || code === 'EPIPE'
 }
 
 /** Throws a `CommandError` unless one of the servers accepts a TCP connection. A client would keep trying until its deadline. */
@@ -90,24 +93,13 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 /** Opens and closes a TCP connection. Returns null on success, and otherwise the reason for the failure. */
 export async function tcpConnectProblem(host: string, port: number): Promise<string | null> {
   await awaitLookup(host)
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, lookup: commandLookup })
-    const conclude = (problem: string | null): void => {
-      socket.destroy()
-      resolve(problem)
-    }
-    socket.setTimeout(PROBE_TIMEOUT_MS, () =>
-      conclude(`no answer within ${PROBE_TIMEOUT_MS / 1000} s, possibly because of a firewall`),
-    )
-    socket.on('connect', () => conclude(null))
-    socket.on('error', (error) => conclude(reasonOf(error)))
-  })
+  return connectForCommand({ host, port }, AbortSignal.timeout(PROBE_TIMEOUT_MS)).then((socket) => {
+    socket.destroy()
+    return null
+  }, reasonOf)
 }
 
-/** For a host with several addresses, Node reports the failed attempts in an `AggregateError`. */
-function reasonOf(error: Error): string {
-  const first: unknown = error instanceof AggregateError ? error.errors[0] : error
-  if (!(first instanceof Error)) return String(first)
-  const code = 'code' in first ? String(first.code) : ''
-  return PROBLEMS[code] ?? first.message
+function reasonOf({ name, code = '', message }: NodeJS.ErrnoException): string {
+  if (name === 'AbortError') return `no answer within ${PROBE_TIMEOUT_MS / 1000} s, possibly because of a firewall`
+  return PROBLEMS[code] ?? message
 }

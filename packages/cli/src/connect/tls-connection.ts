@@ -2,11 +2,11 @@
 
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { isIP } from 'node:net'
+import type { Socket } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { TlsOptions } from '@tskeeper/client'
-import { messageOf } from '@tskeeper/protocol/basics'
-import { awaitLookup, commandLookup } from '@tskeeper/server/internal/runtime/node/command-dns'
+import { isCertificateFor, messageOf, serverNameOption } from '@tskeeper/protocol/basics'
+import { awaitLookup, connectForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
 import type { HostPort } from './member-endpoints.ts'
 
 const TIMEOUT_MS = 5000
@@ -33,24 +33,17 @@ export async function connectTls(
   signal: AbortSignal = AbortSignal.timeout(TIMEOUT_MS),
 ): Promise<TLSSocket> {
   const { ca, certificate: cert, key, passphrase, ciphers, versionMin: minVersion, maxVersion } = tls
-  const given = Object.entries({
-    ca,
-    cert,
-    key,
-    passphrase,
-    ciphers,
-    minVersion,
-    maxVersion,
-    servername: isIP(host) ? null : host,
-  })
+  const given = Object.entries({ ca, cert, key, passphrase, ciphers, minVersion, maxVersion })
+  let plain: Socket | undefined
   let socket: TLSSocket | undefined
   try {
+    plain = await connectForCommand({ host, port }, signal)
     // `whyRefused` verifies the certificate instead of `rejectUnauthorized`, which knows only OpenSSL's rules and not Java's.
     socket = connect({
       ...Object.fromEntries(given.filter(([, value]) => value != null)),
+      socket: plain,
       host,
-      port,
-      lookup: commandLookup,
+      ...serverNameOption(host),
       rejectUnauthorized: false,
     })
     await once(
@@ -63,6 +56,7 @@ export async function connectTls(
     throw new TlsError('refused', reason)
   } catch (error) {
     socket?.destroy()
+    plain?.destroy()
     throw error instanceof TlsError ? error : tlsErrorOf(error as Error, tls)
   }
 }
@@ -75,10 +69,7 @@ function whyRefused(socket: TLSSocket, host: string, { verifyCertificate, verify
   const code = String(socket.authorizationError)
   const wrongName = `its certificate is not for ${host}. Use a name that the certificate lists`
   if (typeof verifyCertificate === 'function' && verifyCertificate(peerChain))
-    return verifyHostName === false ||
-      (isIP(host) ? peerCertificate?.checkIP(host) : peerCertificate?.checkHost(host)) !== undefined
-      ? null
-      : wrongName
+    return verifyHostName === false || isCertificateFor(peerCertificate, host) ? null : wrongName
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName
   const outdated = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(code) ? whyOutdated(peerChain) : null
   if (outdated !== null) return `its certificate is refused (${code}): ${outdated}`

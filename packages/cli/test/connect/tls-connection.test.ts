@@ -1,9 +1,14 @@
 import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { afterEach, expect, test, vi } from 'vitest'
-import { tlsRefusalAdvice } from '../../src/connect/tls-connection.ts'
+import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:tls'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { connectTls, tlsRefusalAdvice } from '../../src/connect/tls-connection.ts'
 
-const certificate = readFileSync(new URL('../../../server/test/security/tls/golden/client.pem', import.meta.url), 'utf8')
+const golden = (name: string): string =>
+  readFileSync(new URL(`../../../server/test/security/tls/golden/${name}`, import.meta.url), 'utf8')
+const certificate = golden('client.pem')
 const { validFrom, validTo } = new X509Certificate(certificate)
 const [from, to] = [new Date(validFrom), new Date(validTo)]
 
@@ -18,4 +23,28 @@ test.each([
   expect(tlsRefusalAdvice({ certificate })).toContain(cause)
   expect(tlsRefusalAdvice({ certificate })).not.toContain('--cert')
   expect(tlsRefusalAdvice({})).toContain('--cert')
+})
+
+test('a command sends only server names that Java accepts, and checks the certificate against the host', async () => {
+  const dns = process.getBuiltinModule('node:dns/promises')
+  const lookup = vi.spyOn(dns, 'lookup').mockResolvedValue([{ address: '127.0.0.1', family: 4 }] as never)
+  const names: string[] = []
+  const server = createServer({
+    cert: golden('server.pem'),
+    key: golden('server.pem'),
+    SNICallback: (name, done) => done(null, void names.push(name)),
+  })
+  onTestFinished(() => {
+    lookup.mockRestore()
+    server.close()
+  })
+  server.on('secureConnection', (socket) => socket.on('error', () => {}).resume())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  for (const tls of [{ ca: golden('authority.pem') }, { verifyCertificate: () => true }]) {
+    const socket = await connectTls({ host: 'localhost.', port }, tls)
+    socket.destroy()
+    await expect(connectTls({ host: 'shop_zk', port }, tls)).rejects.toThrow('its certificate is not for shop_zk')
+  }
+  expect(names).toEqual(['localhost', 'localhost'])
 })

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net'
-import type { ConnectionOptions, TLSSocket } from 'node:tls'
+import type { ConnectionOptions, checkServerIdentity, TLSSocket } from 'node:tls'
+import { isCertificateFor, isIpAddress, serverNameOption } from '@tskeeper/protocol/basics'
 import { asError, inspected, messageOf } from '../callback-errors.ts'
 import { DIRECT_CONNECT } from '../session/silent-server-probe.ts'
 import type { TlsOptions } from './tls-options.ts'
@@ -57,11 +58,11 @@ class NodeConnection implements TransportConnection {
   /** `node:tls` is loaded on demand, because it takes longer to load than the rest of the client. */
   openEncrypted(target: TransportTarget, tls: TlsOptions): void {
     import('node:tls').then(
-      ({ connect: connectTls }) => {
+      ({ connect: connectTls, checkServerIdentity }) => {
         if (this.#isDestroyed) return this.#handler.onClose(null)
         let socket: TLSSocket
         try {
-          socket = connectTls(tlsConnectionOptions(target, tls))
+          socket = connectTls(tlsConnectionOptions(target, tls, checkServerIdentity))
         } catch (error) {
           // The key or certificate is invalid, or they do not match.
           return this.#handler.onClose(asError(error))
@@ -113,13 +114,16 @@ class NodeConnection implements TransportConnection {
   }
 }
 
-function tlsConnectionOptions(target: TransportTarget, tls: TlsOptions): ConnectionOptions {
+function tlsConnectionOptions(
+  target: TransportTarget,
+  tls: TlsOptions,
+  checkName: typeof checkServerIdentity,
+): ConnectionOptions {
   const name = tls.serverName ?? target.host
   return {
     host: target.address,
     port: target.port,
-    // SNI does not allow IP addresses. The certificate is still checked against the address.
-    ...(isAddress(name) ? {} : { servername: name }),
+    ...serverNameOption(name),
     ...(tls.ca === undefined ? {} : { ca: Array.isArray(tls.ca) ? tls.ca.map(pemText) : pemText(tls.ca as string | Uint8Array) }),
     ...(tls.certificate === undefined ? {} : { cert: pemText(tls.certificate) }),
     ...(tls.key === undefined ? {} : { key: pemText(tls.key) }),
@@ -128,7 +132,9 @@ function tlsConnectionOptions(target: TransportTarget, tls: TlsOptions): Connect
     ...(tls.ciphers === undefined ? {} : { ciphers: tls.ciphers }),
     // A custom `verifyCertificate` function is called after the handshake, so Node must not reject the certificate first.
     rejectUnauthorized: typeof tls.verifyCertificate === 'function' ? false : (tls.verifyCertificate ?? true),
-    ...(tls.verifyHostName === false ? { checkServerIdentity: () => undefined } : {}),
+    // Without a server name, Node would check the certificate against the address, even if that stands for a host name.
+    checkServerIdentity: (dialled, certificate) =>
+      tls.verifyHostName === false ? undefined : checkName(isIpAddress(name) ? dialled : name, certificate),
   }
 }
 
@@ -157,15 +163,12 @@ function certificateError(socket: TLSSocket, target: TransportTarget, tls: TlsOp
     return new Error(`${refusal}; verifyCertificate threw ${inspected(() => String(error), messageOf(error))}`, { cause: error })
   }
   // Node checks the host name only if it accepts the chain, so check it here.
-  const isNamed = isAddress(name) ? certificate?.checkIP(name) : certificate?.checkHost(name)
-  return !verifyHostName || isNamed !== undefined ? null : new Error(`the certificate of the server is not for ${name}`)
+  return !verifyHostName || isCertificateFor(certificate, name)
+    ? null
+    : new Error(`the certificate of the server is not for ${name}`)
 }
 
 const WRONG_NAME = 'ERR_TLS_CERT_ALTNAME_INVALID'
-
-function isAddress(name: string): boolean {
-  return /^[\d.]+$/.test(name) || name.includes(':')
-}
 
 function pemText(pem: string | Uint8Array): string {
   return typeof pem === 'string' ? pem : new TextDecoder().decode(pem)

@@ -3,7 +3,9 @@
 // for a time that grows with its cost. While DNS is healthy, that is a few milliseconds.
 
 import type { LookupAddress } from 'node:dns'
-import type { LookupFunction } from 'node:net'
+import type { Socket } from 'node:net'
+import type { LookUp } from '../network.ts'
+import { AddressRace } from './address-race.ts'
 
 /** Longer than two dead name servers take, at the resolver's default of 5 s each. It includes the wait for a thread of the pool. */
 const TIMEOUT_MS = 11_000
@@ -37,15 +39,34 @@ export function lookUpForCommand(host: string, hints = 0): Promise<readonly Look
   return outcome
 }
 
-/** The `lookup` option for a command's sockets. */
-export const commandLookup: LookupFunction = (host, { all }, done) => {
+const commandLookup: LookUp = (host, done) => {
   lookUpForSocket(host).then(
-    (found) => (all === true ? done(null, [...found]) : done(null, found[0]?.address ?? '', found[0]?.family)),
+    (found) =>
+      done(
+        null,
+        found.map(({ address }) => address),
+      ),
     (error: Error) => done(error, []),
   )
 }
 
-/** Resolves when a socket with `commandLookup` can connect to the host, or fail, without a long wait for DNS. */
+/** Opens a command's TCP connection. If `signal` aborts first, it rejects with an `AbortError`, as Node's own functions do. */
+export function connectForCommand(
+  { host, port }: { readonly host: string; readonly port: number },
+  signal: AbortSignal,
+): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const race = new AddressRace({ host, port, lookUp: commandLookup }, { connected: resolve, failed: reject })
+    const abort = (): void => {
+      race.cancel()
+      reject(Object.assign(new Error('The operation was aborted', { cause: signal.reason }), { name: 'AbortError' }))
+    }
+    if (signal.aborted) abort()
+    else signal.addEventListener('abort', abort, { once: true })
+  })
+}
+
+/** Resolves when `connectForCommand` can connect to the host, or fail, without a long wait for DNS. */
 export async function awaitLookup(host: string): Promise<void> {
   await lookUpForSocket(host).catch(() => {})
 }

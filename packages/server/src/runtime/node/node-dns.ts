@@ -1,5 +1,4 @@
-import { isIP, type LookupFunction } from 'node:net'
-import { nextTick } from 'node:process'
+import { isIP } from 'node:net'
 import type { ConnectOptions, LookUp } from '../network.ts'
 
 /** Uses the system's resolver. `node:dns` loads only when a host name must be resolved. */
@@ -76,13 +75,7 @@ function shared(query: (subject: string) => Promise<readonly string[]>): typeof 
   }
 }
 
-/** The option of `net.connect` that makes it use `addresses` instead of a lookup. */
-export function preresolvedLookupOption({ addresses }: ConnectOptions): { lookup?: LookupFunction } {
-  const found = (addresses ?? []).map((address) => ({ address, family: isIP(address) }))
-  const [first] = found
-  if (first === undefined) return {}
-  return {
-    lookup: (_name, { all }, done) =>
-      nextTick(() => (all === true ? done(null, found) : done(null, first.address, first.family))),
-  }
+/** Uses the `addresses` of a connection's options, if it has any, instead of the resolver. */
+export function preresolvedLookup({ addresses = [] }: ConnectOptions): LookUp {
+  return addresses.length === 0 ? nodeDnsLookup : (_name, done) => done(null, addresses)
 }

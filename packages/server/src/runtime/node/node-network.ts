@@ -17,11 +17,12 @@ import {
 } from '../network.ts'
 import { ActionQueue, TaskPriority } from '../scheduler.ts'
 import { AcceptedConnection, interceptConnections, type TcpHandle } from './accepted-connection.ts'
+import { AddressRace } from './address-race.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
 import { directHandle, writeDirectly } from './native-socket-write.ts'
-import { nodeDnsLookup } from './node-dns.ts'
+import { nodeDnsLookup, preresolvedLookup } from './node-dns.ts'
 import { nodeScheduler } from './node-timers.ts'
-import { connectWithSharedBuffer, forwardDataEvents } from './shared-input-socket.ts'
+import { forwardDataEvents, sharedBufferReader } from './shared-input-socket.ts'
 import { type StreamBinding, streamBinding } from './stream-binding.ts'
 
 /** Implements `Network` with `node:net`. */
@@ -102,51 +103,43 @@ export function socketDescriptorOf(connection: NetworkConnection): number {
 }
 
 class NodeAttempt implements ConnectionAttempt {
-  private readonly socket: Socket
+  private readonly race: AddressRace
   private readonly timer: NodeJS.Timeout
   private readonly handler: ConnectionHandler
   private readonly ready: (error: Error | null, connection: NetworkConnection | null) => void
   private connection: NodeConnection | null = null
-  private isOver = false
 
   constructor(
     options: ConnectOptions,
     handler: ConnectionHandler,
     ready: (error: Error | null, connection: NetworkConnection | null) => void,
   ) {
-    const { host, port, timeoutMs } = options
+    const { host, port, timeoutMs, noDelay, keepAlive } = options
     this.handler = handler
     this.ready = ready
-    this.socket = connectWithSharedBuffer(options, (bytes, view, length) => this.connection?.handler.onData(bytes, view, length))
-    // This listener is never removed: an error after the attempt was abandoned would otherwise end the process.
-    this.socket.on('error', (error) => this.fail(error))
-    this.socket.once('connect', () => this.succeed())
+    const onread = sharedBufferReader((bytes, view, length) => this.connection?.handler.onData(bytes, view, length))
+    this.race = new AddressRace(
+      { host, port, noDelay, keepAlive, allowHalfOpen: true, onread, lookUp: preresolvedLookup(options) },
+      { connected: (socket) => this.succeed(socket), failed: (error) => this.fail(error) },
+    )
     this.timer = setTimeout(() => this.fail(new Error(`no connection to ${host}:${port} within ${timeoutMs} ms`)), timeoutMs)
   }
 
   cancel(): void {
-    this.conclude()
-    if (this.connection === null) this.socket.destroy()
+    clearTimeout(this.timer)
+    this.race.cancel()
   }
 
   private fail(error: Error): void {
-    if (this.isOver) return
-    this.conclude()
-    this.socket.destroy()
+    this.cancel()
     this.ready(error, null)
   }
 
-  private succeed(): void {
-    if (this.isOver) return
-    this.conclude()
-    this.connection = new NodeConnection(this.socket)
+  private succeed(socket: Socket): void {
+    clearTimeout(this.timer)
+    this.connection = new NodeConnection(socket)
     this.connection.handler = this.handler
     this.ready(null, this.connection)
-  }
-
-  private conclude(): void {
-    this.isOver = true
-    clearTimeout(this.timer)
   }
 }
 

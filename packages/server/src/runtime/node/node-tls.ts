@@ -4,9 +4,10 @@
 // would bypass the encryption.
 
 import type { X509Certificate } from 'node:crypto'
-import { connect as connectSocket, createServer, isIP, type Socket } from 'node:net'
+import { createServer, type Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContext, TLSSocket } from 'node:tls'
+import { serverNameOption } from '@tskeeper/protocol/basics'
 import {
   type ConnectionAttempt,
   type ConnectionEncryption,
@@ -21,8 +22,9 @@ import {
 } from '../network.ts'
 import { ActionQueue, TaskPriority } from '../scheduler.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../tls.ts'
+import { AddressRace } from './address-race.ts'
 import { MultiAddressServer } from './multi-address-server.ts'
-import { preresolvedLookupOption } from './node-dns.ts'
+import { preresolvedLookup } from './node-dns.ts'
 import { closeIfDescriptorReserved, descriptorOf, wrapAcceptedSocket } from './node-network.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { verifyPeerHostname } from './peer-hostname.ts'
@@ -118,8 +120,9 @@ class SecureListener implements Listener {
 
 /** An outgoing connection attempt: it connects, performs the handshake, and then verifies the server's certificate. */
 class SecureAttempt implements ConnectionAttempt {
-  /** The TLS socket replaces the plain one, and closes it too. */
-  private socket: Socket
+  private readonly race: AddressRace
+  /** Null until the race has a winner. Closing this socket closes the winner too. */
+  private socket: TLSSocket | null = null
   private readonly timer: NodeJS.Timeout
   private readonly ready: ConnectReady
   private isOver = false
@@ -134,22 +137,18 @@ class SecureAttempt implements ConnectionAttempt {
   ) {
     const { host, port, timeoutMs, noDelay, keepAlive } = options
     this.ready = ready
-    const socket = connectSocket({ host, port, noDelay, keepAlive, allowHalfOpen: true, ...preresolvedLookupOption(options) })
-    this.socket = socket
-    // The error listeners are never removed: an error after the attempt was abandoned would otherwise end the process.
-    socket.on('error', (error) => this.fail(error))
     let problem = `no connection to ${host}:${port}`
-    // Node crashes if TLS wraps a socket that then falls back to another address of its host.
-    socket.once('connect', () => {
+    const connected = (socket: Socket): void => {
       const secure = connectTls({
         socket,
         secureContext: context,
-        ...(isIP(host) === 0 ? { servername: host } : {}),
+        ...serverNameOption(host),
         // `check` verifies the certificate instead: it accepts some chains that OpenSSL rejects, and may need a reverse DNS lookup.
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
       })
       this.socket = secure
+      // This listener is never removed: an error after the attempt was abandoned would otherwise end the process.
       secure.on('error', (error) => this.fail(error))
       secure.once('secureConnect', () => {
         // Only lookups can delay the check.
@@ -159,14 +158,19 @@ class SecureAttempt implements ConnectionAttempt {
           (error: Error) => this.fail(error),
         )
       })
-    })
+    }
+    this.race = new AddressRace(
+      { host, port, noDelay, keepAlive, allowHalfOpen: true, lookUp: preresolvedLookup(options) },
+      { connected, failed: (error) => this.fail(error) },
+    )
     this.timer = setTimeout(() => this.fail(new Error(`${problem} within ${timeoutMs} ms`)), timeoutMs)
   }
 
   cancel(): void {
     if (this.isOver) return
     this.conclude()
-    this.socket.destroy()
+    this.race.cancel()
+    this.socket?.destroy()
   }
 
   private async check(
@@ -185,8 +189,7 @@ class SecureAttempt implements ConnectionAttempt {
 
   private fail(error: Error): void {
     if (this.isOver) return
-    this.conclude()
-    this.socket.destroy()
+    this.cancel()
     this.ready(error, null)
   }
 

@@ -2,6 +2,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
+import { isCertificateFor } from '@tskeeper/protocol/basics'
 import { type MemberHosts, peerAddress } from '../network.ts'
 import type { TlsOptions } from '../tls.ts'
 import { namesOfAddress } from './node-dns.ts'
@@ -23,10 +24,8 @@ export async function verifyPeerHostname(
   { host, address, members }: TlsPeer,
   { areNamesLookedUp, settingPrefix = 'ssl.' }: Pick<TlsOptions, 'areNamesLookedUp' | 'settingPrefix'>,
 ): Promise<void> {
-  const isFor = (name: string): boolean =>
-    (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
   const tried = new Set([host ?? address, address])
-  if ([...tried].some(isFor)) return
+  if ([...tried].some((name) => isCertificateFor(certificate, name))) return
   const failures: string[] = []
   if (areNamesLookedUp) {
     // As in Java, the subject's name cannot vouch for this address if the certificate lists other addresses.

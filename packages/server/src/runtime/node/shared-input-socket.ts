@@ -1,8 +1,6 @@
 // Sockets that all read into one shared buffer. By default, Node allocates 64 KiB and a new object for each read.
 
-import { connect, type Socket } from 'node:net'
-import type { ConnectOptions } from '../network.ts'
-import { preresolvedLookupOption } from './node-dns.ts'
+import type { OnReadOpts, Socket } from 'node:net'
 
 const BUFFER_BYTES = 64 * 1024
 
@@ -20,21 +18,8 @@ export function forwardDataEvents(socket: Socket, receive: SocketDataCallback): 
   return socket
 }
 
-/** Opens a connection that reads into the shared buffer. Its input goes to `receive` instead of `data` events. */
-export function connectWithSharedBuffer(options: ConnectOptions, receive: SocketDataCallback): Socket {
-  const { host, port, noDelay, keepAlive } = options
-  return connect({
-    host,
-    port,
-    noDelay,
-    keepAlive,
-    allowHalfOpen: true,
-    onread: reading(receive),
-    ...preresolvedLookupOption(options),
-  })
-}
-
-function reading(receive: SocketDataCallback): { buffer: Uint8Array; callback: (length: number) => boolean } {
+/** The `onread` option of a socket that reads into the shared buffer. Its input goes to `receive` instead of `data` events. */
+export function sharedBufferReader(receive: SocketDataCallback): OnReadOpts {
   const callback = (length: number): boolean => {
     receive(sharedInputBytes, sharedInputView, length)
     return true

@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import { closeSync, openSync, readFileSync } from 'node:fs'
-import { connect as connectPlain } from 'node:net'
-import { connect as connectTls, getCiphers, type TLSSocket } from 'node:tls'
+import { type AddressInfo, connect as connectPlain } from 'node:net'
+import { connect as connectTls, createServer as createTlsServer, getCiphers, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -161,6 +162,19 @@ function send(connection: NetworkConnection, text: string): void {
   const bytes = new TextEncoder().encode(text)
   connection.write(bytes, bytes.length)
 }
+
+test('a member sends only server names that Java accepts', async () => {
+  const names: string[] = []
+  const pem = readFileSync(golden('server.pem'))
+  const server = createTlsServer({ cert: pem, key: pem, SNICallback: (name, done) => done(null, void names.push(name)) })
+  onTestFinished(() => void server.close())
+  server.on('secureConnection', (socket) => socket.on('error', () => {}).resume())
+  await once(server.listen(0, LOOPBACK), 'listening')
+  const network = new NodeSecureNetwork(options('client'), new Gate())
+  for (const host of ['zk.test.', 'shop_zk', 'zk-.test', LOOPBACK])
+    await dial(network, (server.address() as AddressInfo).port, new Receiver(), host)
+  expect(names).toEqual(['zk.test'])
+})
 
 test("a connection falls back to its host's next address", async () => {
   const server = await listen(new NodeSecureNetwork(options('server'), new Gate()))
