@@ -67,7 +67,6 @@ export {
 } from './election/data-loss-check.ts'
 export {
   AckEpochZxidSentinel,
-  ackEpochFieldsOf,
   type ElectionDiskFindings,
   epochAfterLogLoss,
   knowsOfLostData,
@@ -88,8 +87,11 @@ export type { MemoryLayoutChange } from './lib/page-memory.ts'
 export { runRemainingSteps, type Steps, YIELD_TO_EVENT_LOOP } from './lib/stepwise-work.ts'
 export { ElectionBackoff } from './member/election-backoff.ts'
 export { RestoreEpochSkipper } from './member/epoch-skip.ts'
+export { LeaderController, type LeaderShell } from './member/leader-controller.ts'
+export { LearnerController, type LearnerShell } from './member/learner-controller.ts'
 export type { DataConflict, MemberEffects, MemberRuntimeState, ServingStartTask } from './member/member-effects.ts'
 export { MemberLifecycle } from './member/member-lifecycle.ts'
+export type { RoleContext } from './member/role-context.ts'
 export { ConfigError, JAVA_INTEGER_MAX, JAVA_INTEGER_MIN, parseBoundedInteger } from './membership/config-error.ts'
 export { bracketedHost, expandIpv6, isAnyAddress, isIpv4, remoteAddressText } from './membership/ip-literal.ts'
 export {
@@ -172,7 +174,6 @@ export {
   compareHistories,
   type FingerprintLookupResult,
   type HistoryRelation,
-  hasRefusedTruncation,
   type LeaderJoinAttempt,
   type LearnerHistory,
   type LocalHistoryView,
@@ -182,7 +183,7 @@ export {
 } from './zab/history-comparison.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
-export { FAST_HEARTBEAT_INTERVAL_MS, LeaderLiveness } from './zab/leader-liveness.ts'
+export { FAST_HEARTBEAT_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { LeaderTransfer } from './zab/leader-transfer.ts'
 export { LeadershipConfirmationRounds } from './zab/leadership-confirmation-rounds.ts'
 export { Learner } from './zab/learner.ts'
@@ -192,7 +193,7 @@ export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-maste
 export { PartitionDetector } from './zab/partition-detector.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
 export { ReachableVoters } from './zab/reachable-voters.ts'
-export { EMPTY_DISK_WAIT_MS, ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
+export { ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
 export {
   isZxidLostByRestore,
   lastEpochSkippedByRestore,

@@ -1,8 +1,8 @@
 // Server 1 votes for server 2, which wins. Server 3 starts so late that only server 1 still changes its vote, so server 3 wins too.
 // Server 1 dies before it can follow.
 
+import { LeaderController } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
-import { LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { World } from '../src/world/world.ts'
@@ -40,6 +40,6 @@ test('two winners of one round do not wait for each other', async () => {
 })
 
 test('planted bug: two winners that ignore each other wait for initLimit', async () => {
-  onTestFinished(patchMethod(LeaderRole, 'awaitsQuorum', () => () => {}))
+  onTestFinished(patchMethod(LeaderController, 'awaitsQuorum', () => () => {}))
   expect(await longestPauseMs()).toBeGreaterThan(15_000)
 })

@@ -24,7 +24,7 @@ export type DataConflict =
    */
   | { readonly kind: 'replaced'; readonly reason: string }
 
-/** The state that the lifecycle reads from its shell (the server code that does the I/O). */
+/** The state that the lifecycle and the roles read from their shell (the server code that does the I/O). */
 export interface MemberRuntimeState {
   readonly election: RunningElection
   readonly configuration: ElectionConfiguration
@@ -51,6 +51,8 @@ export interface RunningElection {
   approveNewDisk(): void
   synchronised(epoch: number): void
   announceLeadership(formerLeaderIds: Iterable<number>, expectsReply?: boolean): void
+  /** Tells the other voters that this server has lost its leader. */
+  reportLeaderMissed(): void
   configure(configuration: ElectionConfiguration): void
   restart(configuration: ElectionConfiguration): void
 }

@@ -20,6 +20,7 @@ import {
   votedZxidAndEpoch,
   type ZxidAndEpoch,
 } from '../election/disk-status.ts'
+import type { LeaderJoinAttempt } from '../zab/history-comparison.ts'
 import { SLOW_FSYNC_MS } from '../zab/leader-transfer.ts'
 import { createNoOpEffects } from '../zab/no-op-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
@@ -68,14 +69,16 @@ interface Storing {
 }
 
 export class MemberLifecycle {
+  readonly info: MemberRuntimeState
   readonly skip: RestoreEpochSkipper
   readonly backoff: ElectionBackoff
   /** The leader of the last election, or the one that a reconfiguration or a leader transfer has named. */
   leaderId: number | null = null
   /** The last epoch in which this process has served; 0 before the first. */
   servedEpoch = 0
+  /** See `hasRefusedTruncation`. */
+  refusedTruncation: LeaderJoinAttempt | null = null
   private readonly options: MemberOptions
-  private readonly info: MemberRuntimeState
   private effects: MemberEffects
   private state: Phase = { name: 'starting' }
   private trust: DiskTrust
@@ -297,11 +300,6 @@ export class MemberLifecycle {
    */
   announceWin(): void {
     this.info.election.announceLeadership(this.info.configuration.committed.voters, true)
-  }
-
-  /** See `FastLeaderElection.rivals`. */
-  get rivals(): readonly number[] {
-    return this.info.election.machine.rivals
   }
 
   /** A quorum has lost the leader. The role ends next. */

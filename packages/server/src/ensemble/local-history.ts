@@ -6,7 +6,6 @@ import {
   compareHistories,
   type FingerprintLookupResult,
   type HistoryRelation,
-  type LeaderJoinAttempt,
   lastHeldZxidUpTo,
   transactionFingerprint,
 } from '@tskeeper/core'
@@ -49,8 +48,6 @@ export interface LocalHistoryDeps {
 }
 
 export class LocalHistory {
-  /** The join attempt whose TRUNC could not be applied to the files. Cleared when the leader sends a snapshot. */
-  refusedTruncation: LeaderJoinAttempt | null = null
   /** The cluster ID; 0 if the ensemble has none. */
   id: number
   private readonly deps: LocalHistoryDeps

@@ -1,4 +1,4 @@
-import type { DecidedVote, ElectionDiskFindings, Epochs, LearnerSyncKind, MemberLifecycle, NeighbourGuard } from '@tskeeper/core'
+import type { Epochs, LearnerSyncKind, MemberLifecycle, NeighbourGuard } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { EnsemblePhase, SyncedLearners } from '../status/server-view.ts'
@@ -29,22 +29,11 @@ export interface RoleDeps extends MemberDeps {
   /** The transactions of this server, for comparisons with those of others. */
   readonly localHistory: LocalHistory
   readonly neighbours: NeighbourGuard
-  /** See `FastLeaderElection.elected`. */
-  readonly elected: DecidedVote | null
-  readonly admission: ElectionDiskFindings
   readonly newDiskPermission: NewDiskPermission
-  /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */
-  readonly joinLimitMs: number
-  /** The epoch on a voter's disk when it last looked for a leader; -1 if it is unknown. */
-  readonly adoptedEpochOf: (serverId: number) => number
-  /** The voters that took part in the election with empty disks. */
-  readonly newDiskIds: () => readonly number[]
   /** See `ElectionService`. */
   readonly heardIds: ReadonlySet<number>
   /** Called when this server was elected but cannot listen for learners. */
   readonly onPortProblem: (problem: string) => void
-  /** Tells the other voters that this server has lost its leader. */
-  readonly reportLeaderMissed: () => void
   /** Called when the role stops serving clients, before `onEnded`. See `FastLeaderElection.beginLooking` for `stalledUntilMs`. */
   readonly onEnding: (stalledUntilMs: number) => void
   /** Called when the role has ended and all its pending work is complete. */

@@ -1,11 +1,11 @@
-// Carries out the effects of `Leader`, `FastHeartbeats` and `LeaderTransfer`, as the server's `LeaderRole` does.
+// Carries out the effects of `LeaderController` and `LeaderTransfer`, as the server's `LeaderRole` does.
 
 import {
-  EMPTY_DISK_WAIT_MS,
-  FastHeartbeats,
+  type FastHeartbeats,
   formatMembership,
-  Leader,
-  type LeaderEffects,
+  type Leader,
+  LeaderController,
+  type LeaderShell,
   LeaderTransfer,
   type LearnerHistory,
   type LocalHistoryView,
@@ -14,7 +14,7 @@ import {
 import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
-import { HeartbeatTimer, LookingVoterTracker } from '@tskeeper/server/internals'
+import { HeartbeatTimer } from '@tskeeper/server/internals'
 import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './safety-checker.ts'
 import type { RoleHost } from './schedule-context.ts'
@@ -22,16 +22,17 @@ import { hostNameOfServer, QUORUM_PORT } from './settings.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
 import { EMPTY_HISTORY, encodeToBytes, historyContains, type Transaction } from './storage-model.ts'
 
-export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, SimulatedLinkHost {
+export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, SimulatedLinkHost {
   readonly isWaiting = false
   readonly localHistory: LocalHistoryView
+  readonly runtime: RoleHost['runtime']
+  readonly controller: LeaderController<SimulatedLink>
   readonly leader: Leader<SimulatedLink>
   readonly leaderTransfer: LeaderTransfer<SimulatedLink, null>
   readonly heartbeats: HeartbeatTimer
-  acceptsWrites = false
+  private areWritesOpen = false
   private readonly host: RoleHost
   private readonly fastHeartbeats: FastHeartbeats<SimulatedLink>
-  private readonly disloyalVoters: LookingVoterTracker
   private readonly wires = new Set<SimulatedLink>()
   private readonly proposals: { readonly transaction: Transaction; readonly quorums: readonly QuorumVerifier[] }[] = []
   /** For each pending sync request, the last transaction that any server had committed when the sync began. */
@@ -39,76 +40,23 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   private listener: Listener | null = null
 
   constructor(host: RoleHost) {
-    const { id, disk, replica, membership, config, runtime } = host
+    const { runtime } = host
     this.host = host
-    this.localHistory = replica
-    this.leader = new Leader<SimulatedLink>(
-      {
-        sid: id,
-        acceptedEpoch: host.lifecycle.skip.epochToExceed,
-        currentEpoch: disk.currentEpoch,
-        lastZxid: replica.lastZxid,
-        hasTransactions: disk.last !== EMPTY_HISTORY,
-        disk: host.lifecycle.disk,
-        committed: membership.committed,
-        lastSeen: membership.lastSeen,
-        isReconfigEnabled: config.reconfigEnabled,
-        neighbours: host.election.screening.guard,
-        replacements: host.replacements,
-        tickTimeMs: config.tickTimeMs,
-        aheadBackoff: host.lifecycle.backoff.aheadBackoff,
-        initLimitTicks: config.initLimit,
-        syncLimitTicks: config.syncLimit,
-        snapshotSyncsMax: 1,
-        diffSyncsMax: 1,
-      },
-      this,
-    )
-    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.leader.heartbeatMs, () => {
-      if (this.leader.awaitsApproval && disk.isApproved) this.leader.approveNewDisks()
-      this.leader.heartbeat()
-    })
-    const { backoff } = host.lifecycle
-    this.disloyalVoters = new LookingVoterTracker(
-      runtime.clock,
-      config.quorum.epochWaitMs,
-      backoff.joinLimitMs(id),
-      backoff.backoffOf(id),
-    )
-    this.fastHeartbeats = this.makeFastHeartbeats()
+    this.localHistory = host.replica
+    this.runtime = runtime
+    this.controller = new LeaderController(host.roleContext, host.replacements, this)
+    this.leader = this.controller.leader
+    this.fastHeartbeats = this.controller.fastHeartbeats
+    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.leader.heartbeatMs, () => this.controller.heartbeat())
     this.leaderTransfer = this.makeLeaderTransfer()
   }
 
-  private timerFor(action: () => void): { startTimer(delayMs: number): void; cancelTimer(): void } {
-    let timer: TimerHandle | null = null
-    return {
-      startTimer: (delayMs) => {
-        timer = this.host.runtime.timers.after(delayMs, action)
-      },
-      cancelTimer: () => timer?.cancel(),
-    }
-  }
-
-  private makeFastHeartbeats(): FastHeartbeats<SimulatedLink> {
-    const { minSessionTimeoutMs, tickTimeMs, quorum } = this.host.config
-    const settings = {
-      serverId: this.host.id,
-      leaderSilenceLimitMs: quorum.leaderSilenceLimitMs,
-      minSessionTimeoutMs,
-      tickTimeMs,
-    }
-    return new FastHeartbeats(settings, this.leader, {
-      hasLeases: () => true,
-      sendFastHeartbeat: (wire, isFailoverAllowed, isUnheard) =>
-        wire.send(QuorumPacketType.ping, this.leader.round, EMPTY_HISTORY.bytes, {
-          fastHeartbeat: { isFailoverAllowed, isUnheard },
-        }),
-      resign: (reason) => this.resign(reason),
-      ...this.timerFor(() => this.fastHeartbeats.intervalPassed()),
-    })
+  get acceptsWrites(): boolean {
+    return this.areWritesOpen && this.leader.phase === 'leading'
   }
 
   private makeLeaderTransfer(): LeaderTransfer<SimulatedLink, null> {
+    let timer: TimerHandle | null = null
     return new LeaderTransfer(this.host.id, this.leader, {
       knowsLeaderTransfer: () => true,
       lastAckMs: () => 0,
@@ -117,7 +65,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       isDrained: () => this.proposals.length === 0,
       refuse: (_requester, reason) => this.report(reason),
       closeWrites: () => {
-        this.acceptsWrites = false
+        this.areWritesOpen = false
       },
       // No callback is needed, because `progressed` is called after every input.
       awaitDrain: () => {},
@@ -125,8 +73,11 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
         for (const wire of wires) wire.send(QuorumPacketType.ping, 0, EMPTY_HISTORY.bytes, { successorId })
         this.host.lifecycle.successorNamed(successorId)
       },
-      resign: (reason) => this.resign(reason),
-      ...this.timerFor(() => this.leaderTransfer.timedOut()),
+      resign: (reason) => this.runtime.timers.soon(() => this.end(reason)),
+      startTimer: (delayMs) => {
+        timer = this.runtime.timers.after(delayMs, () => this.leaderTransfer.timedOut())
+      },
+      cancelTimer: () => timer?.cancel(),
     })
   }
 
@@ -140,12 +91,10 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
         if (this.listener === null) return
         if (error === null) {
           this.heartbeats.start()
-          if (this.leader.expectEmptyDisks(host.election.machine.likelyNewDiskIds))
-            host.runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpectingEmptyDisks())
-          this.leader.start()
+          this.controller.start()
         } else {
           host.port.failed(error.message)
-          host.end(error.message)
+          this.end(error.message)
         }
       },
     )
@@ -159,26 +108,11 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   }
 
   stop(): void {
-    for (const part of [this.leader, this.heartbeats, this.fastHeartbeats, this.leaderTransfer]) part.stop()
+    this.areWritesOpen = false
+    for (const part of [this.controller, this.heartbeats, this.leaderTransfer]) part.stop()
     this.listener?.close(() => {})
     this.listener = null
     for (const wire of this.wires) wire.close(this.host.shared.random.isLikely(0.5))
-  }
-
-  voterIsLooking(id: number): void {
-    const { leader, host } = this
-    const { committed } = host.membership
-    if (leader.phase === 'leading' || this.listener === null) return
-    if (leader.isQuorumJoining) return
-    const reason = this.disloyalVoters.reasonToEnd(id, committed)
-    if (reason === null) return
-    host.lifecycle.backoff.leaderAbandoned(host.id)
-    host.end(reason)
-  }
-
-  leaderMissed(id: number): void {
-    if (this.leader.awaitsVoter(id)) this.voterIsLooking(id)
-    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin()
   }
 
   logged(zxid: number): void {
@@ -219,7 +153,24 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     this.leader.syncRequested(null, this.leader.lastProposed)
   }
 
-  // --- LeaderEffects ---------------------------------------------------------------------------
+  // --- LeaderShell -----------------------------------------------------------------------------
+
+  end(reason: string): void {
+    this.host.endRole(this, reason)
+  }
+
+  reportViolation(invariant: string): void {
+    this.host.reportViolation(invariant)
+  }
+
+  hasLeases(): boolean {
+    return true
+  }
+
+  sendFastHeartbeat(wire: SimulatedLink, isFailoverAllowed: boolean, isUnheard: boolean): void {
+    const fastHeartbeat = { isFailoverAllowed, isUnheard, isPartitioned: this.fastHeartbeats.isPartitioned }
+    wire.send(QuorumPacketType.ping, this.leader.round, EMPTY_HISTORY.bytes, { fastHeartbeat })
+  }
 
   persistAcceptedEpoch(epoch: number): void {
     this.fastHeartbeats.diskWorkStarted()
@@ -261,21 +212,12 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     })
   }
 
-  adoptedEpochOf(id: number): number {
-    return this.host.election.machine.adoptedEpochOf(id)
-  }
-
   reportForeignDisk(id: number): void {
     this.report(`server ${id} has the disk of another history`)
   }
 
-  outvoted(sids: readonly number[]): void {
-    this.host.lifecycle.dataConflictFound({ kind: 'outvoted', sids })
-  }
-
   sendNewLeader(wire: SimulatedLink, zxid: number, config: QuorumVerifier): void {
     const history = this.leader.phase === 'leading' ? this.host.replica.tree : this.host.disk.last
-    this.fastHeartbeats.learnerJoins()
     const text = this.host.config.reconfigEnabled ? utf8Bytes(formatMembership(config.membership)) : EMPTY_HISTORY.bytes
     wire.send(QuorumPacketType.newLeader, zxid, text, { history })
   }
@@ -286,7 +228,6 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       -1,
       encodeToBytes((out) => out.writeNumber(this.localHistory.id)),
     )
-    this.fastHeartbeats.learnerJoins()
   }
 
   sendPing(wire: SimulatedLink, round: number): void {
@@ -301,16 +242,18 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     this.host.membership.activate(config, designatedLeader, config.version)
   }
 
-  established(zxid: number): void {
+  established(): void {
+    this.host.shared.ledger.established(this.leader.epoch, this.host.disk.last)
+  }
+
+  serve(zxid: number): void {
     const { disk, replica, shared } = this.host
-    shared.ledger.established(this.leader.epoch, disk.last)
     for (const transaction of replica.unapplied) replica.apply(transaction)
     replica.epochZxid = zxid
     disk.clusterId ||= this.leader.learnersClusterId || 1 + shared.random.next32()
     shared.ledger.clusterIds.add(disk.clusterId)
-    this.acceptsWrites = true
+    this.areWritesOpen = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
-    this.fastHeartbeats.start()
     this.host.recordEvent('establishes')
   }
 
@@ -365,21 +308,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
     wire.close(false)
   }
 
-  awaitsQuorum(): void {
-    if (!this.disloyalVoters.isOverdue) return
-    const rival = this.host.lifecycle.rivals.find((id) => this.leader.awaitsVoter(id))
-    if (rival !== undefined) this.voterIsLooking(rival)
-  }
-
-  yieldedLeadership(): void {
-    this.host.lifecycle.backoff.yieldedLeadership()
-  }
-
-  resign(reason: string, promisedEpoch = 0): void {
-    this.host.lifecycle.skip.acceptedEpochReported(promisedEpoch)
-    this.acceptsWrites = false
-    this.host.end(reason)
-  }
+  abandonedByVoters(): void {}
 
   synchronising(): void {}
 

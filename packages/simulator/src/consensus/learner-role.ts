@@ -1,53 +1,41 @@
-// Carries out the effects of `Learner`, as the server's `LearnerRole` does.
+// Carries out the effects of `LearnerController`, as the server's `LearnerRole` does.
 
-import {
-  ackEpochFieldsOf,
-  type ElectionDiskFindings,
-  hasRefusedTruncation,
-  type LeaderJoinAttempt,
-  Learner,
-  type LearnerEffects,
-} from '@tskeeper/core'
-import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
-import {
-  EPOCH_ALREADY_ACKED,
-  QuorumPacketType,
-  writeExtension,
-  writeHistoryFacts,
-  writeLearnerInfo,
-} from '@tskeeper/protocol/server'
+import { type Learner, LearnerController, type LearnerShell, type LocalHistoryView } from '@tskeeper/core'
+import { epochOf } from '@tskeeper/protocol/basics'
+import { QuorumPacketType, writeExtension, writeHistoryFacts, writeLearnerInfo } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
-import { HeartbeatTimer, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
+import { HeartbeatTimer, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
 import { check } from './safety-checker.ts'
 import type { RoleHost } from './schedule-context.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
 import { EMPTY_HISTORY, encodeToBytes, historyContains, type Transaction } from './storage-model.ts'
 
-export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
+export class SimulatedLearnerRole implements LearnerShell, SimulatedLinkHost {
+  readonly controller: LearnerController
   readonly configs: ProposedConfigs
+  readonly localHistory: LocalHistoryView
+  readonly runtime: RoleHost['runtime']
   readonly heartbeats: HeartbeatTimer
   /** The tree is a snapshot that is not on disk yet. */
   isUnstored = false
   private readonly host: RoleHost
   private readonly learner: Learner
   private readonly masterConnector: LearnerMasterConnector
-  private readonly liveness: LeaderLivenessCheck
-  private readonly joining: LeaderJoinAttempt
   private readonly isObserver: boolean
-  private readonly admission: ElectionDiskFindings
   private readonly received = new Map<number, Transaction>()
   wire: SimulatedLink | null = null
   private hasClients: boolean
-  private hasJoined = false
+  /** The role ends soon, or truncates its log, and reads no packet meanwhile. */
+  private isHeld = false
   /** The history that was attached to the last SNAP or NEWLEADER packet. */
   private leadersHistory: Transaction = EMPTY_HISTORY
 
   constructor(host: RoleHost, leaderId: number, isObserver: boolean) {
-    const { disk, config, runtime, logger, membership, shared } = host
+    const { config, runtime, logger, membership, shared } = host
     this.host = host
     this.isObserver = isObserver
-    this.joining = { leaderId, currentEpoch: disk.currentEpoch }
-    this.admission = host.election.machine.admission
+    this.localHistory = host.replica
+    this.runtime = runtime
     this.hasClients = host.replica.tree === host.visibleTree && shared.random.isLikely(shared.settings.clientShare)
     this.configs = new ProposedConfigs({
       config,
@@ -58,42 +46,22 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     })
     this.masterConnector = new LearnerMasterConnector({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
       found: (connection) => this.connected(connection),
-      failed: (reason) => {
-        host.lifecycle.joinFailed()
-        host.end(reason)
-      },
+      failed: (reason) => this.controller.connectFailed(reason),
     })
-    this.liveness = new LeaderLivenessCheck({
-      timers: runtime.timers,
-      serverId: host.id,
-      limitMs: isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
-      verifier: () => membership.committed,
-      isListening: () => !this.isWaiting,
-      report: () => host.election.reportLeaderMissed(),
-      onGivenUp: () => this.giveLeaderUp(),
+    this.controller = new LearnerController({ ...host.roleContext, leaderId, isObserver }, this)
+    this.learner = this.controller.learner
+    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.learner.heartbeatMs, () => {
+      this.learner.heartbeat()
+      this.controller.checkApproval()
     })
-    this.learner = new Learner(
-      {
-        isObserver,
-        acceptedEpoch: disk.acceptedEpoch,
-        currentEpoch: disk.currentEpoch,
-        lastZxid: disk.last.zxid,
-        isFirstSnapshotNeeded: host.lifecycle.needsSnapshot,
-        tickTimeMs: config.tickTimeMs,
-        initLimitTicks: config.initLimit,
-        syncLimitTicks: config.syncLimit,
-      },
-      this,
-    )
-    this.heartbeats = new HeartbeatTimer({ runtime, journal: null }, this.learner.heartbeatMs, () => this.learner.heartbeat())
   }
 
   get isWaiting(): boolean {
-    return this.learner.isWaiting
+    return this.isHeld || this.learner.isWaiting
   }
 
   start(): void {
-    this.liveness.awaitLeader(this.host.lifecycle.backoff.joinLimitMs(this.joining.leaderId))
+    this.controller.start()
     this.masterConnector.start()
   }
 
@@ -104,19 +72,9 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   stop(): void {
-    for (const part of [this.learner, this.heartbeats, this.liveness]) part.stop()
+    for (const part of [this.controller, this.heartbeats]) part.stop()
     this.masterConnector.cancel()
     this.wire?.close(this.host.shared.random.isLikely(0.5))
-  }
-
-  leaderMissed(id: number, epoch: number | null): void {
-    if (!this.hasJoined || epoch === null || epoch === this.learner.leaderEpoch) this.liveness.reported(id)
-  }
-
-  private giveLeaderUp(): void {
-    this.liveness.stop()
-    this.host.lifecycle.leaderAbandoned()
-    this.host.end('a quorum misses the leader')
   }
 
   logged(zxid: number): void {
@@ -125,30 +83,20 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   packet(_wire: SimulatedLink, { type, zxid, bytes, enclosure }: Packet): void {
     const { fastHeartbeat, successorId, history } = enclosure
-    const { screening, machine } = this.host.election
-    const refusal =
-      type === QuorumPacketType.leaderInfo ? screening.guard.whyLeaderRefused(enclosure, epochOf(zxid), machine.elected) : null
-    if (refusal !== null) {
-      this.host.lifecycle.joinFailed()
-      this.host.end(refusal)
-    } else if (fastHeartbeat !== undefined) {
-      this.learner.progressed()
-      this.liveness.signed(fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard)
-      if (fastHeartbeat.isUnheard) this.sendPingReply(zxid)
-    } else if (successorId !== undefined) {
-      this.host.lifecycle.successorNamed(successorId)
-      this.host.end('the leader hands over')
-    } else {
+    const { controller } = this
+    if (fastHeartbeat !== undefined)
+      controller.fastHeartbeat(zxid, fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard, fastHeartbeat.isPartitioned)
+    else if (successorId !== undefined) controller.successorNamed(successorId)
+    else if (type !== QuorumPacketType.leaderInfo || controller.leaderGreeted(zxid, enclosure)) {
       this.leadersHistory = history ?? this.leadersHistory
-      this.learner.packet(type, zxid, bytes, 0, bytes.length)
+      controller.packet(type, zxid, bytes, 0, bytes.length)
     }
-    this.liveness.heard()
+    controller.chunkReceived()
   }
 
   closed(wire: SimulatedLink): void {
     if (wire.greeting === null && this.masterConnector.retry()) return this.heartbeats.stop()
-    if (!this.hasJoined) this.host.lifecycle.joinFailed()
-    this.learner.linkClosed()
+    this.controller.linkClosed()
   }
 
   private take(zxid: number): Transaction {
@@ -157,7 +105,31 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     return transaction
   }
 
-  // --- LearnerEffects --------------------------------------------------------------------------
+  // --- LearnerShell ----------------------------------------------------------------------------
+
+  end(reason: string): void {
+    this.host.endRole(this, reason)
+  }
+
+  reportViolation(invariant: string): void {
+    this.host.reportViolation(invariant)
+  }
+
+  get isListening(): boolean {
+    return !this.learner.isWaiting
+  }
+
+  holdLink(): void {
+    this.isHeld = true
+  }
+
+  get isTreeOnDisk(): boolean {
+    return !this.isUnstored
+  }
+
+  hasSnapshot(): boolean {
+    return true
+  }
 
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     const { id, membership } = this.host
@@ -189,21 +161,13 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    const { disk, replica, lifecycle, refusedTruncation } = this.host
+    const { disk, replica } = this.host
     const mark = this.wire?.greeting?.enclosure.lastMark
     const local = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
     const agreement = typeof local !== 'number' ? 'unknown' : local === mark?.fingerprint ? 'same' : 'other'
-    if (agreement === 'other') lifecycle.dataConflictFound({ kind: 'contradicted' })
-    const promise = ackEpochFieldsOf(lifecycle.disk, {
-      ...this.admission,
-      lastZxid,
-      currentEpoch: this.joining.currentEpoch,
-      isRepeated: epoch === EPOCH_ALREADY_ACKED,
-      comparesHistories: true,
-      mayKeepOtherRoot: false,
-      wantsReplacement: hasRefusedTruncation(this.joining, refusedTruncation),
-    })
-    const info = { historyId: disk.clusterId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
+    const findings = { agreement, comparesHistories: true, mayKeepOtherRoot: false, needsSnapshot: false } as const
+    const promise = this.controller.ackEpochFields(lastZxid, epoch, findings)
+    const info = { historyId: disk.clusterId, marks: replica.latestMarks() }
     const bytes = encodeToBytes((out) => {
       out.writeInt(promise.currentEpoch)
       writeHistoryFacts(out, { ...promise, ...info, agreement })
@@ -222,7 +186,6 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   loadSnapshot(): void {
-    this.host.refusedTruncation = null
     this.dropClients()
     this.host.afterDisk(() => {
       this.host.replica.install(this.leadersHistory)
@@ -231,23 +194,17 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     })
   }
 
-  truncateLog(zxid: number, fingerprint: number | null): void {
+  whyTruncationRefused(): null {
+    return null
+  }
+
+  truncateLog(zxid: number): void {
     const { host } = this
-    const local = fingerprint === null ? 'unknown' : host.replica.transactionAt(zxid)
-    if (local !== 'unknown' && local !== fingerprint) {
-      const reason = 'the leader has another transaction'
-      host.lifecycle.dataConflictFound({ kind: 'replaced', reason })
-      return host.end(reason)
-    }
-    this.host.afterDisk(() => {
+    host.afterDisk(() => {
       // Also refuse at random, as a real server refuses to truncate if it cannot tell where a snapshot ends, such as a compressed one.
-      if (host.shared.random.isLikely(host.shared.settings.snapshotShare) || !host.replica.truncate(zxid)) {
-        host.refusedTruncation = this.joining
-        return host.end('the snapshot may have later transactions')
-      }
-      host.recordEvent('stores a history')
-      if (host.disk.last.zxid < zxid && !isEpochStart(zxid)) host.end('this server never had that transaction')
-      else this.learner.truncated()
+      const isTruncated = !host.shared.random.isLikely(host.shared.settings.snapshotShare) && host.replica.truncate(zxid)
+      if (isTruncated) host.recordEvent('stores a history')
+      this.isHeld = !this.controller.logTruncated(zxid, isTruncated)
     })
   }
 
@@ -269,10 +226,6 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     })
   }
 
-  reportForeignDisk(leaderEpoch: number): void {
-    this.host.lifecycle.dataConflictFound({ kind: 'outside', leaderEpoch })
-  }
-
   beginSync(): readonly number[] {
     if (!this.isUnstored) for (const transaction of this.host.replica.unapplied) this.received.set(transaction.zxid, transaction)
     return [...this.received.keys()]
@@ -292,7 +245,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
 
   apply(zxid: number): void {
     this.host.replica.apply(this.take(zxid))
-    if (this.hasJoined || this.hasClients) this.host.shared.ledger.shown(this.host.replica.tree)
+    if (this.controller.hasJoined || this.hasClients) this.host.shared.ledger.shown(this.host.replica.tree)
   }
 
   applyUnobserved(zxid: number): void {
@@ -320,8 +273,6 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   serve(): void {
-    this.hasJoined = true
-    this.liveness.stop()
     this.host.lifecycle.synchronised(this.learner.leaderEpoch, false)
     this.host.recordEvent('serves')
   }
@@ -334,14 +285,12 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
     check(false, 'protocol', text)
   }
 
-  leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void {
-    check(exitStatus === null, 'protocol', reason)
+  leaving(isDatabaseBroken: boolean): void {
     check(isDatabaseBroken || !this.isUnstored, 'I10', 'a tree that is not on disk must be reloaded')
-    this.host.end(reason)
   }
 
-  joinTimedOut(): void {
-    this.host.lifecycle.joinFailed()
+  exit(reason: string): void {
+    check(false, 'protocol', reason)
   }
 
   releaseSync(): void {}

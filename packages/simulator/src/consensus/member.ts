@@ -5,7 +5,6 @@ import {
   type DataConflict,
   type DiskVerdict,
   type ElectionConfiguration,
-  type LeaderJoinAttempt,
   type MemberEffects,
   MemberLifecycle,
   MemberReplacements,
@@ -13,7 +12,9 @@ import {
   type Membership,
   makeQuorumVerifier,
   mayVote,
+  PartitionDetector,
   type QuorumVerifier,
+  type RoleContext,
 } from '@tskeeper/core'
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
@@ -71,11 +72,11 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
   readonly pauseMs = 0
   readonly lastSyncMs = 0
   readonly port: QuorumPortBindMonitor
-  refusedTruncation: LeaderJoinAttempt | null = null
   visibleTree: Transaction | null = null
   role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
   isServing = false
   private readonly home: DurableMemberState
+  private readonly partition: PartitionDetector
   private isSyncing = false
   private pause: TimerHandle | null = null
 
@@ -109,6 +110,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
       election: () => this.election,
       member: this.lifecycle,
     })
+    this.partition = this.makePartitionDetector()
     this.election = this.makeElection()
     this.lifecycle.start()
   }
@@ -148,6 +150,37 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
   get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
     return { role, committed, lastSeen }
+  }
+
+  get roleContext(): RoleContext {
+    const { id: serverId, config, lifecycle: member, partition } = this
+    const fastHeartbeat = (isFailoverAllowed: boolean, isLeaderPartitioned: boolean): void => {
+      if (this.isServing) partition.heartbeat(isFailoverAllowed, isLeaderPartitioned)
+    }
+    return { serverId, config, member, neighbours: this.election.screening.guard, clients: { partition, fastHeartbeat } }
+  }
+
+  private makePartitionDetector(): PartitionDetector {
+    const { quorum, syncLimit, tickTimeMs } = this.config
+    const settings = { leaderSilenceLimitMs: quorum.leaderSilenceLimitMs, syncLimitMs: syncLimit * tickTimeMs }
+    const following = (): SimulatedLearnerRole | null =>
+      this.isServing && this.role instanceof SimulatedLearnerRole ? this.role : null
+    let timer: TimerHandle | null = null
+    return new PartitionDetector(settings, {
+      startTimer: (delayMs) => {
+        const { clock, timers } = this.runtime
+        const startMs = clock.monotonicMs()
+        timer = timers.after(delayMs, () => this.partition.intervalPassed(clock.monotonicMs() - startMs))
+      },
+      cancelTimer: () => timer?.cancel(),
+      isListening: () => following()?.isListening ?? true,
+      releaseClients: () => {},
+      leaveLeader: (reason) => {
+        if (following() !== null) this.shared.reached.add('partitioned member leaves')
+        following()?.end(reason)
+      },
+      closeAll: () => this.partition.stop(),
+    })
   }
 
   private makeMembership(): EnsembleMembership {
@@ -204,10 +237,10 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
         this.beginRoleSoon(state, vote.leader)
         this.recordEvent(state === PeerState.leading ? 'wins' : 'follows')
       },
-      voterLooking: (id) => (this.leading ?? this.lifecycle).voterIsLooking(id),
+      voterLooking: (id) => this.runtime.timers.soon(() => (this.leading?.controller ?? this.lifecycle).voterIsLooking(id)),
       leaderReplaced: (id) => this.end(`server ${id} leads in a later epoch`),
       adoptConfiguration: (membership) => this.adoptConfiguration(membership),
-      leaderMissed: (id, epoch) => this.role?.leaderMissed(id, epoch),
+      leaderMissed: (id, epoch) => this.role?.controller.leaderMissed(id, epoch),
       failed: (error) => {
         throw error
       },
@@ -314,6 +347,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     this.shared.ledger.shown(this.replica.tree)
     this.shared.ledger.doubtful.delete(this.id)
     this.isServing = true
+    this.partition.stop()
     disk.isApproved = false
     disk.isEmptied = false
     disk.ownerId = this.id
@@ -336,21 +370,26 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     check(false, 'roles', invariant)
   }
 
+  /** Ends the current role in a later turn. */
   end(reason: string): void {
+    const { role } = this
+    if (role !== null) this.runtime.timers.soon(() => this.endRole(role, reason))
+  }
+
+  endRole(ending: object, reason: string): void {
     const { role, disk, replica } = this
-    this.runtime.timers.soon(() => {
-      if (role === null || this.role !== role) return
-      this.logger.warn(`The role is over: ${reason}`)
-      if (this.isServing) this.visibleTree = replica.tree
-      this.role = null
-      this.isServing = false
-      this.isSyncing = false
-      role.stop()
-      this.election.beginLooking(role.heartbeats.lastDelayMs())
-      if (role instanceof SimulatedLearnerRole && role.isUnstored) replica.reload()
-      if (disk.unsyncedCount > 0) this.afterDisk(() => this.settled())
-      else this.settled()
-    })
+    if (role === null || role !== ending) return
+    this.logger.warn(`The role is over: ${reason}`)
+    if (this.isServing) this.visibleTree = replica.tree
+    this.role = null
+    this.isServing = false
+    this.isSyncing = false
+    role.stop()
+    this.partition.roleEnded()
+    this.election.beginLooking(role.heartbeats.lastDelayMs())
+    if (role instanceof SimulatedLearnerRole && role.isUnstored) replica.reload()
+    if (disk.unsyncedCount > 0) this.afterDisk(() => this.settled())
+    else this.settled()
   }
 
   private settled(): void {

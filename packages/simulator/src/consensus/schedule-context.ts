@@ -1,6 +1,6 @@
 // The context that all members of a schedule share, and the interface between a role and its member.
 
-import type { LeaderJoinAttempt, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
+import type { MemberLifecycle, MemberReplacements, Replacement, RoleContext } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, QuorumPortBindMonitor } from '@tskeeper/server/internals'
@@ -28,7 +28,14 @@ export const FAILOVER_STEP_EVENTS = [
 export type ConsensusEventName = (typeof FAILOVER_STEP_EVENTS)[number] | 'commits' | 'learns of a change' | 'activates a change'
 
 /** Code paths that a series of schedules must reach. */
-export type CoveragePoint = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
+export type CoveragePoint =
+  | 'diff'
+  | 'trunc'
+  | 'snap'
+  | 'plan from log'
+  | 'piece from log'
+  | 'old machine learns the list'
+  | 'partitioned member leaves'
 
 /** How a learner fails if it can store the epoch but not the leader's snapshot or log. After `exits`, a service manager restarts it. */
 export type LearnerSyncFailureMode = 'exits' | 'leaves' | 'hangs'
@@ -56,11 +63,11 @@ export interface RoleHost {
   readonly election: ElectionService
   readonly replacements: MemberReplacements
   readonly lifecycle: MemberLifecycle
+  readonly roleContext: RoleContext
   readonly port: QuorumPortBindMonitor
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can still be connected only if that tree is unchanged. */
   readonly visibleTree: Transaction | null
-  refusedTruncation: LeaderJoinAttempt | null
   /** Reports an event that may trigger a fault. Throws if the fault kills the process. */
   recordEvent(event: ConsensusEventName): void
   /** Runs `action` after the simulated disk latency, unless the role has ended by then. */
@@ -70,6 +77,7 @@ export interface RoleHost {
   /** Like `afterDisk`, for storing the leader's snapshot or log. An injected `LearnerSyncFailureMode` happens instead of `action`. */
   afterHistory(action: () => void): void
   syncLog(): void
-  /** Ends the role in a later turn. */
-  end(reason: string): void
+  /** Ends `role` at once, unless it is over. */
+  endRole(role: object, reason: string): void
+  reportViolation(invariant: string): void
 }

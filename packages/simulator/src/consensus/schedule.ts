@@ -1,5 +1,5 @@
 // Runs elections and Zab together, without clients, trees or files. The state machines of the core are real, and so are the server's
-// election links, timers and backoffs. `member.ts`, `leader-role.ts` and `learner-role.ts` take the place of the roles.
+// election links, timers and backoffs. `member.ts`, `leader-role.ts` and `learner-role.ts` do the roles' I/O.
 
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
 import { ConsensusEnsemble } from './ensemble.ts'

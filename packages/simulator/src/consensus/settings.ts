@@ -185,12 +185,14 @@ function configOf(values: Readonly<Record<string, number | boolean>>): ServerCon
   if (known !== undefined) return known
   const all = { dataDir: '/data', clientPort: 2181, initLimit: 10, syncLimit: 5, maxSessionTimeout: 40_000, ...values }
   const properties = new Map(Object.entries(all).map(([name, value]) => [name, String(value)]))
-  const config = configFromProperties(properties, {
+  const parsed = configFromProperties(properties, {
     disk: new MemoryDisk(),
     logger: silentLogger,
     properties: new Map(),
     workingDirectory: '/',
   })
+  // One synchronisation of each kind at a time, so that a few observers reach the limit.
+  const config = { ...parsed, quorum: { ...parsed.quorum, snapshotSyncsMax: 1, diffSyncsMax: 1 } }
   configs.set(key, config)
   return config
 }

@@ -11,7 +11,7 @@ export interface PacketExtras {
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */
   readonly history?: Transaction
-  readonly fastHeartbeat?: { readonly isFailoverAllowed: boolean; readonly isUnheard: boolean }
+  readonly fastHeartbeat?: { readonly isFailoverAllowed: boolean; readonly isUnheard: boolean; readonly isPartitioned: boolean }
   readonly successorId?: number
 }
 

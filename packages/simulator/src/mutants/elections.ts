@@ -1,14 +1,7 @@
 // Bugs that leave a healthy quorum without a leader.
 
-import { FastHeartbeats, FastLeaderElection } from '@tskeeper/core'
-import {
-  DnsCachingNetwork,
-  ElectionLinks,
-  ElectionListener,
-  LeaderLivenessCheck,
-  LeaderRole,
-  QuorumPortBindMonitor,
-} from '@tskeeper/server/internals'
+import { FastHeartbeats, FastLeaderElection, LeaderController, LearnerController } from '@tskeeper/core'
+import { DnsCachingNetwork, ElectionLinks, ElectionListener, QuorumPortBindMonitor } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, methodMutant, OUTAGE } from './mutant.ts'
 
@@ -45,7 +38,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     CANDIDATE_EXCLUSION_METHODS,
   ),
   stubbingMutant('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', OUTAGE, [
-    [LeaderLivenessCheck, 'awaitLeader'],
+    [LearnerController, 'awaitLeader'],
   ]),
   methodMutant(
     'successor-not-passed-over',
@@ -72,7 +65,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     OUTAGE,
     [
       [FastLeaderElection, 'lateSupporters'],
-      [LeaderRole, 'voterIsLooking'],
+      [LeaderController, 'voterIsLooking'],
     ],
     null,
   ),

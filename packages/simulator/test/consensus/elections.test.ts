@@ -1,7 +1,7 @@
 // Elections that once stalled, set up step by step. A schedule's seed would not do, because its course changes with the code.
 
 import { readFileSync } from 'node:fs'
-import { ExcludedCandidates, MemberLifecycle } from '@tskeeper/core'
+import { ExcludedCandidates, FastLeaderElection } from '@tskeeper/core'
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, onTestFinished, test } from 'vitest'
 import { ConsensusEnsemble } from '../../src/consensus/ensemble.ts'
@@ -40,12 +40,27 @@ function electTwice(): ConsensusEnsemble {
   return ensemble
 }
 
+test('a partitioned follower leaves its leader after 9.1 s, before syncLimit', () => {
+  const ensemble = ensembleWithData(3)
+  const { network, servers, world, reached } = ensemble
+  for (const server of servers) server.start()
+  ensemble.run(2000)
+  const cutMs = world.nowMs
+  for (const host of ['h2', 'h3']) {
+    network.cut('h1', host)
+    network.cut(host, 'h1')
+  }
+  ensemble.run(20_000, () => servers[0]?.member?.isServing === false)
+  expect(reached).toContain('partitioned member leaves')
+  expect(Math.abs(world.nowMs - cutMs - 9100)).toBeLessThanOrEqual(200)
+})
+
 test('two winners of one round elect one of them within 5 s', () => {
   expect(() => expectCommit(electTwice(), 4000)).not.toThrow()
 })
 
 test('planted bug: a winner ignores its rival', () => {
-  onTestFinished(patchMethod(MemberLifecycle, 'rivals', () => () => []))
+  onTestFinished(patchMethod(FastLeaderElection, 'rivals', () => () => []))
   expect(() => expectCommit(electTwice(), 15_000)).toThrow(/^liveness/)
 })
 

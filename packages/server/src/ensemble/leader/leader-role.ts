@@ -1,23 +1,22 @@
 // The leader's role. It owns the links to the learners (learner-connections.ts) and, once a quorum follows, the write pipeline
 // (active-leader.ts).
 //
-// The state machine in the core makes the decisions. This class carries out its effects; `LeaderEffects` lists the few inputs that
+// `LeaderController` in the core makes the decisions. This class carries out its effects; `LeaderEffects` lists the few inputs that
 // are allowed during one. The end of the role stops the state machine, so no effect follows it, with one exception: an ended
 // leader still closes links (`closeLink`) and counts their synchronisations (`synchronising`).
 
 import {
-  EMPTY_DISK_WAIT_MS,
   type FastHeartbeats,
   initialRootAclOf,
-  Leader,
-  type LeaderEffects,
+  type Leader,
+  LeaderController,
+  type LeaderShell,
   type LeaderTerm,
   type LearnerHistory,
   type LearnerSyncKind,
   type LocalHistoryView,
   MemberReplacements,
   type QuorumVerifier,
-  restoreMarkOf,
   restrictInitialRootAcl,
 } from '@tskeeper/core'
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
@@ -28,9 +27,15 @@ import type { SyncedLearners } from '../../status/server-view.ts'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { WriteBatch } from '../../writes/write-batch.ts'
 import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
-import { makeFastHeartbeats } from '../fast-heartbeats.ts'
 import { HeartbeatTimer } from '../heartbeat-timer.ts'
-import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/learner-master-packets.ts'
+import {
+  writeFastHeartbeat,
+  writeLeaderInfo,
+  writeNewLeader,
+  writePing,
+  writeSyncReply,
+  writeUpToDate,
+} from '../link/learner-master-packets.ts'
 import { MEMBER_PACKET_LENGTH_MAX, type QuorumLink } from '../link/quorum-link.ts'
 import {
   type LeaderControls,
@@ -45,24 +50,23 @@ import { beginLearnerSync, recordLearnerSyncsInFlight } from '../sync/learner-sy
 import type { ObserverLink } from '../sync/observer-link.ts'
 import { ActiveLeader } from './active-leader.ts'
 import { LearnerConnections } from './learner-connections.ts'
-import { LookingVoterTracker } from './looking-voter-tracker.ts'
 
 /** The phases of the role, in their order. */
 type Phase =
-  /** The phase until the quorum port is bound. */
-  | { readonly name: 'binding'; readonly serving: null }
   /** The phase until a quorum has this server's history. */
-  | { readonly name: 'gathering'; readonly serving: null; readonly disloyalVoters: LookingVoterTracker }
+  | { readonly name: 'gathering'; readonly serving: null }
   /** `sinceMs` is a monotonic time. */
   | { readonly name: 'serving'; readonly serving: ActiveLeader; readonly sinceMs: number }
   | { readonly name: 'over'; readonly serving: ActiveLeader | null }
 
-export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
+export class LeaderRole implements Role, LeaderShell<QuorumLink> {
   readonly localHistory: LocalHistoryView
+  readonly runtime: RoleDeps['runtime']
   private readonly deps: RoleDeps
+  private readonly controller: LeaderController<QuorumLink>
   private readonly leader: Leader<QuorumLink>
   private readonly links: LearnerConnections
-  private phase: Phase = { name: 'binding', serving: null }
+  private phase: Phase = { name: 'gathering', serving: null }
   /** The voters that were refused because of their data, each with the epoch on its disk. */
   private readonly outsiders = new Map<number, number>()
   private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
@@ -73,37 +77,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   constructor(deps: RoleDeps) {
     this.deps = deps
     this.localHistory = deps.localHistory
-    const { config, membership, epochs, replica } = deps
-    this.unloggedEpoch = deps.clients.retained.unloggedEpochAfter(epochs.current)
-    this.leader = new Leader<QuorumLink>(
-      {
-        sid: deps.serverId,
-        acceptedEpoch: deps.member.skip.epochToExceed,
-        currentEpoch: epochs.current,
-        lastZxid: replica.lastZxid,
-        hasTransactions: replica.lastTransactionZxid > 0,
-        disk: deps.member.disk,
-        restore: restoreMarkOf(replica.database),
-        committed: membership.committed,
-        lastSeen: membership.lastSeen,
-        isReconfigEnabled: config.reconfigEnabled,
-        replacements: MemberReplacements.inTree(() => replica.database),
-        neighbours: deps.neighbours,
-        tickTimeMs: config.tickTimeMs,
-        aheadBackoff: deps.member.backoff.aheadBackoff,
-        initLimitTicks: config.initLimit,
-        syncLimitTicks: config.syncLimit,
-        snapshotSyncsMax: config.quorum.snapshotSyncsMax,
-        diffSyncsMax: config.quorum.diffSyncsMax,
-      },
-      this,
-    )
+    this.runtime = deps.runtime
+    this.unloggedEpoch = deps.clients.retained.unloggedEpochAfter(deps.epochs.current)
+    const replacements = MemberReplacements.inTree(() => deps.replica.database)
+    this.controller = new LeaderController(deps, replacements, this)
+    this.leader = this.controller.leader
+    this.fastHeartbeats = this.controller.fastHeartbeats
     this.heartbeats = new HeartbeatTimer(deps, this.leader.heartbeatMs, () => {
       this.serving?.checkMembers()
-      if (this.leader.awaitsApproval && deps.newDiskPermission.isGranted()) this.leader.approveNewDisks()
-      this.leader.heartbeat()
+      this.controller.heartbeat()
     })
-    this.fastHeartbeats = makeFastHeartbeats(deps, this.leader, (reason) => this.end(reason))
     this.links = new LearnerConnections(deps, this.leader, this.fastHeartbeats, this)
   }
 
@@ -194,32 +177,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   listening(): void {
-    const { runtime, config, joinLimitMs, member, serverId } = this.deps
-    const backoff = member.backoff.backoffOf(serverId)
-    const disloyalVoters = new LookingVoterTracker(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
-    this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
-    if (this.leader.expectEmptyDisks(this.deps.newDiskIds()))
-      runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpectingEmptyDisks())
-    this.leader.start()
+    this.controller.start()
   }
 
   voterIsLooking(serverId: number): void {
-    if (this.phase.name !== 'gathering') return
-    const { committed } = this.deps.membership
-    // Do not give up while a quorum is being synchronised, which can take long.
-    if (this.leader.isQuorumJoining) return
-    const reason = this.phase.disloyalVoters.reasonToEnd(serverId, committed)
-    if (reason === null) return
-    this.deps.metrics.quorum.leadingQuitForDisloyalVoter++
-    this.deps.member.backoff.leaderAbandoned(this.deps.serverId)
-    this.end(reason)
+    this.controller.voterIsLooking(serverId)
   }
 
   leaderMissed(serverId: number): void {
-    // Deferred, because the election is the caller, and ending the role would re-enter it.
-    if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterIsLooking(serverId))
-    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin()
+    this.controller.leaderMissed(serverId)
   }
 
   end(reason: string): void {
@@ -274,37 +241,41 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   private stopServing(): void {
     this.phase = { name: 'over', serving: this.serving }
-    this.leader.stop()
+    this.controller.stop()
     this.heartbeats.stop()
-    this.fastHeartbeats.stop()
     this.links.stopListening()
     this.serving?.stop()
     this.deps.clients.detach()
   }
 
-  // --- LeaderEffects ---------------------------------------------------------------------------
+  // --- LeaderShell -----------------------------------------------------------------------------
 
-  /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
-  private checkInvariant(isTrue: boolean, invariant: string): boolean {
-    if (isTrue) return true
+  reportViolation(invariant: string): void {
     reportInvariantViolation(this.deps, invariant)
-    this.leader.stop()
-    this.resign('an invariant does not hold', 0)
-    return false
+  }
+
+  abandonedByVoters(): void {
+    this.deps.metrics.quorum.leadingQuitForDisloyalVoter++
+  }
+
+  hasLeases(link: QuorumLink): boolean {
+    return this.deps.limits.of(link).hasLeases
+  }
+
+  sendFastHeartbeat(link: QuorumLink, isFailoverAllowed: boolean, isUnheard: boolean): void {
+    writeFastHeartbeat(link.out, this.leader.round, isFailoverAllowed, isUnheard, this.fastHeartbeats.isPartitioned)
+    link.flush()
   }
 
   persistAcceptedEpoch(epoch: number): void {
-    const { epochs, metrics, replica } = this.deps
+    const { metrics, replica } = this.deps
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
-    if (!this.checkInvariant(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
     const stored = (): void => this.leader.epochStored()
     storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.fastHeartbeats.diskWorkStarted())
   }
 
   persistCurrentEpoch(epoch: number): void {
-    const { epochs, clients, replica } = this.deps
-    const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
-    if (!this.checkInvariant(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
+    const { clients, replica } = this.deps
     // Write a snapshot if there is none, because a restart treats an epoch without a snapshot as data loss. The snapshot can be missing if
     // this server was waiting for a leader's data, and an operator allowed it to lead instead.
     if (!storeOrFailServer(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
@@ -362,17 +333,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   synchronise(link: QuorumLink, learner: LearnerHistory): void {
-    if (
-      !this.checkInvariant(
-        this.deps.epochs.current === this.leader.epoch,
-        'only a leader with a quorum changes the data of others',
-      )
-    )
-      return
-    if (
-      !this.checkInvariant(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log')
-    )
-      return
     if (learner.relation === 'other') {
       this.report(
         `Server ${this.leader.sidOf(link)} came with a diverged log, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
@@ -385,10 +345,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.serving?.proposeNoOp()
   }
 
-  adoptedEpochOf(sid: number): number {
-    return this.deps.adoptedEpochOf(sid)
-  }
-
   reportForeignDisk(sid: number, adoptedEpoch: number, epoch: number): void {
     // Warn only once, because that server keeps trying to join.
     if (this.outsiders.get(sid) === adoptedEpoch) return
@@ -399,27 +355,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     )
   }
 
-  awaitsQuorum(): void {
-    if (this.phase.name !== 'gathering' || !this.phase.disloyalVoters.isOverdue) return
-    // A second winner has stopped voting, and would wait for this one until `initLimit`.
-    const rival = this.deps.member.rivals.find((id) => this.leader.awaitsVoter(id))
-    if (rival !== undefined) this.voterIsLooking(rival)
-  }
-
-  yieldedLeadership(): void {
-    this.deps.member.backoff.yieldedLeadership()
-  }
-
-  outvoted(sids: readonly number[]): void {
-    this.deps.member.dataConflictFound({ kind: 'outvoted', sids })
-  }
-
   synchronising(kind: LearnerSyncKind, count: number): void {
     recordLearnerSyncsInFlight(this.deps.metrics.quorum, kind, count)
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
-    this.fastHeartbeats.learnerJoins()
     this.links.measure(link)
     writeNewLeader(link.out, zxid, config)
     link.flushLater()
@@ -431,7 +371,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       'a leader serves, and has a cluster ID, before its learners do',
     )
     writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
-    this.fastHeartbeats.learnerJoins()
     link.flushLater()
   }
 
@@ -452,13 +391,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     storeOrFailServer(this.deps, () => this.deps.membership.activate(config, designatedLeader, config.version))
   }
 
-  established(zxid: number): void {
+  established(): void {
+    this.deps.metrics.stateObserver?.established(this.deps.replica, this.leader.epoch)
+  }
+
+  serve(zxid: number): void {
     const { config, replica, clients, runtime, logger, localHistory } = this.deps
-    this.deps.metrics.stateObserver?.established(replica, this.leader.epoch)
-    if (this.deps.member.skip.begins(this.leader.epoch)) {
-      this.end('a quorum has the restored data, and the ensemble now skips the epochs that their clients may have seen')
-      return
-    }
     clients.applyUnapplied()
     // The previous step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
@@ -491,7 +429,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     // After a process pause the leader sends a PING at once. Session expiry is delayed by one tick, so that the learners' answers
     // can report the sessions that were active during the pause.
     serving.start(this.termOf(this.leader.epoch), () => this.heartbeats.lastDelayMs() + config.tickTimeMs)
-    this.fastHeartbeats.start()
     logger.info(`LEADING in epoch ${this.leader.epoch}, last zxid 0x${zxid.toString(16)}`)
   }
 
@@ -545,11 +482,5 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   closeLink(link: QuorumLink, reason: string): void {
     this.deps.logger.warn(`Closing the link to ${link.name}: ${reason}`)
     this.links.close(link)
-  }
-
-  resign(reason: string, promisedEpoch: number): void {
-    this.deps.member.skip.acceptedEpochReported(promisedEpoch)
-    // Deferred, because ending the role may call back into the state machine.
-    this.deps.runtime.timers.soon(() => this.end(reason))
   }
 }

@@ -1,7 +1,6 @@
-import { ackEpochFieldsOf, hasRefusedTruncation, initialRootAclOf, type LeaderJoinAttempt } from '@tskeeper/core'
+import { initialRootAclOf, type LearnerController } from '@tskeeper/core'
 import {
   type ByteWriter,
-  EPOCH_ALREADY_ACKED,
   type Extension,
   type FirstRoot,
   type HistoryFacts,
@@ -19,19 +18,18 @@ type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 export class LearnerHistoryReporter {
   /** The state of this server's root node before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
-  readonly joining: LeaderJoinAttempt
   private readonly deps: LearnerRoleDeps
+  private readonly controller: LearnerController
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare histories. */
   private comparesHistories = false
-  private wasApproved = false
   /** The comparison with the leader's history. Null until the logs are read, which overlaps with storing the accepted epoch. */
   private comparison: Comparison | null = null
   private onCompared: (() => void) | null = null
 
-  constructor(deps: LearnerRoleDeps) {
-    this.joining = { leaderId: deps.leaderId, currentEpoch: deps.epochs.current }
+  constructor(deps: LearnerRoleDeps, controller: LearnerController) {
+    this.controller = controller
     this.deps = deps
     this.firstRoot = initialRootAclOf(deps.replica.database)
   }
@@ -69,34 +67,23 @@ export class LearnerHistoryReporter {
     return this.onCompared !== null
   }
 
-  /** Whether an operator approved the new disk after ACKEPOCH was sent, leaving the leader unaware. */
-  get isOutdated(): boolean {
-    return !this.isWaiting && !this.wasApproved && this.deps.newDiskPermission.isGranted()
-  }
-
   sendAckEpoch(link: QuorumLink, lastZxid: number, epoch: number): void {
     this.onCompared = this.comparison === null ? () => this.sendAckEpoch(link, lastZxid, epoch) : null
     if (this.comparison === null) return
-    const { newDiskPermission, localHistory, member, admission, policy } = this.deps
+    const { localHistory, policy } = this.deps
     const { agreement, marks } = this.comparison
-    if (agreement === 'other') member.dataConflictFound({ kind: 'contradicted' })
-    this.wasApproved = newDiskPermission.isGranted()
-    const promise = ackEpochFieldsOf(member.disk, {
-      ...admission,
-      lastZxid,
-      currentEpoch: this.joining.currentEpoch,
-      isRepeated: epoch === EPOCH_ALREADY_ACKED,
+    const promise = this.controller.ackEpochFields(lastZxid, epoch, {
+      agreement,
       comparesHistories: this.comparesHistories,
       // An Apache leader may leave a differing root ACL in place, open or restricted.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
-      wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, localHistory.refusedTruncation),
+      needsSnapshot: policy.needsSnapshot,
     })
     writeAckEpoch(link.out, promise.lastZxid, promise.currentEpoch, {
       ...promise,
       firstRoot: this.firstRoot,
       agreement,
       historyId: localHistory.id,
-      isNewDiskApproved: this.wasApproved,
       marks,
     })
     link.flushLater()

@@ -1,11 +1,18 @@
 // The role of a follower or observer. It owns the link to the leader, and the objects that apply the leader's transactions
 // (active-learner.ts).
 //
-// The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
+// `LearnerController` in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused. The end of the role stops the state machine, so no effect follows it.
 
-import { Learner, type LearnerEffects, type LearnerSyncKind, type SessionRevalidation } from '@tskeeper/core'
-import { asError, assert, epochOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import {
+  type Learner,
+  LearnerController,
+  type LearnerShell,
+  type LearnerSyncKind,
+  type LocalHistoryView,
+  type SessionRevalidation,
+} from '@tskeeper/core'
+import { asError, assert, epochOf } from '@tskeeper/protocol/basics'
 import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, writeBarePacket } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../runtime/network.ts'
@@ -21,7 +28,6 @@ import { type Role, reportInvariantViolation, SHUTDOWN_REASON, storeEpoch, store
 import type { ObserverLink } from '../sync/observer-link.ts'
 import { ObserverMasterService } from '../sync/observer-master-service.ts'
 import { ActiveLearner } from './active-learner.ts'
-import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type LearnerRoleState } from './leader-upstream.ts'
 import { LearnerHistoryReporter } from './learner-history-reporter.ts'
 import { LearnerMasterConnector, type LearnerRoleDeps } from './learner-master-connector.ts'
@@ -43,21 +49,23 @@ type Phase =
   | { readonly name: 'awaitingWrites'; readonly serving: ActiveLearner }
   /** `observers` is set if this follower is an observer master, which syncs observers on the leader's behalf. */
   | { readonly name: 'serving'; readonly serving: ActiveLearner; observers: ObserverMasterService | null }
-  | { readonly name: 'over'; readonly serving: ActiveLearner | null; readonly hasJoined: boolean }
+  | { readonly name: 'over'; readonly serving: ActiveLearner | null }
 
-export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, LearnerRoleState {
+export class LearnerRole implements Role, QuorumLinkHandler, LearnerShell, LearnerRoleState {
   readonly configs: ProposedConfigs
+  readonly localHistory: LocalHistoryView
+  readonly runtime: LearnerRoleDeps['runtime']
   /** The link to the leader or observer master; null until it is connected. */
   link: QuorumLink | null = null
   syncKind: LearnerSyncKind = 'diff'
   private phase: Phase = { name: 'connecting', serving: null }
   private readonly deps: LearnerRoleDeps
   private readonly name: string
+  private readonly controller: LearnerController
   private readonly learner: Learner
   private readonly masterConnector: LearnerMasterConnector
   private readonly historyReporter: LearnerHistoryReporter
   private readonly upstream: LeaderUpstream
-  private readonly liveness: LeaderLivenessCheck
   private readonly heartbeats: HeartbeatTimer
   /** When the connection was established, in monotonic milliseconds. */
   private connectedMs = 0
@@ -71,51 +79,22 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   constructor(deps: LearnerRoleDeps) {
     this.deps = deps
     this.name = deps.isObserver ? 'OBSERVING' : 'FOLLOWING'
-    const { config, epochs, replica } = deps
+    this.localHistory = deps.localHistory
+    this.runtime = deps.runtime
     this.upstream = new LeaderUpstream(deps, this)
-    this.historyReporter = new LearnerHistoryReporter(deps)
     this.masterConnector = new LearnerMasterConnector(deps, this.name, {
       found: (connection) => this.connected(connection),
-      failed: (reason) => {
-        deps.member.joinFailed()
-        this.end(reason)
-      },
+      failed: (reason) => this.controller.connectFailed(reason),
     })
     this.configs = new ProposedConfigs(deps)
-    this.liveness = new LeaderLivenessCheck({
-      timers: deps.runtime.timers,
-      serverId: deps.serverId,
-      limitMs: deps.isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
-      verifier: () => deps.membership.committed,
-      isListening: () =>
-        this.serving?.flow.isPaused !== true &&
-        this.link?.isThrottled !== true &&
-        !this.historyReporter.isWaiting &&
-        (this.phase.name === 'loading' || !this.learner.isWaiting),
-      report: () => deps.reportLeaderMissed(),
-      // Deferred, because the election is the caller, and ending the role would re-enter it.
-      onGivenUp: () => deps.runtime.timers.soon(() => this.giveLeaderUp()),
-    })
-    this.learner = new Learner(
-      {
-        isObserver: deps.isObserver,
-        acceptedEpoch: epochs.accepted,
-        currentEpoch: epochs.current,
-        lastZxid: replica.lastTransactionZxid,
-        isFirstSnapshotNeeded: !replica.hasSnapshot() || deps.member.needsSnapshot,
-        tickTimeMs: config.tickTimeMs,
-        initLimitTicks: config.initLimit,
-        syncLimitTicks: config.syncLimit,
-      },
-      this,
-    )
+    this.controller = new LearnerController(deps, this)
+    this.learner = this.controller.learner
+    this.historyReporter = new LearnerHistoryReporter(deps, this.controller)
     this.heartbeats = new HeartbeatTimer(deps, this.learner.heartbeatMs, () => {
       if (this.serving?.flow.isPaused !== true) this.learner.heartbeat()
       else this.deafAtMs = deps.runtime.clock.monotonicMs()
       this.observers?.heartbeat()
-      const awaitsData = this.learner.stage === 'operation' && !this.learner.isWaiting
-      if (awaitsData && this.historyReporter.isOutdated)
-        this.end('this server connects again, to tell its leader of the approval')
+      this.controller.checkApproval()
     })
   }
 
@@ -132,12 +111,6 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     return this.phase.name === 'serving' ? this.phase.observers : null
   }
 
-  /** True once UPTODATE has arrived. */
-  private get hasJoined(): boolean {
-    const { phase } = this
-    return phase.name === 'serving' || phase.name === 'awaitingWrites' || (phase.name === 'over' && phase.hasJoined)
-  }
-
   // --- Role ------------------------------------------------------------------------------------
 
   readonly leadership = null
@@ -149,7 +122,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   get contact(): SyncedLearners | null {
-    if (!this.hasJoined) return null
+    if (!this.controller.hasJoined) return null
     return {
       epoch: this.learner.leaderEpoch,
       masterId: this.masterConnector.masterId,
@@ -172,16 +145,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   leaderMissed(serverId: number, epoch: number | null): void {
-    if (!this.hasJoined || epoch === null || epoch === this.learner.leaderEpoch) this.liveness.reported(serverId)
-  }
-
-  private giveLeaderUp(): void {
-    if (this.phase.name === 'over') return
-    this.deps.member.leaderAbandoned()
-    const { config, leaderId, joinLimitMs } = this.deps
-    if (this.hasJoined)
-      this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)
-    else this.end(`server ${leaderId} was elected, but a quorum has not heard from it for ${joinLimitMs} ms`)
+    this.controller.leaderMissed(serverId, epoch)
   }
 
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
@@ -193,9 +157,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   start(): void {
-    this.liveness.awaitLeader(this.deps.joinLimitMs)
-    // An observer has just heard from the leader in the election, but may wait `observer.reconnectDelayMs` before it connects.
-    if (this.deps.isObserver) this.deps.clients.partition.heard()
+    this.controller.start()
     this.masterConnector.start()
   }
 
@@ -227,14 +189,13 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   private closeAll(): void {
-    const { serving, observers, hasJoined } = this
-    this.enter({ name: 'over', serving, hasJoined })
-    this.learner.stop()
+    const { serving, observers } = this
+    this.enter({ name: 'over', serving })
+    this.controller.stop()
     serving?.stack.commits.finishSteps()
     this.deps.onEnding(Math.max(this.heartbeats.lastDelayMs(), this.deafAtMs))
     this.masterConnector.cancel()
     this.heartbeats.stop()
-    this.liveness.stop()
     this.deps.clients.detach()
     observers?.stop()
     this.link?.close()
@@ -246,33 +207,25 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     const { type, zxid, dataStart, dataLength } = packet
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (isFastHeartbeat(packet)) {
-      this.learner.progressed()
-      this.liveness.signed(bytes[dataStart] !== 0, reportsLearnerSilent(packet, bytes))
-      this.deps.clients.fastHeartbeat(bytes[dataStart] !== 0, reportsPartition(packet, bytes))
-      if (!this.hasJoined) this.liveness.heard()
-      if (reportsLearnerSilent(packet, bytes)) this.sendPingReply(zxid)
-      return
+      const isUnheard = reportsLearnerSilent(packet, bytes)
+      return this.controller.fastHeartbeat(zxid, bytes[dataStart] !== 0, isUnheard, reportsPartition(packet, bytes))
     }
-    if (type === QuorumPacketType.commit && !this.hasJoined) this.liveness.heard()
     if (
       type > QuorumPacketType.informAndActivate &&
-      this.hasJoined &&
+      this.controller.hasJoined &&
       this.leaderTransferPacket(type, packetDataReader(packet, bytes))
     )
       return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(zxid, new ByteReader(bytes.subarray(dataStart, dataEnd))))
       return
-    this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
+    this.controller.packet(type, zxid, bytes, dataStart, dataEnd)
   }
 
   /** Returns false if the packet is of another kind. */
   private leaderTransferPacket(type: number, data: ByteReader): boolean {
     if (type === LeaderTransferPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
-    else if (type === LeaderTransferPacketType.successor) {
-      const successor = data.readNumber()
-      this.deps.member.successorNamed(successor)
-      this.leave(`the leader hands over to server ${successor}`, false, null)
-    } else return false
+    else if (type === LeaderTransferPacketType.successor) this.controller.successorNamed(data.readNumber())
+    else return false
     return true
   }
 
@@ -281,29 +234,15 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     if (this.phase.name === 'connecting') this.enter({ name: 'greeted', serving: null })
     if (input.remaining() >= 4) input.readInt()
     const extension = readExtension(input)
-    if (this.isRefused(this.deps.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.deps.elected))) {
-      this.deps.member.joinFailed()
-      return false
-    }
+    if (!this.controller.leaderGreeted(zxid, extension)) return false
     this.historyReporter.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
     this.leaderClusterId = extension?.historyId ?? 0
-    return !this.isRefused(this.deps.policy.leaderGreeted(extension?.historyId))
-  }
-
-  /** If `reason` is set, leaves the leader before the next packet and returns true. */
-  private isRefused(reason: string | null): boolean {
-    if (reason === null) return false
-    this.link?.hold()
-    this.leave(reason, this.isDatabaseBroken, null)
-    return true
+    return !this.controller.refuses(this.deps.policy.leaderGreeted(extension?.historyId))
   }
 
   linkChunkDone(): void {
-    this.deps.clients.partition.heard()
-    // While awaiting UPTODATE, only fast heartbeats and commits show that the leader is working, because a leader that receives nothing
-    // from this server still sends pings and proposals.
-    if (this.learner.stage !== 'adopted') this.liveness.heard()
+    this.controller.chunkReceived()
     this.serving?.pipeline.chunkDone()
   }
 
@@ -312,7 +251,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     const { receiver } = this.phase
     this.learner.progressed()
     const used = receiver.receive(bytes, start, end)
-    if (used < 0 || this.isRefused(this.deps.policy.snapshotLoaded(receiver.database))) return used
+    if (used < 0 || this.controller.refuses(this.deps.policy.snapshotLoaded(receiver.database))) return used
     installSnapshot(this.deps, receiver.database, this.historyReporter.firstRoot)
     this.enter({ name: 'greeted', serving: null })
     // So far the snapshot is only in memory.
@@ -328,11 +267,33 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
       return
     }
     this.deps.logger.warn(`The link to the leader is gone: ${reason}`)
-    if (!this.hasJoined) this.deps.member.joinFailed()
-    this.learner.linkClosed()
+    this.controller.linkClosed()
   }
 
-  // --- LearnerEffects: handshake ---------------------------------------------------------------
+  // --- LearnerShell: link and data -------------------------------------------------------------
+
+  get isListening(): boolean {
+    const isPaused = this.serving?.flow.isPaused === true || this.link?.isThrottled === true
+    return !isPaused && !this.historyReporter.isWaiting && (this.phase.name === 'loading' || !this.learner.isWaiting)
+  }
+
+  holdLink(): void {
+    this.link?.hold()
+  }
+
+  get isTreeOnDisk(): boolean {
+    return this.phase.name === 'syncing' && !this.isDatabaseBroken
+  }
+
+  hasSnapshot(): boolean {
+    return this.deps.replica.hasSnapshot()
+  }
+
+  reportViolation(invariant: string): void {
+    reportInvariantViolation(this.deps, invariant)
+  }
+
+  // --- LearnerShell: handshake -----------------------------------------------------------------
 
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     this.historyReporter.writeLearnerInfo(this.openedLink().out, zxid, hasAdoptedEpoch)
@@ -344,18 +305,9 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     return this.link
   }
 
-  /** Checks an invariant that protects stored data. On a violation, stops the state machine, leaves the leader and returns false. */
-  private checkInvariant(isTrue: boolean, invariant: string): boolean {
-    if (isTrue) return true
-    reportInvariantViolation(this.deps, invariant)
-    this.learner.stop()
-    return !this.isRefused('an invariant does not hold')
-  }
-
   persistAcceptedEpoch(epoch: number): void {
     this.link?.hold()
-    if (this.checkInvariant(epoch > this.deps.epochs.accepted, 'the accepted epoch only rises'))
-      storeEpoch(this.deps, 'acceptedEpoch', epoch, () => this.epochStored())
+    storeEpoch(this.deps, 'acceptedEpoch', epoch, () => this.epochStored())
   }
 
   private epochStored(): void {
@@ -364,9 +316,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   persistCurrentEpoch(epoch: number): void {
-    const isOnDisk = this.phase.name === 'syncing' && !this.isDatabaseBroken
     this.link?.hold()
-    if (!this.checkInvariant(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
     const { localHistory, clients } = this.deps
@@ -388,7 +338,6 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    if (!this.checkInvariant(lastZxid === this.deps.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
     this.deps.clients.retained.catchUp()
     this.deps.metrics.stateObserver?.promised(this.learner.leaderEpoch)
     this.historyReporter.sendAckEpoch(this.openedLink(), lastZxid, epoch)
@@ -404,7 +353,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
 
   acknowledge(afterZxid: number, lastZxid: number): void {
     this.deps.metrics.stateObserver?.assume(
-      this.hasJoined && epochOf(lastZxid) === this.deps.epochs.accepted,
+      this.controller.hasJoined && epochOf(lastZxid) === this.deps.epochs.accepted,
       'a follower acknowledges only proposals of the epoch that it has last accepted',
     )
     this.deps.metrics.stateObserver?.acknowledged(lastZxid)
@@ -413,10 +362,9 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.link?.flush()
   }
 
-  // --- LearnerEffects: slow effects ------------------------------------------------------------
+  // --- LearnerShell: slow effects --------------------------------------------------------------
 
   loadSnapshot(zxid: number): void {
-    this.deps.localHistory.refusedTruncation = null
     this.deps.policy.snapshotBegins()
     this.deps.replica.freeMemoryForTree()
     const { database, target } = this.deps.replica.newDatabaseToRestore()
@@ -425,20 +373,15 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.link?.readRaw()
   }
 
-  truncateLog(zxid: number, fingerprint: number | null): void {
+  whyTruncationRefused(zxid: number): string | null {
+    return this.deps.policy.truncationRequested(zxid)
+  }
+
+  truncateLog(zxid: number): void {
     this.deps.metrics.stateObserver?.assume(
       this.phase.name === 'greeted' && !this.deps.replica.log.isSyncing,
       'nothing writes to a log that is truncated',
     )
-    if (this.isRefused(this.deps.policy.truncationRequested(zxid))) return
-    this.link?.hold()
-    const local = fingerprint === null ? 'unknown' : this.deps.localHistory.transactionAt(zxid)
-    if (local !== 'unknown' && local !== fingerprint) {
-      const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
-      this.deps.member.dataConflictFound({ kind: 'replaced', reason })
-      this.leaveForSnapshot(reason)
-      return
-    }
     this.enter({ name: 'truncating', serving: null })
     this.syncKind = 'trunc'
     this.deps.replica.truncate(zxid).then(
@@ -448,35 +391,15 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   }
 
   private cut(zxid: number, isCut: boolean): void {
-    const { lastTransactionZxid } = this.deps.replica
+    const hasEnded = this.phase.name === 'over'
     this.enter({ name: 'greeted', serving: null })
     this.isDatabaseBroken = false
-    if (!isCut) this.deps.localHistory.refusedTruncation = this.historyReporter.joining
-    if (this.phase.name === 'over') syncAndReloadData(this.deps, null, false)
-    else if (!isCut) {
-      this.leaveForSnapshot(
-        `the leader requested a truncation after 0x${zxid.toString(16)}, but the remaining files cannot reproduce that state`,
-      )
-    } else if (lastTransactionZxid < zxid && !isEpochStart(zxid)) {
-      this.end(
-        `the leader requested a truncation to ${hexText(zxid)}, which this server never had. Its log now ends at ${hexText(lastTransactionZxid)}, and it reconnects to get the rest`,
-      )
-    } else {
-      this.learner.truncated()
-      this.link?.release()
-    }
-  }
-
-  private leaveForSnapshot(reason: string): void {
-    this.leave(`the data of this server must be replaced: ${reason}`, false, null)
+    if (this.controller.logTruncated(zxid, isCut)) this.link?.release()
+    else if (hasEnded) syncAndReloadData(this.deps, null, false)
   }
 
   adoptClusterId(clusterId: number): void {
     storeOrFailServer(this.deps, () => this.deps.localHistory.adoptClusterId(clusterId))
-  }
-
-  reportForeignDisk(leaderEpoch: number): void {
-    this.deps.member.dataConflictFound({ kind: 'outside', leaderEpoch })
   }
 
   writeSnapshot(): void {
@@ -488,18 +411,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
       this.learner.snapshotWritten()
       this.releaseUnlessWaiting()
     }
-    replica.storeLeaderSnapshot(stored, () => this.snapshotFailed())
-  }
-
-  joinTimedOut(): void {
-    this.deps.member.joinFailed()
-  }
-
-  /** Leaves the leader and discards its snapshot, which could not be stored. If a majority fails this way, it elects its own leader. */
-  private snapshotFailed(): void {
-    if (this.phase.name === 'over') return
-    this.deps.member.joinFailed()
-    this.leave("this server cannot store its leader's snapshot", true, null)
+    replica.storeLeaderSnapshot(stored, () => this.controller.snapshotFailed())
   }
 
   flushLog(): void {
@@ -516,7 +428,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.link?.release()
   }
 
-  // --- LearnerEffects: synchronisation and broadcast -------------------------------------------
+  // --- LearnerShell: synchronisation and broadcast ---------------------------------------------
 
   beginSync(): readonly number[] {
     this.deps.metrics.stateObserver?.assume(
@@ -533,7 +445,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (!this.deps.isObserver) this.deps.metrics.quorum.learnerProposalsReceived++
     // Count these bytes as garbage, because a long DIFF allocates more buffers than can be reused.
-    if (!this.hasJoined) this.deps.replica.memory.dropped(end - start)
+    if (!this.controller.hasJoined) this.deps.replica.memory.dropped(end - start)
     const unknownType = findUnknownTxnType(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)
     else this.deps.onFailure(unknownTxnTypeError(zxid, unknownType))
@@ -590,7 +502,6 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     const { serving } = phase
     metrics.stateObserver?.serving(replica, this.learner.leaderEpoch)
     this.enter({ name: 'awaitingWrites', serving })
-    this.liveness.stop()
     serving.goLive()
     const syncTimeMs = isObserver ? metrics.quorum.observerSyncTimeMs : metrics.quorum.followerSyncTimeMs
     syncTimeMs.record(runtime.clock.monotonicMs() - this.connectedMs)
@@ -614,7 +525,7 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
       grantor: upstream,
       leaderSessions: upstream,
       receivedZxid: () => learner.lastReceivedZxid,
-      link: { isListening: () => this.liveness.isListening, leave: (reason) => this.end(reason) },
+      link: { isListening: () => this.isListening, leave: (reason) => this.end(reason) },
     })
     const port = this.deps.config.quorum.observerMasterPort
     if (port !== null && !this.deps.isObserver)
@@ -642,14 +553,12 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerEffects, Lea
     this.deps.logger.warn(text)
   }
 
-  leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void {
+  leaving(isDatabaseBroken: boolean): void {
     // While a snapshot is still arriving, the old tree is intact.
     this.isDatabaseBroken = isDatabaseBroken && this.phase.name !== 'loading'
-    if (exitStatus !== null) {
-      this.deps.onFailure(new StartupError(reason, exitStatus))
-      return
-    }
-    // Deferred, because ending the role may call back into the state machine or the link.
-    this.deps.runtime.timers.soon(() => this.end(reason))
+  }
+
+  exit(reason: string, status: number): void {
+    this.deps.onFailure(new StartupError(reason, status))
   }
 }

@@ -1,5 +1,4 @@
-import type { QuorumVerifier } from '@tskeeper/core'
-import type { Clock } from '../../runtime/runtime.ts'
+import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
 /**
  * A voter may keep looking briefly because it missed the end of the election. After this time, it is assumed to want another
@@ -12,7 +11,6 @@ const LOOKING_GRACE_MS = 500
  * leader gives up as soon as the remaining voters are too few for a quorum, instead of waiting for `initLimit`.
  */
 export class LookingVoterTracker {
-  private readonly clock: Clock
   /**
    * After the leader has waited this long for a quorum, it gives up as soon as any voter is looking. A negative value disables
    * this.
@@ -26,23 +24,22 @@ export class LookingVoterTracker {
   private readonly joinLimitMs: number
   private readonly ids = new Set<number>()
 
-  constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0, backoff = 1) {
+  constructor(nowMs: number, epochWaitMs: number, joinLimitMs = 0, backoff = 1) {
     this.disloyaltyMs = LOOKING_GRACE_MS * backoff
-    this.clock = clock
     this.joinLimitMs = joinLimitMs
     this.epochWaitMs = epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs
-    this.sinceMs = clock.monotonicMs()
+    this.sinceMs = nowMs
   }
 
   /** Whether the winner has waited for so long that a second winner counts as a looking voter. */
-  get isOverdue(): boolean {
-    return this.joinLimitMs > 0 && this.clock.monotonicMs() - this.sinceMs >= this.joinLimitMs
+  isOverdue(nowMs: number): boolean {
+    return this.joinLimitMs > 0 && nowMs - this.sinceMs >= this.joinLimitMs
   }
 
   /** Records that a voter is looking. Returns the reason to give up leading, or null to keep waiting. */
-  reasonToEnd(serverId: number, committed: QuorumVerifier): string | null {
+  reasonToEnd(serverId: number, committed: QuorumVerifier, nowMs: number): string | null {
     const { ids, epochWaitMs } = this
-    const waitedMs = this.clock.monotonicMs() - this.sinceMs
+    const waitedMs = nowMs - this.sinceMs
     ids.add(serverId)
     const loyal = [...committed.voters].filter((id) => !ids.has(id))
     const isLost = waitedMs >= this.disloyaltyMs && !committed.containsQuorum(new Set(loyal))
