@@ -46,6 +46,8 @@ const atomic = (zk: ZooKeeper) => new AtomicValue(zk, PATH, { codec: textCodec, 
 const barrier = (zk: ZooKeeper) => new Barrier(zk, PATH)
 const queue = (zk: ZooKeeper) => new FifoQueue(zk, PATH)
 const jobs = async (zk: ZooKeeper) => [await queue(zk).size(), await queue(zk).failed.size()]
+const limitTo = (runningMax: number | null) => (zk: ZooKeeper) => queue(zk).setLimits({ runningMax })
+const runningMax: Step = async (zk) => (await queue(zk).limits()).runningMax
 const finishJob: Step = async (zk) => (await queue(zk).take()).acknowledge()
 const putJob: Step = (zk) => queue(zk).put('job', { deduplicationKey: 'key' })
 const makeContainer: Step = (zk) => zk.create(PATH, '', { mode: 'container' }).then(() => zk.create(CHILD))
@@ -188,6 +190,38 @@ const ROWS: Readonly<Record<string, Row>> = {
     state: (zk) => queue(zk).isPaused(),
     written: false,
     later: { pause: [(zk) => queue(zk).pause(), true] },
+  },
+  'FifoQueue.setLimits': {
+    prepare: after(putJob, limitTo(1)),
+    opcode: Opcode.multi,
+    state: runningMax,
+    written: 1,
+    later: { change: [limitTo(2), 2], removal: [limitTo(null), null] },
+  },
+  'FifoQueue.setLimits with a change': {
+    prepare: after(limitTo(3), limitTo(1)),
+    opcode: Opcode.multi,
+    state: runningMax,
+    written: 1,
+    later: { 'change back': [limitTo(3), 3], removal: [limitTo(null), null] },
+  },
+  'FifoQueue.setLimits with a removal': {
+    prepare: after(limitTo(3), limitTo(null)),
+    opcode: Opcode.multi,
+    state: runningMax,
+    written: null,
+    later: { 'same limit': [limitTo(3), 3] },
+  },
+  'FifoQueue.runNow': {
+    prepare: async (zk, other) => {
+      const path = await queue(other).put('job', { delayMs: 3_600_000 })
+      await other.create(`${PATH}/taken`)
+      return () => queue(zk).runNow(path)
+    },
+    opcode: Opcode.multi,
+    state: async (zk) => (await queue(zk).jobCounts()).delayed,
+    written: 0,
+    later: { retry: [async (zk) => (await queue(zk).take()).retry({ delayMs: 3_600_000 }), 1] },
   },
   'FifoQueue.put': {
     prepare: after((zk) => putJob(zk).then(() => finishJob(zk)), putJob),

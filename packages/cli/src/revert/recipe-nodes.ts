@@ -96,7 +96,8 @@ export function jobNodeAt(path: string, trees: RevertedTrees): JobNode | null {
   // An ordinary queue may be called `failed`, too.
   const isFailed = baseName(holder) === DEAD_LETTER_DIRECTORY && (formerName !== null || QUEUE_DIRECTORIES.some(exists))
   const queue = isFailed ? parentPath(holder) : holder
-  return { queue, identity: childPath(queue, formerName ?? entry.firstName), isFailed, entry }
+  // `runNow` can change the rank.
+  return { queue, identity: childPath(queue, layouts.withRank(formerName ?? entry.firstName, 0)), isFailed, entry }
 }
 
 /** The node that a worker has while it runs the entry at `path`. */

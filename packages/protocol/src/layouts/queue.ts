@@ -22,6 +22,10 @@ export const DEAD_LETTER_DIRECTORY = 'failed'
  * program's own flag `paused`.
  */
 export const PAUSE_NODE = '_tskeeper_paused'
+/** The persistent child with the queue's limits: see `limitsText`. kazoo ignores it. */
+export const LIMITS_NODE = '_tskeeper_limits'
+/** The persistent child that consumers write with each claim while the queue has limits. */
+export const ADMISSIONS_NODE = '_tskeeper_admissions'
 /** The jobs of kazoo's `Queue` and of Curator's queues, which are children of the queue itself. */
 export const FLAT_JOB: RegExp = /^(?:entry-\d{3}-|queue-.*|qn-)\d{10}$/s
 
@@ -71,6 +75,16 @@ export function nameBeforeFailure({ firstName }: EntryName): string | null {
 export function jobIdOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1)
   return /_c_([\da-f-]{36})-/.exec(name)?.[1] ?? name
+}
+
+/** Whether a text can be a result of `jobIdOf`. */
+export function isJobId(text: string): boolean {
+  return /^[\da-f-]{36}$/.test(text) || (!text.includes('/') && parseEntryName(text) !== null)
+}
+
+/** An entry's `firstName` with another rank. The ranks of kazoo's entries stay. */
+export function withRank(firstName: string, rank: number): string {
+  return firstName.replace(/entry-\d{15}-(?=-?\d+$)/, entryPrefix(rank))
 }
 
 /** The data of a claim: its unique mark, and the worker's name after a space. A claim without a mark stays empty. */
@@ -134,6 +148,37 @@ export function dueMs(entry: EntryName, isRankTime: boolean): number {
 export function compareEntries(left: EntryName, right: EntryName): number {
   const byAge = left.rank - right.rank || compareSequence(left.sequence, right.sequence)
   return byAge || compareText(left.firstName, right.firstName) || compareText(left.name, right.name)
+}
+
+/** The limits of a queue, for all its consumers together. Null means no limit. */
+export interface QueueLimits {
+  readonly runningMax: number | null
+  readonly rate: { readonly count: number; readonly windowMs: number } | null
+}
+
+export const NO_LIMITS: QueueLimits = Object.freeze({ runningMax: null, rate: null })
+/** The largest `runningMax`, and the largest `count` of a rate. */
+export const LIMIT_MAX = 1_000_000_000
+/** The longest window of a rate: 366 days. */
+export const WINDOW_MS_MAX = 31_622_400_000
+
+/** The data of `LIMITS_NODE`, such as `{"runningMax":5,"rate":{"count":100,"windowMs":60000}}`. Null if the node must not exist. */
+export function limitsText({ runningMax, rate }: QueueLimits): string | null {
+  if (runningMax === null && rate === null) return null
+  return JSON.stringify({ runningMax, rate: rate && { count: rate.count, windowMs: rate.windowMs } })
+}
+
+/** Returns null unless the text has at least one limit, and no invalid one. Ignores unknown keys. */
+export function parseLimits(text: string): QueueLimits | null {
+  const isUpTo = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max
+  try {
+    const { runningMax = null, rate = null } = JSON.parse(text)
+    if (runningMax === null ? rate === null : !isUpTo(runningMax, LIMIT_MAX)) return null
+    if (rate !== null && !(isUpTo(rate.count, LIMIT_MAX) && isUpTo(rate.windowMs, WINDOW_MS_MAX))) return null
+    return { runningMax, rate: rate && { count: rate.count, windowMs: rate.windowMs } }
+  } catch {
+    return null
+  }
 }
 
 function compareText(left: string, right: string): number {

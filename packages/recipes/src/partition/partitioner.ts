@@ -23,7 +23,7 @@ import { assignedShards, assignShardsByLists, formatShardList, parseShardLists }
 
 /** Options of a member. */
 export interface PartitionerOptions extends AccessOptions {
-  /** The member's id, which must be unique. A UUID by default. */
+  /** The member's id, which must be unique. A UUID by default. `tskeeper locks` shows it with the client's `name`, or only the name if there is no option `id`. */
   readonly id?: string
   /**
    * What follows when the work on a shard throws. With `'stop'`, the default, the member gives up all its shards, and `run` rejects.
@@ -89,6 +89,8 @@ export class Partitioner {
   readonly #access: AccessOptions
   readonly #group: Group
   readonly #restarts: boolean
+  /** The data of this member's locks, which `tskeeper locks` shows. */
+  readonly #ownerName: string
 
   static {
     checks.checkMethods(
@@ -108,6 +110,8 @@ export class Partitioner {
     ])
     this.path = validateRecipePath(path)
     this.id = options.id ?? makeUuid(zk.runtime.random)
+    const name = checks.hooksOf(zk)?.name ?? ''
+    this.#ownerName = [...new Set([name, options.id ?? ''])].filter((part) => part !== '').join(': ') || this.id
     this.shards = shards.map((shard) => checkShard(shard, path))
     if (new Set(shards).size < shards.length) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `a shard of ${path} is named twice: ${shards.join(', ')}`)
@@ -216,7 +220,7 @@ export class Partitioner {
 
   /** Acquires a shard's lock and works on it, again after each loss, until the signal is aborted. */
   async #ownShard(shard: string, work: ShardWork, signal: AbortSignal): Promise<void> {
-    const lock = new Lock(this.#zk, this.#lockPath(shard), { ...this.#access, data: this.id })
+    const lock = new Lock(this.#zk, this.#lockPath(shard), { ...this.#access, data: this.#ownerName })
     for (let failures = 0; !signal.aborted; ) {
       const lease = await lock.acquire({ signal }).catch((error: unknown) => {
         if (signal.aborted) return null

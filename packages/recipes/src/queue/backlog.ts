@@ -1,5 +1,14 @@
-import { compareEntries, deduplicationKeyPrefixOf, type EntryName, isRepeatedRetry, parseEntryName } from './entry-name.ts'
+import {
+  compareEntries,
+  deduplicationKeyPrefixOf,
+  type EntryName,
+  isRepeatedRetry,
+  jobIdOf,
+  parseEntryName,
+} from './entry-name.ts'
 import { SortedList } from './sorted-list.ts'
+
+type NameIndex = Map<string, readonly string[]>
 
 /** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
 export class QueueBacklog {
@@ -9,7 +18,9 @@ export class QueueBacklog {
   /** The current name of each renamed entry, by its `firstName`. */
   readonly #renamed = new Map<string, string>()
   /** Entry names by deduplication key. Several entries can share a key, because `requeue` ignores keys. */
-  readonly #byKey = new Map<string, readonly string[]>()
+  readonly #byKey: NameIndex = new Map()
+  /** Entry names by job id; copies of a job share theirs. Null until `withId` is called, because consumers never need it. */
+  #byId: NameIndex | null = null
   readonly #ready = new SortedList(compareEntries)
   /** Retries that were not due when a consumer last checked. They are stored separately, so that consumers need not step over them. */
   readonly #retries = new SortedList(compareRetries)
@@ -57,6 +68,15 @@ export class QueueBacklog {
     return this.#byKey.get(key) ?? []
   }
 
+  /** The names of the entries with this job id. */
+  withId(id: string): readonly string[] {
+    if (this.#byId === null) {
+      this.#byId = new Map()
+      for (const name of this.#byName.keys()) addToIndex(this.#byId, jobIdOf(name), name)
+    }
+    return this.#byId.get(id) ?? []
+  }
+
   /** Replaces the entries with those in a listing of the directory. */
   replace(names: readonly string[]): void {
     const listed = new Set(names)
@@ -73,7 +93,8 @@ export class QueueBacklog {
     this.nameLength += name.length
     ;(entry.retryAtMs === 0 ? this.#ready : this.#retries).add(entry)
     const key = deduplicationKeyPrefixOf(name)
-    if (key !== null) this.#byKey.set(key, this.#byKey.get(key)?.concat(name) ?? [name])
+    if (key !== null) addToIndex(this.#byKey, key, name)
+    if (this.#byId !== null) addToIndex(this.#byId, jobIdOf(name), name)
   }
 
   delete(name: string): void {
@@ -84,15 +105,23 @@ export class QueueBacklog {
     this.nameLength -= name.length
     if (!this.#retries.delete(entry)) for (const list of this.#listsWhenDue(entry)) list.delete(entry)
     const key = deduplicationKeyPrefixOf(name)
-    if (key === null) return
-    const others = this.#byKey.get(key)?.filter((other) => other !== name) ?? []
-    if (others.length === 0) this.#byKey.delete(key)
-    else this.#byKey.set(key, others)
+    if (key !== null) deleteFromIndex(this.#byKey, key, name)
+    if (this.#byId !== null) deleteFromIndex(this.#byId, jobIdOf(name), name)
   }
 
   #listsWhenDue(entry: EntryName): SortedList<EntryName>[] {
     return isRepeatedRetry(entry) ? [this.#repeatersByTime, this.#repeatersByRank] : [this.#ready]
   }
+}
+
+function addToIndex(index: NameIndex, key: string, name: string): void {
+  index.set(key, index.get(key)?.concat(name) ?? [name])
+}
+
+function deleteFromIndex(index: NameIndex, key: string, name: string): void {
+  const others = index.get(key)?.filter((other) => other !== name) ?? []
+  if (others.length === 0) index.delete(key)
+  else index.set(key, others)
 }
 
 function compareRetries(left: EntryName, right: EntryName): number {

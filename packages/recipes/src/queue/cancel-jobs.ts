@@ -1,81 +1,186 @@
-// Deletes jobs that no consumer has claimed. The transaction that deletes an entry also creates and deletes its claim, so it fails
-// if a consumer has the entry, and no consumer can get it afterwards.
+// Deletes jobs that no consumer has claimed, or ends their delay. The transaction that deletes an entry also creates and deletes its claim,
+// so it fails if a consumer has the entry, and no consumer can get it afterwards.
 
-import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  isZooKeeperError,
+  OPEN_ACL,
+  retries,
+  TransactionError,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import { expectingErrors, layouts } from '../argument-rules.ts'
-import { ensureDirectory, nodeNameOf, parentPathOf } from '../nodes/directory.ts'
+import { ensureDirectory, nodeNameOf, parentPathOf, readNode } from '../nodes/directory.ts'
+import { hasHiddenPasswords, lastingAcl } from '../nodes/existing-acl.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { claimCountOf } from './attempts.ts'
 import { type QueueBacklog } from './backlog.ts'
 import { readBacklog } from './backlog-cache.ts'
-import { deduplicationKeyPrefix, parseEntryName } from './entry-name.ts'
+import { deduplicationKeyPrefix, type EntryName, jobIdOf, parseEntryName, retryEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { withQuotaAdvice } from './quota-reserve.ts'
 
-/** Selects jobs to cancel: one by the path that `put` returned, or all with a deduplication key. */
+/** Selects jobs to cancel: one by its id or by the path that `put` returned, or all with a deduplication key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
 
-interface Queue {
+interface QueueLocation {
   readonly zk: ZooKeeper
   readonly path: string
+}
+
+interface JobQueue extends QueueLocation {
   readonly acl: readonly Acl[]
 }
 
-export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
+export async function cancelJobs(queue: JobQueue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
   if (jobs === null) return false
-  const { zk } = queue
-  const entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
-  const named = typeof jobs === 'string' && parentPathOf(jobs) === entries ? parseEntryName(nodeNameOf(jobs)) : null
-  if (typeof jobs === 'string' && named === null) {
-    const forms = `the path that put has returned, below ${entries}, or { deduplicationKey }`
-    throw new ZooKeeperError('BAD_ARGUMENTS', `cancel needs ${forms}, and got ${JSON.stringify(jobs)}`)
-  }
-  const read = async (): Promise<QueueBacklog> => {
-    await retryAcrossSessions(zk, signal, () => zk.sync(entries))
-    return await readBacklog(zk, entries, signal)
-  }
-  const key = typeof jobs === 'string' ? '' : deduplicationKeyPrefix(jobs.deduplicationKey)
-  if (named === null) await unlessAborted(signal, EntryWriter.of(zk, queue.path).settled(key))
-  // Try the given name without reading the queue, because most jobs have not been renamed.
-  const wanted = named === null ? (await read()).withKey(key) : [named.name]
-  // Track the jobs by their original names, so that a later job with the same key is not cancelled.
-  const firstNames = wanted.flatMap((name) => parseEntryName(name)?.firstName ?? [])
-  const findAgain = (): Promise<string[]> =>
-    read().then((backlog) => firstNames.flatMap((name) => backlog.currentName(name) ?? []))
-  return await WriteOutcomeTracker.reported(entries, async (changes) => {
-    for (let names = wanted; ; names = await findAgain()) {
+  const wanted = await selectEntries(queue, jobs, signal)
+  // Track the jobs by their names, so that a later job with the same key is not cancelled.
+  const findAgain = (): Promise<EntryName[]> =>
+    readFreshBacklog(queue, signal).then((backlog) => wanted.flatMap((entry) => presentEntry(backlog, entry) ?? []))
+  return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
+    for (let entries = wanted; ; entries = await findAgain()) {
       const outcomes = []
-      for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
+      for (const { name } of entries) outcomes.push(await replace(queue, name, null, changes, signal))
       // Search again for a missing entry, which may have been renamed. If the delete's reply was lost, count it as cancelled.
       if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
     }
   })
 }
 
-async function remove(
-  { zk, path, acl }: Queue,
+/** Makes a delayed job due. `dueMsOf` tells when an entry is due in this kind of queue. */
+export async function endDelay(
+  queue: JobQueue,
+  job: string | null,
+  dueMsOf: (entry: EntryName) => number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (job === null) return false
+  return await WriteOutcomeTracker.reported(entriesOf(queue), async (changes) => {
+    for (;;) {
+      const entry = await findEntry(queue, job, 'runNow', signal)
+      const nowMs = Math.floor(queue.zk.runtime.clock.nowMs())
+      if (entry === null || dueMsOf(entry) <= nowMs) return false
+      // In a delay queue, the rank is a due time, too.
+      const firstName = dueMsOf({ ...entry, retryAtMs: 0 }) > nowMs ? layouts.withRank(entry.firstName, nowMs) : entry.firstName
+      const successor = await copyOf(queue, entry, firstName, nowMs, signal)
+      const outcome = successor === null ? 'missing' : await replace(queue, entry.name, successor, changes, signal)
+      // Do not search again after a lost reply: the job may have had its attempt since, and must keep its new delay.
+      if (outcome !== 'missing' || changes.count > 0) return changes.count > 0
+    }
+  })
+}
+
+/** The entry that a job has now, given its id or any path that it has had in this queue. `call` names the method in errors. */
+export async function findEntry(queue: QueueLocation, job: string, call: string, signal: AbortSignal): Promise<EntryName | null> {
+  const named = entryAt(queue, job, call)
+  const backlog = await readFreshBacklog(queue, signal)
+  if (named !== null) return presentEntry(backlog, named)
+  const names = backlog.withId(job)
+  if (names.length <= 1) return parseEntryName(names[0] ?? '')
+  const paths = names.map((name) => `${entriesOf(queue)}/${name}`).sort()
+  throw new ZooKeeperError(
+    'BAD_ARGUMENTS',
+    `several copies of a job have the id ${job}, so name one by its path: ${paths.join(', ')}`,
+  )
+}
+
+/** The entry that a path names, or null for an id. Throws for any other text. */
+function entryAt(queue: QueueLocation, job: string, call: string): EntryName | null {
+  const named = job.startsWith('/') && parentPathOf(job) === entriesOf(queue) ? parseEntryName(nodeNameOf(job)) : null
+  if (named !== null || layouts.isJobId(job)) return named
+  const forms = `a job's id, or the path that put has returned, below ${entriesOf(queue)}${call === 'cancel' ? ', or { deduplicationKey }' : ''}`
+  throw new ZooKeeperError('BAD_ARGUMENTS', `${call} needs ${forms}, and got ${JSON.stringify(job)}`)
+}
+
+async function selectEntries(queue: JobQueue, jobs: NonNullable<JobSelector>, signal: AbortSignal): Promise<EntryName[]> {
+  if (typeof jobs === 'string') {
+    // Try a path without reading the queue, because most jobs have not been renamed.
+    const entry = entryAt(queue, jobs, 'cancel') ?? (await findEntry(queue, jobs, 'cancel', signal))
+    return entry === null ? [] : [entry]
+  }
+  const key = deduplicationKeyPrefix(jobs.deduplicationKey)
+  await unlessAborted(signal, EntryWriter.of(queue.zk, queue.path).settled(key))
+  return (await readFreshBacklog(queue, signal)).withKey(key).flatMap((name) => parseEntryName(name) ?? [])
+}
+
+/** Follows an entry through its retries, and through `endDelay`, which can change its rank. */
+function presentEntry(backlog: QueueBacklog, { name, firstName }: EntryName): EntryName | null {
+  const isSame = (other: EntryName | null): boolean =>
+    layouts.withRank(other?.firstName ?? '', 0) === layouts.withRank(firstName, 0)
+  const renamed = backlog.currentName(firstName)
+  return (renamed === undefined ? backlog.withId(jobIdOf(name)) : [renamed]).map(parseEntryName).find(isSame) ?? null
+}
+
+async function readFreshBacklog(queue: QueueLocation, signal: AbortSignal): Promise<QueueBacklog> {
+  await retryAcrossSessions(queue.zk, signal, () => queue.zk.sync(entriesOf(queue)))
+  return await readBacklog(queue.zk, entriesOf(queue), signal)
+}
+
+/** The operation that creates an entry again, due at `dueMs`, with its data, ACL and attempts. Null if the entry is gone. */
+async function copyOf(
+  queue: JobQueue,
+  entry: EntryName,
+  firstName: string,
+  dueMs: number,
+  signal: AbortSignal,
+): Promise<TransactionOperation | null> {
+  const [zk, path] = [queue.zk, `${entriesOf(queue)}/${entry.name}`]
+  const [node, own] = await Promise.all([
+    readNode(zk, path, signal),
+    retryAcrossSessions(zk, signal, () => lastingAcl(zk, path)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+    ),
+  ])
+  if (node === null || own === null) return null
+  if (hasHiddenPasswords(own) && queue.acl === OPEN_ACL) {
+    const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
+    throw new ZooKeeperError('NO_AUTH', message, { path })
+  }
+  const attempts = entry.attempts + Math.max(0, claimCountOf(node.stat))
+  return {
+    type: 'create',
+    path: `${entriesOf(queue)}/${retryEntryName({ firstName, attempts: 0, retryAtMs: 0 }, attempts, dueMs)}`,
+    data: node.isNull ? null : node.data,
+    acl: hasHiddenPasswords(own) ? queue.acl : own,
+  }
+}
+
+/** Deletes an unclaimed entry, and creates its successor if it has one. */
+async function replace(
+  queue: JobQueue,
   name: string,
+  successor: TransactionOperation | null,
   changes: WriteOutcomeTracker,
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
+  const { zk, path, acl } = queue
   const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
-  const commit = (): Promise<unknown> => {
-    const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES_DIRECTORY}/${name}`)
-    // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
-    // see `EntryQueue`.
-    for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
-    return changes.track(expectingErrors(() => transaction.commit({ retry: retries.none, signal })))
-  }
+  const operations: TransactionOperation[] = [{ type: 'delete', path: `${entriesOf(queue)}/${name}` }]
+  // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
+  // see `EntryQueue`.
+  for (let count = 0; count < 2; count++) operations.push({ type: 'create', path: claim, acl }, { type: 'delete', path: claim })
+  if (successor !== null) operations.push(successor)
+  const commit = (): Promise<unknown> =>
+    changes.track(expectingErrors(() => zk.multi(operations, { retry: retries.none, signal })))
   for (;;) {
     try {
       await retryAcrossSessions(zk, signal, commit)
       return 'deleted'
     } catch (error) {
       if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
-      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw withQuotaAdvice(error, path, 'cancel a job')
+      if (!(error instanceof TransactionError && error.code === 'NO_NODE'))
+        throw withQuotaAdvice(error, path, successor === null ? 'cancel a job' : 'move an entry')
       if (error.failedIndex === 0) return 'missing'
       await ensureDirectory(zk, parentPathOf(claim), acl, signal)
     }
   }
+}
+
+function entriesOf({ path }: QueueLocation): string {
+  return `${path}/${layouts.ENTRIES_DIRECTORY}`
 }

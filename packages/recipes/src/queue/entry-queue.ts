@@ -19,13 +19,14 @@ import {
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
 import { readBacklog, retainQueueView, watchBacklog } from './backlog-cache.ts'
-import { cancelJobs, type JobSelector } from './cancel-jobs.ts'
+import { cancelJobs, endDelay, type JobSelector } from './cancel-jobs.ts'
 import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
 import { Consumer, type ConsumerSlots, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { EntryClaimer } from './entry-claimer.ts'
 import { deduplicationKeyPrefix, type EntryName, entryNamePrefix } from './entry-name.ts'
 import { EntryPicker, type PickedEntries, type QueueListing } from './entry-picker.ts'
 import { EntryWriter } from './entry-writer.ts'
+import { QueueLimiter } from './queue-limits.ts'
 import { QueuePause } from './queue-pause.ts'
 import { claimsSharingQuota, isQuotaNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -102,6 +103,7 @@ export class EntryQueue<T = NoCodec> {
   /** The key for sharing reads. It is equal for all queue objects that read the same entries in the same order. */
   readonly key: string
   readonly pause: QueuePause
+  readonly limits: QueueLimiter
   readonly #picker: EntryPicker
   readonly #attemptsMax: number
   readonly #entries: string
@@ -127,6 +129,7 @@ export class EntryQueue<T = NoCodec> {
     this.#acl = aclFromOptions(options)
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
+    this.limits = new QueueLimiter(zk, path, this.#acl)
     this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING_DIRECTORY}`)
     this.#claimer = new EntryClaimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
@@ -156,6 +159,13 @@ export class EntryQueue<T = NoCodec> {
   cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
     const queue = { zk: this.zk, path: this.path, acl: this.#acl }
     return withRecipeTimeout(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
+  }
+
+  runNow(job: string | null, options: WaitOptions | undefined): Promise<boolean> {
+    const queue = { zk: this.zk, path: this.path, acl: this.#acl }
+    return withRecipeTimeout(this.zk, `ending the delay of a job of ${this.path}`, options, (signal) =>
+      endDelay(queue, job, (entry) => this.dueMs(entry), signal),
+    )
   }
 
   decode(data: Uint8Array): Job<T, Uint8Array> {

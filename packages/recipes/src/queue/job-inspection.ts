@@ -1,4 +1,4 @@
-// Inspects and repairs a queue without taking its jobs: the counts, and the jobs in `failed`.
+// Inspects and repairs a queue without taking its jobs: the counts, single jobs, and the jobs in `failed`.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../argument-rules.ts'
@@ -7,10 +7,11 @@ import { childPath, readNode } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withRecipeTimeout } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { readBacklog } from './backlog-cache.ts'
-import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
+import { findEntry } from './cancel-jobs.ts'
+import { compareEntries, type EntryName, isDelayed, jobIdOf } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
 import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failure-reasons.ts'
-import { PAGE } from './job-listing.ts'
+import { type JobState, jobStateOf, type ListedJob, PAGE, readListedJob } from './job-listing.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** The jobs of a queue, by state. */
@@ -29,6 +30,8 @@ export interface JobCounts {
 
 /** A job in the queue `failed`. */
 export interface FailedJob extends Failure {
+  /** The id that the job has had since `put`. See `jobIdOf`. */
+  readonly id: string
   readonly path: string
   readonly data: Uint8Array
   /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
@@ -42,6 +45,11 @@ export interface TypedFailedJob<T> extends FailedJob {
   /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, which may be why the job failed. */
   decode(): T
 }
+
+/** A job that `job` has found. `state` tells the two forms apart. */
+export type FoundJob<T = Uint8Array> =
+  | (ListedJob<T> & { readonly state: JobState })
+  | (TypedFailedJob<T> & { readonly state: 'failed' })
 
 type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
 
@@ -77,6 +85,35 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
 
 function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => number): EntryName | undefined {
   return entries.reduce((best, entry) => (best === undefined || valueOf(entry) < valueOf(best) ? entry : best), entries[0])
+}
+
+/** Finds a job by its id, or by a path that it has had. */
+export async function findJob<T>(
+  queue: EntryQueue<T>,
+  job: string,
+  signal: AbortSignal,
+): Promise<FoundJob<Job<T, Uint8Array>> | null> {
+  const [{ zk, path }, failed] = [queue, new EntryQueue(...queue.failed)]
+  const isFailedPath = job.startsWith(`${failed.path}/${layouts.ENTRIES_DIRECTORY}/`)
+  const [own, dead] = isFailedPath ? [jobIdOf(job), job] : [job, job.startsWith('/') ? jobIdOf(job) : job]
+  // A job that is requeued between the first two searches is in neither result, so both run twice.
+  for (let misses = 0; misses < 2; ) {
+    const entry = await findEntry(queue, own, 'job', signal)
+    if (entry !== null) {
+      const claim = await retryAcrossSessions(zk, signal, () =>
+        zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}/${entry.name}`),
+      ).catch((error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error))
+      const state = jobStateOf(claim !== null, queue.dueMs(entry), zk.runtime.clock.nowMs())
+      const listed = await readListedJob(queue, state, entry, signal)
+      if (listed !== null) return Object.assign(listed, { state })
+      continue
+    }
+    const letter = await findEntry(failed, dead, 'job', signal)
+    const [failure] = letter === null ? [] : await readJobs(queue, failed, [letter], signal)
+    if (failure !== undefined) return { ...failure, state: 'failed' }
+    misses += 1
+  }
+  return null
 }
 
 /** The oldest jobs of the queue `failed`. */
@@ -130,6 +167,7 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
       })
   const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
   return {
+    id: jobIdOf(path),
     path,
     data: node.data,
     ...failure,

@@ -23,9 +23,9 @@ export interface JobListOptions {
 
 /** A job that waits, is delayed or runs. */
 export interface ListedJob<T = Uint8Array> {
-  /** The result of `jobIdOf`. */
+  /** The job's id, which `cancel`, `job` and `runNow` accept. See `jobIdOf`. */
   readonly id: string
-  /** The job's present path, which `cancel` accepts. */
+  /** The job's present path. */
   readonly path: string
   /** The payload. Null if the job's ACL hides it from this client. */
   readonly data: Uint8Array | null
@@ -56,7 +56,7 @@ export const PAGE = 32
 
 /**
  * Returns a job's id, which `tskeeper queue` and the console show. Unlike the path, it stays the same from `put` through retries to
- * `failed`. Pass the result of `put`, or the `path` of a handler's context, an entry or a failed job. Null gives null.
+ * `failed`. Pass the result of `put`. Null gives null.
  *
  * Jobs from kazoo have no lasting id. The result is then the node's name, which changes with the path, and which a later job may have too.
  */
@@ -79,7 +79,7 @@ export async function* listJobs<T>(
   // Jobs that have ended meanwhile do not count toward the limit, so only the last page is short.
   for (let start = 0, wanted = limit; start < names.length && wanted > 0; ) {
     const page = names.slice(start, start + Math.min(PAGE, wanted))
-    const read = await step((signal) => Promise.all(page.map((name) => readJob(queue, state, name, signal))))
+    const read = await step((signal) => Promise.all(page.map((name) => readListedJob(queue, state, name, signal))))
     const jobs = read.filter((job) => job !== null)
     start += page.length
     wanted -= jobs.length
@@ -98,15 +98,18 @@ async function namesOf<T>(
     throw new ZooKeeperError('BAD_ARGUMENTS', `after must be the path of a listed job, and is ${JSON.stringify(after)}`)
   const [backlog, claims] = await queue.readListing(signal)
   const [claimed, nowMs] = [new Set(claims), queue.zk.runtime.clock.nowMs()]
-  const stateOf = (entry: EntryName): JobState =>
-    claimed.has(entry.name) ? 'running' : queue.dueMs(entry) <= nowMs ? 'waiting' : 'delayed'
+  const stateOf = (entry: EntryName): JobState => jobStateOf(claimed.has(entry.name), queue.dueMs(entry), nowMs)
   const compare = (left: EntryName, right: EntryName): number =>
     (state === 'delayed' ? queue.dueMs(left) - queue.dueMs(right) : 0) || compareEntries(left, right)
   return [...backlog.all()].filter((entry) => stateOf(entry) === state && (!last || compare(last, entry) < 0)).sort(compare)
 }
 
+export function jobStateOf(isClaimed: boolean, dueMs: number, nowMs: number): JobState {
+  return isClaimed ? 'running' : dueMs <= nowMs ? 'waiting' : 'delayed'
+}
+
 /** Returns null if the job has ended since it was listed. */
-async function readJob<T>(
+export async function readListedJob<T>(
   queue: EntryQueue<T>,
   state: JobState,
   entry: EntryName,

@@ -7,6 +7,7 @@ import {
   countRule,
   isPositive,
   isTimeLimit,
+  layouts,
   limitOfConstructor,
   NO_DEADLINE_OPTION_HINTS,
   NON_BLOCKING_METHOD_SIGNATURE,
@@ -30,8 +31,17 @@ import { type JobSelector } from './cancel-jobs.ts'
 import { CONSUMER_OPTIONS_RULE, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type NoCodec, type PutOptions, type QueueArguments, type QueueOptions } from './entry-queue.ts'
-import { allFailures, countJobs, type JobCounts, readOldestFailedJobs, type TypedFailedJob } from './job-inspection.ts'
+import {
+  allFailures,
+  countJobs,
+  type FoundJob,
+  findJob,
+  type JobCounts,
+  readOldestFailedJobs,
+  type TypedFailedJob,
+} from './job-inspection.ts'
 import { type JobListOptions, type JobState, type ListedJob, listJobs } from './job-listing.ts'
+import type { QueueLimits } from './queue-limits.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -106,11 +116,13 @@ const KEY = {
   ),
 }
 const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
+const JOB_FORMS = "a job's id or the path that put has returned"
+const JOB: Rule = { ...rules.rule(JOB_FORMS, (value) => value === null || typeof value === 'string'), takesNull: true }
 const JOBS: Rule = {
   takesNull: true,
   check(value, warn) {
     if (value === null || typeof value === 'string') return value
-    if (typeof value !== 'object') throw rules.mustBe('the path that put has returned, or { deduplicationKey }', value)
+    if (typeof value !== 'object') throw rules.mustBe(`${JOB_FORMS}, or { deduplicationKey }`, value)
     return BY_KEY.check(value, warn)
   },
 }
@@ -121,6 +133,25 @@ const LIST_OPTIONS = rules.options<JobListOptions>(
   { limit: rules.neverIgnored(COUNT_MAX, isPositive), after: rules.neverIgnored(rules.text), signal: checks.signal },
   NO_DEADLINE_OPTION_HINTS,
 )
+const LIMIT = rules.numeric(rules.integer(1, layouts.LIMIT_MAX))
+const RATE = rules.options<NonNullable<QueueLimits['rate']>>(
+  { count: rules.required(LIMIT), windowMs: rules.required(rules.numeric(rules.integer(1, layouts.WINDOW_MS_MAX))) },
+  { example: '{ count: 100, windowMs: 60_000 }' },
+)
+const LIMITS_EXAMPLE = '{ runningMax: 5, rate: { count: 100, windowMs: 60_000 } }, where null removes a limit'
+const LIMIT_RULES = { runningMax: LIMIT, rate: RATE }
+/** Refuses every unknown key, because a limit that is silently ignored protects nothing. */
+const LIMITS: Rule = {
+  check(value, warn) {
+    if (!rules.isOptionsObject(value)) throw rules.mustBe(`an object such as ${LIMITS_EXAMPLE}`, value)
+    const unknown = Object.keys(value).find((key) => !Object.hasOwn(LIMIT_RULES, key))
+    if (unknown !== undefined) throw rules.unknownKeyError(unknown, `write ${LIMITS_EXAMPLE}`)
+    const given = Object.entries(LIMIT_RULES).filter(([key]) => value[key] !== undefined)
+    return Object.fromEntries(
+      given.map(([key, rule]) => [key, value[key] === null ? null : rules.checkField(key, rule, value[key], warn)]),
+    )
+  },
+}
 const PROCESS = withPlacement(
   CONSUMER_OPTIONS_RULE,
   ATTEMPTS_OF_CONSTRUCTOR,
@@ -130,6 +161,8 @@ const PROCESS = withPlacement(
 )
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
+  runNow: { rejects: { job: JOB, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
+  job: { rejects: { job: JOB, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
   take: { rejects: { options: withPlacement(callOptionsRule({}, BLOCKING_OPTION_HINTS, isTimeLimit), WAIT_LIMIT_OF_CALL) } },
   poll: { rejects: { options: callOptionsRule({}, {}, isPositive) } },
   size: NON_BLOCKING_METHOD_SIGNATURE,
@@ -141,6 +174,8 @@ const TAKE_METHODS = {
   pause: NON_BLOCKING_METHOD_SIGNATURE,
   resume: NON_BLOCKING_METHOD_SIGNATURE,
   isPaused: NON_BLOCKING_METHOD_SIGNATURE,
+  setLimits: { rejects: { limits: LIMITS, ...NON_BLOCKING_METHOD_SIGNATURE.rejects } },
+  limits: NON_BLOCKING_METHOD_SIGNATURE,
 }
 
 const NO_PRIORITY = { priority: rules.errorWhenSet('only a PriorityQueue has it') }
@@ -234,15 +269,32 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /**
-   * Deletes a job by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
+   * Deletes a job by its id or by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
    * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
-   * consumer's permissions and option `acl`, and free quota for a claim. With a key, or if the path is outdated, it reads the queue as
+   * consumer's permissions and option `acl`, and free quota for a claim. With an id, a key or an outdated path, it reads the queue as
    * `take` does.
    */
   cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)
+  }
+
+  /**
+   * Ends the delay of a job, or its wait for a retry, given its id or path. The job keeps its id and attempts, and a pause or a limit
+   * still applies. Returns false if the job is not delayed.
+   *
+   * It needs the same permissions as `cancel`. To copy an ACL with passwords, it also needs the permission `admin` or the option `acl`.
+   */
+  runNow(job: string | null, options?: PollOptions): Promise<boolean> {
+    return this.#entries.runNow(job, options)
+  }
+
+  /** Finds a waiting, delayed, running or failed job by its id or path. Gives null for a job that is finished or cancelled. */
+  job(job: string | null, options?: PollOptions): Promise<FoundJob<Job<T, Uint8Array>> | null> {
+    return withRecipeTimeout(clientOf(this), `reading a job of ${this.path}`, options, async (signal) =>
+      job === null ? null : await findJob(this.#entries, job, signal),
+    )
   }
 
   /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time, `requeue` and `discard`. */
@@ -303,6 +355,35 @@ abstract class Queue<T> implements TakeSide {
   isPaused(options?: PollOptions): Promise<boolean> {
     return withRecipeTimeout(clientOf(this), `reading the pause of ${this.path}`, options, (signal) =>
       this.#entries.pause.read(signal),
+    )
+  }
+
+  /**
+   * Limits the running jobs or the rate of the queue, for all consumers together and across restarts. A limit that is left out stays as it
+   * is, and null removes it. Consumers wait before they claim a job, so a waiting job uses no slot, time limit or attempt. `poll` gives null
+   * at a limit. Jobs that run or are being claimed finish.
+   *
+   * `runningMax` counts claims, so a dead worker's jobs count until its session expires. `rate` counts claims in any window by the servers'
+   * clock, from the moment it is set. A step of that clock may add or cost one window. Workers of 0.9.0 and kazoo ignore both limits; their
+   * claims count toward `runningMax` only.
+   *
+   * The limits are the node `<path>/_tskeeper_limits`. Its permissions, ACL, quota and lost replies are those of `pause`. Consumers count
+   * their claims in a second node, `<path>/_tskeeper_admissions`, and reject with `NO_AUTH` if they may not read and write it.
+   *
+   * ```ts
+   * await queue.setLimits({ runningMax: 5, rate: { count: 100, windowMs: 60_000 } })
+   * ```
+   */
+  setLimits(limits: Partial<QueueLimits>, options?: PollOptions): Promise<void> {
+    return withRecipeTimeout(clientOf(this), `setting the limits of ${this.path}`, options, (signal) =>
+      this.#entries.limits.change(limits, signal),
+    )
+  }
+
+  /** The queue's limits. Rejects with `NO_AUTH` if this client may not read them. */
+  limits(options?: PollOptions): Promise<QueueLimits> {
+    return withRecipeTimeout(clientOf(this), `reading the limits of ${this.path}`, options, (signal) =>
+      this.#entries.limits.read(signal),
     )
   }
 
@@ -380,7 +461,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
  * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
  * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
- * `<path>/_tskeeper_paused`, persistent, exists during a pause.
+ * `<path>/_tskeeper_paused`, persistent, exists during a pause, and `<path>/_tskeeper_limits` and `<path>/_tskeeper_admissions` while there are limits.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')

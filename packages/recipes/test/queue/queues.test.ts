@@ -472,7 +472,7 @@ test('cancel finds a renamed job, leaves a claimed one, and frees the key', asyn
   await queue.put('third', key)
   await (await queue.failed.take()).requeue()
   expect([await queue.size(), await queue.cancel(key), await queue.size()]).toEqual([2, true, 0])
-  await expect(queue.cancel('k')).rejects.toThrow('cancel needs the path that put has returned')
+  await expect(queue.cancel('k')).rejects.toThrow("cancel needs a job's id, or the path that put has returned")
 })
 
 test('a delayed put and its cancel survive lost replies', async () => {

@@ -1,0 +1,260 @@
+// Limits the running jobs and the rate of a queue, for all consumers together. It uses two children of the queue:
+//
+//   _tskeeper_limits      the limits as JSON. It changes rarely, so consumers watch it (see `queue-setting.ts`)
+//   _tskeeper_admissions  the recent claims (see `rate-log.ts`). Its version fences every transaction that claims entries
+//
+// A consumer reads the admissions, then counts the claims, and works out how many more are allowed. It makes those claims in one transaction
+// with a versioned write of the admissions. So the transaction fails if any consumer has claimed since the reads. Otherwise claims can
+// only have ended meanwhile, and time can only have passed, so the limits still hold when it commits.
+//
+// The only clock that counts is the admissions' mtime. While the rate is used up, no claim advances it. A consumer then sleeps until it
+// expects room, and rewrites the node without a claim. A wrong guess costs a request or some time, and never exceeds the rate.
+
+import {
+  type Acl,
+  decodeText,
+  isZooKeeperError,
+  type NodeValue,
+  Perm,
+  READ_ACL,
+  retries,
+  type TransactionOperation,
+  type ZooKeeper,
+} from '@tskeeper/client'
+import { checks, expectingErrors, layouts } from '../argument-rules.ts'
+import { ensureDirectory, readNode, rootClientOf } from '../nodes/directory.ts'
+import { LostWrite, writeAtMostOnce } from '../nodes/lost-write.ts'
+import { unlessAborted } from '../session/cancellation.ts'
+import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryAcrossSessions } from '../session/retry.ts'
+import { watchChildren } from '../session/shared-watch.ts'
+import { WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import { missingQueueError, type SettingWatch, settingAcl, storeSetting, watchSetting } from './queue-setting.ts'
+import { withQuotaAdvice } from './quota-reserve.ts'
+import { type ClaimRecord, claimsInWindow, encodeRateLog } from './rate-log.ts'
+
+/** The limits of a queue, for all its consumers together. Null means no limit. */
+export interface QueueLimits {
+  /** The most jobs that run at a time. */
+  readonly runningMax: number | null
+  /** At most `count` jobs start within any `windowMs` milliseconds. Each attempt counts. */
+  readonly rate: { readonly count: number; readonly windowMs: number } | null
+}
+
+/** The permission to claim entries in one transaction. */
+export interface Admission {
+  /** The most entries to claim. May be 0. */
+  readonly count: number
+  /** The operation that the transaction must include. It fails with `BAD_VERSION` or `NO_NODE` if the admission is outdated. */
+  fence(claimCount: number): TransactionOperation
+  /** If `count` is 0: when the rate is expected to allow a claim. Infinity if a running job must end first. */
+  readonly waitMs: number
+  /** If `count` is 0: resolves when a job may have ended, or the limits may have changed. Never rejects. */
+  readonly changed: Promise<void>
+}
+
+/** For each client, its estimate of the servers' clock minus its own monotonic clock. */
+const clockOffsetsMs = new WeakMap<ZooKeeper, number>()
+
+/** A retry could reorder two reads, or repeat a write. */
+const ONCE = { retry: retries.none }
+
+export class QueueLimiter {
+  readonly #zk: ZooKeeper
+  readonly #queue: string
+  readonly #limits: string
+  readonly #admissions: string
+  readonly #claims: string
+  readonly #acl: readonly Acl[]
+
+  constructor(zk: ZooKeeper, queue: string, acl: readonly Acl[]) {
+    this.#zk = zk
+    this.#queue = queue
+    this.#limits = `${queue}/${layouts.LIMITS_NODE}`
+    this.#admissions = `${queue}/${layouts.ADMISSIONS_NODE}`
+    this.#claims = `${queue}/${layouts.CLAIMS_DIRECTORY}`
+    this.#acl = acl
+  }
+
+  /** Whether the queue has a limit. Usually needs no request. */
+  async areSet(signal: AbortSignal): Promise<boolean> {
+    return (await unlessAborted(signal, this.#watch().value)) !== null
+  }
+
+  /** Finds out how many entries may be claimed now. Returns null, usually without a request, if the queue has no limits. */
+  async admit(signal: AbortSignal): Promise<Admission | null> {
+    for (let failures = 0; ; ) {
+      const { value, ended } = this.#watch()
+      const limits = await unlessAborted(signal, value)
+      if (limits === null) return null
+      try {
+        const admission = await unlessAborted(signal, this.#tryAdmit(limits, ended, signal))
+        if (admission !== null) return admission
+      } catch (error) {
+        if (isTransientError(error) || isSessionExpiredError(error)) await backOffUntilConnected(this.#zk, signal, ++failures)
+        else if (!isLostRace(error)) throw withQuotaAdvice(error, this.#queue, 'count claims toward its limits')
+      }
+    }
+  }
+
+  /** Asks the servers. */
+  async read(signal: AbortSignal): Promise<QueueLimits> {
+    const node = await retryAcrossSessions(this.#zk, signal, () => this.#zk.getOrNull(this.#limits, { linearizable: true }))
+    return limitsIn(node) ?? layouts.NO_LIMITS
+  }
+
+  /** Sets the given limits, and keeps the others. */
+  change(change: Partial<QueueLimits>, signal: AbortSignal): Promise<void> {
+    return WriteOutcomeTracker.reported(this.#limits, (changes) =>
+      storeSetting(this.#zk, this.#queue, 'limits', signal, () => this.#store(change, changes, signal)),
+    )
+  }
+
+  #watch(): SettingWatch<QueueLimits | null> {
+    return watchSetting(this.#zk, this.#limits, 'limits', async () => {
+      const node = await readNode(this.#zk, this.#limits, null)
+      const limits = limitsIn(node)
+      if (node !== null && limits === null)
+        checks.warn(`${this.#limits} holds no valid limits, so consumers ignore it: set the limits again`, this.#zk)
+      return limits
+    })
+  }
+
+  /** Returns null if it must be called again. */
+  async #tryAdmit({ runningMax, rate }: QueueLimits, ended: Promise<void>, signal: AbortSignal): Promise<Admission | null> {
+    const zk = this.#zk
+    // The order matters: the count must include all claims that were made before the admissions got this version.
+    const [found, claims] = await Promise.all([
+      zk.getOrNull(this.#admissions, ONCE),
+      runningMax === null ? null : zk.exists(this.#claims, ONCE),
+    ])
+    if (found === null) return await this.#createAdmissions(signal)
+    let node: NodeValue = found
+    const slotCount = (runningMax ?? Number.POSITIVE_INFINITY) - (claims?.numChildren ?? 0)
+    if (slotCount <= 0) {
+      const watched = await watchChildren(zk, this.#claims, signal)
+      if (watched === null || watched.value.length < (runningMax ?? 0)) return null
+      return this.#admission(node, [], 0, Number.POSITIVE_INFINITY, Promise.race([ended, watched.changed]))
+    }
+    if (rate === null) return this.#admission(node, null, slotCount, 0, ended)
+    for (let hasRewritten = false; ; hasRewritten = true) {
+      const recent = claimsInWindow(node.data, node.stat.mtime, rate.windowMs)
+      const count = Math.max(0, Math.min(slotCount, rate.count - sumOf(recent)))
+      const waitMs = count > 0 ? 0 : (recent[0]?.timeMs ?? 0) + rate.windowMs - this.#guessServerTimeMs(node.stat.mtime)
+      if (count > 0 || waitMs > 0 || hasRewritten) return this.#admission(node, recent, count, Math.max(1, waitMs), ended)
+      node = await this.#rewrite(node, encodeRateLog(recent, 0))
+    }
+  }
+
+  /** `recent` is null for a queue without a rate, whose claims are not recorded. */
+  #admission(
+    { stat: { version } }: NodeValue,
+    recent: readonly ClaimRecord[] | null,
+    count: number,
+    waitMs: number,
+    changed: Promise<void>,
+  ): Admission {
+    const fence = (claimCount: number): TransactionOperation => {
+      const data = encodeRateLog(recent ?? [], recent === null ? 0 : claimCount)
+      return { type: 'set', path: this.#admissions, data, version }
+    }
+    return { count, fence, waitMs, changed }
+  }
+
+  /** Infinity until the client has rewritten an admissions node, because `mtimeMs` may be of any age. */
+  #guessServerTimeMs(mtimeMs: number): number {
+    const offsetMs = clockOffsetsMs.get(rootClientOf(this.#zk)) ?? Number.POSITIVE_INFINITY
+    return Math.max(mtimeMs, this.#zk.runtime.clock.monotonicMs() + offsetMs)
+  }
+
+  /** Advances the admissions' mtime to the servers' present time. */
+  async #rewrite({ stat: { version } }: NodeValue, data: Uint8Array): Promise<NodeValue> {
+    const stat = await expectingErrors(() => this.#zk.set(this.#admissions, data, { ...ONCE, version }))
+    clockOffsetsMs.set(rootClientOf(this.#zk), stat.mtime - this.#zk.runtime.clock.monotonicMs())
+    return { data, stat, isNull: false }
+  }
+
+  /** Creates the admissions if `change` could not, or they were deleted. The check leaves no node behind if the limits are gone, too. */
+  async #createAdmissions(signal: AbortSignal): Promise<null> {
+    const acl = (await settingAcl(this.#zk, this.#queue, this.#acl, signal)) ?? this.#acl
+    const operations = [{ type: 'check', path: this.#limits, version: -1 } as const, this.#admissionsCreation(acl)]
+    await expectingErrors(() => this.#zk.multi(operations, ONCE))
+    return null
+  }
+
+  /** Consumers need no permission `write` elsewhere, so the node grants it to all that may create claims. */
+  #admissionsCreation(acl: readonly Acl[]): TransactionOperation {
+    const isWritable = ({ perms }: Acl): boolean => (perms & Perm.create) === 0 || (perms & Perm.write) !== 0
+    const writable = acl.map((entry) => (isWritable(entry) ? entry : { ...entry, perms: entry.perms | Perm.write }))
+    return { type: 'create', path: this.#admissions, data: encodeRateLog([], 0), acl: writable }
+  }
+
+  async #store(change: Partial<QueueLimits>, changes: WriteOutcomeTracker, signal: AbortSignal): Promise<void> {
+    const zk = this.#zk
+    const acl = await settingAcl(zk, this.#queue, this.#acl, signal)
+    for (let lost: { write: LostWrite; mzxid: bigint | undefined } | null = null, mayWrite = true; ; ) {
+      const [, node, hasAdmissions] = await retryAcrossSessions(zk, signal, () =>
+        Promise.all([zk.sync(this.#limits), zk.getOrNull(this.#limits), this.#hasAdmissions()]),
+      )
+      const old = limitsIn(node) ?? layouts.NO_LIMITS
+      const { runningMax = old.runningMax, rate = old.rate } = change
+      const text = layouts.limitsText({ runningMax, rate })
+      if (text === (node && decodeText(node.data)) && (text !== null || !hasAdmissions)) return
+      // After a lost reply, another client may have changed or removed these limits. Writing them again would undo that.
+      if (lost && (lost.mzxid !== node?.stat.mzxid || (node === null && !(await lost.write.isDirectoryUnchanged(signal)))))
+        throw lost.write.error()
+      const operations = this.#replacement(node, text, mayWrite, acl)
+      if (text === null && hasAdmissions) operations.push({ type: 'delete', path: this.#admissions })
+      // Create the admissions at once, because consumers may find no quota left for them.
+      if (text !== null && !hasAdmissions && acl !== null) operations.push(this.#admissionsCreation(acl))
+      try {
+        const outcome = await writeAtMostOnce(zk, this.#limits, signal, (once) =>
+          changes.track(expectingErrors(() => zk.multi(operations, once))),
+        )
+        if (!(outcome instanceof LostWrite)) return
+        lost = { write: outcome, mzxid: node?.stat.mzxid }
+      } catch (error) {
+        if (isZooKeeperError(error, 'NO_AUTH') && operations[0]?.type === 'set') mayWrite = false
+        else if (!isLostRace(error)) throw error
+        else if (isZooKeeperError(error, 'NO_NODE') && node === null) {
+          if (acl === null) throw missingQueueError(this.#queue)
+          await ensureDirectory(zk, this.#queue, acl, signal)
+        }
+      }
+    }
+  }
+
+  /** A read-only node is deleted and created again, so that the ACL of the queue's node decides who may change the limits. */
+  #replacement(
+    node: NodeValue | null,
+    text: string | null,
+    mayWrite: boolean,
+    acl: readonly Acl[] | null,
+  ): TransactionOperation[] {
+    const [path, version] = [this.#limits, node?.stat.version ?? -1]
+    if (node !== null && text !== null && mayWrite) return [{ type: 'set', path, data: text, version }]
+    return [
+      ...(node === null ? [] : [{ type: 'delete', path, version } as const]),
+      ...(text === null ? [] : [{ type: 'create', path, data: text, acl: acl ?? READ_ACL } as const]),
+    ]
+  }
+
+  #hasAdmissions(): Promise<boolean> {
+    return this.#zk.exists(this.#admissions).then(
+      (stat) => stat !== null,
+      (error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error),
+    )
+  }
+}
+
+function limitsIn(node: NodeValue | null): QueueLimits | null {
+  return node && layouts.parseLimits(decodeText(node.data))
+}
+
+function sumOf(records: readonly ClaimRecord[]): number {
+  return records.reduce((sum, { count }) => sum + count, 0)
+}
+
+/** Whether another client has changed a node between our read and our write. */
+function isLostRace(error: unknown): boolean {
+  return isZooKeeperError(error) && ['BAD_VERSION', 'NO_NODE', 'NODE_EXISTS'].includes(error.code)
+}

@@ -1,0 +1,116 @@
+// What a queue's pause and its limits share. Each is a persistent child of the queue, which also keeps the queue's container alive.
+//
+// A client reads such a node before its first claim, and watches it. It checks the result after it has listed the queue. Servers send
+// events before later replies, so the result is as new as that listing, without a request for each job.
+
+import { type Acl, isZooKeeperError, OPEN_ACL, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks } from '../argument-rules.ts'
+import { rootClientOf } from '../nodes/directory.ts'
+import { hasHiddenPasswords, nearestAcl } from '../nodes/existing-acl.ts'
+import { recheckIntervalMs, sleepWhileOpen } from '../session/background-loop.ts'
+import { unlessAborted } from '../session/cancellation.ts'
+import { backOffUntilConnected, retryAcrossSessions } from '../session/retry.ts'
+import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
+
+/** At a count quota, claims come and go in the last free nodes. So a setting is stored in this many tries, for about a second. */
+const REFUSALS_MAX = 7
+
+/** What a client knows about one setting of one queue. */
+export interface SettingWatch<T> {
+  /** Null if the node is missing, or the client may not read it. */
+  readonly value: Promise<T | null>
+  /** Resolves when `value` may be outdated. Never rejects. */
+  readonly ended: Promise<void>
+}
+
+/** By client and by path on the server, because a program may create a queue object for each call. */
+const watchesOfClient = new WeakMap<ZooKeeper, Map<string, SettingWatch<unknown>>>()
+
+/**
+ * Returns the client's watch, or sets one. A watch ends with its event or its session, and at the latest after `recheckIntervalMs`. That
+ * frees the watches of queues that are no longer used, and covers the events that servers drop because of an ACL.
+ *
+ * `read` gives the value of an existing node, and `what` names the setting in a warning.
+ */
+export function watchSetting<T>(
+  zk: ZooKeeper,
+  path: string,
+  what: string,
+  read: (stat: Stat) => T | Promise<T>,
+): SettingWatch<T> {
+  const watches = watchesOfClient.get(rootClientOf(zk)) ?? new Map<string, SettingWatch<unknown>>()
+  const key = zk.chroot + path
+  const known = watches.get(key)
+  if (known !== undefined) return known as SettingWatch<T>
+  const fired = new AbortController()
+  const forget = (): void => void (watches.get(key) === made && watches.delete(key))
+  const watch = (): void => {
+    forget()
+    fired.abort()
+  }
+  const value = retryAcrossSessions(zk, null, () => zk.exists(path, { watch }))
+    .then((stat) => stat && read(stat))
+    .catch((error: unknown) => {
+      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+      checks.warn(`this client may not read ${path}, so it ignores the ${what}: give it the permission read`, zk)
+      return null
+    })
+  const expire = async (): Promise<void> => {
+    await sleepWhileOpen(zk, recheckIntervalMs(zk), fired.signal)
+    forget()
+    if (!fired.signal.aborted) checks.hooksOf(zk)?.forgetWatch(path, watch)
+  }
+  const made: SettingWatch<T> = { value, ended: value.then(expire, forget) }
+  watchesOfClient.set(rootClientOf(zk), watches.set(key, made))
+  return made
+}
+
+/** Runs `store`, and frees quota for it if necessary. */
+export async function storeSetting(
+  zk: ZooKeeper,
+  queue: string,
+  what: string,
+  signal: AbortSignal,
+  store: () => Promise<unknown>,
+): Promise<void> {
+  for (let refusals = 1; ; refusals += 1) {
+    try {
+      return void (await store())
+    } catch (error) {
+      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || refusals === REFUSALS_MAX)
+        throw withQuotaAdvice(error, queue, `store its ${what}`)
+      await backOffUntilConnected(zk, signal, refusals)
+      await unlessAborted(signal, reclaimQuota(zk, queue, 0))
+    }
+  }
+}
+
+/**
+ * The ACL for a setting's node: the queue's option `acl`, or else the ACL of the queue's node, or of its nearest ancestor if the servers
+ * have deleted the empty queue. With an open ACL, any client could hide the setting from consumers, or block its removal with a child.
+ *
+ * Null if that ACL is hidden. The node then gets `READ_ACL`, and the ACL of the queue's node still decides who may delete it.
+ */
+export async function settingAcl(
+  zk: ZooKeeper,
+  queue: string,
+  option: readonly Acl[],
+  signal: AbortSignal,
+): Promise<readonly Acl[] | null> {
+  if (option !== OPEN_ACL) return option
+  try {
+    const acl = await retryAcrossSessions(zk, signal, () => nearestAcl(zk, queue))
+    return hasHiddenPasswords(acl) ? null : acl
+  } catch (error) {
+    if (isZooKeeperError(error, 'NO_AUTH')) return null
+    // The client's root is missing.
+    if (isZooKeeperError(error, 'NO_NODE')) return OPEN_ACL
+    throw error
+  }
+}
+
+/** The error for a queue that does not exist, if `settingAcl` has given no ACL with which to create it. */
+export function missingQueueError(queue: string): ZooKeeperError {
+  const message = `${queue} does not exist, and copying its parent's ACL needs the permission admin: give the queue the option acl`
+  return new ZooKeeperError('NO_AUTH', message, { path: queue })
+}
