@@ -212,6 +212,7 @@ const CLOSES_CONNECTIONS = 32
 const CARRIES_SILENCE = 64
 const INHERITS_ACLS = 128
 const SENDS_HISTORY = 256
+const HAS_RUN_STANDALONE = 512
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -245,6 +246,8 @@ export interface Extension {
   readonly aclInherit?: string
   /** The leader's cluster ID, or 0 if it has none. Observers get 0 until the leader serves. Sent only by leaders. */
   readonly historyId?: number
+  /** A standalone server has used the leader's disk, which may have the only copy of its writes. Sent until the leader serves. */
+  readonly hasRunStandalone?: boolean
   readonly identity?: ClusterIdentity
 }
 
@@ -266,6 +269,7 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
       (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0) |
       (extension.closesConnections ? CLOSES_CONNECTIONS : 0) |
       (extension.carriesSilence ? CARRIES_SILENCE : 0) |
+      (extension.hasRunStandalone ? HAS_RUN_STANDALONE : 0) |
       (extension.aclInherit ? INHERITS_ACLS : 0) |
       (extension.historyId === undefined ? 0 : SENDS_HISTORY),
   )
@@ -295,6 +299,7 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & HAS_ADOPTED_EPOCH) !== 0 && { hasAdoptedEpoch: true }),
     ...((flags & CLOSES_CONNECTIONS) !== 0 && { closesConnections: true }),
     ...((flags & CARRIES_SILENCE) !== 0 && { carriesSilence: true }),
+    ...((flags & HAS_RUN_STANDALONE) !== 0 && { hasRunStandalone: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
     ...((flags & INHERITS_ACLS) !== 0 && input.remaining() >= 4 && { aclInherit: input.readString() ?? '' }),
     ...((flags & SENDS_HISTORY) !== 0 && input.remaining() >= 8 && { historyId: input.readNumber() }),

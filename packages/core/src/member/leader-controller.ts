@@ -68,6 +68,11 @@ export class LeaderController<Link extends object> {
     this.fastHeartbeats = this.makeFastHeartbeats()
   }
 
+  /** For LEADERINFO: see `LearnerController.keepLeader`. */
+  get hasRunStandalone(): boolean {
+    return this.context.member.disk.kind === 'standalone'
+  }
+
   private get nowMs(): number {
     return this.shell.runtime.clock.monotonicMs()
   }

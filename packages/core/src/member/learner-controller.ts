@@ -74,6 +74,8 @@ export class LearnerController {
   private livenessTimer: TimerHandle | null = null
   /** Whether ACKEPOCH has told the leader of an operator's approval. Null until it is sent. */
   private wasApproved: boolean | null = null
+  /** See `keepLeader`. */
+  private keepsLeader = false
   private isOver = false
 
   constructor(context: LearnerContext, shell: LearnerShell) {
@@ -119,13 +121,13 @@ export class LearnerController {
   }
 
   connectFailed(reason: string): void {
-    this.context.member.joinFailed()
+    this.joinFailed()
     this.shell.end(reason)
   }
 
   /** The link has closed, and the shell does not connect again. */
   linkClosed(): void {
-    if (!this.hasJoined) this.context.member.joinFailed()
+    if (!this.hasJoined) this.joinFailed()
     this.learner.linkClosed()
   }
 
@@ -137,11 +139,13 @@ export class LearnerController {
   }
 
   /** Call with LEADERINFO before `packet`. `extension` is null for an Apache leader. Returns false if this server refuses the leader. */
-  leaderGreeted(zxid: number, extension: Pick<Extension, 'identity' | 'historyId'> | null): boolean {
-    const { neighbours, member } = this.context
-    if (!this.refuses(neighbours.whyLeaderRefused(extension, epochOf(zxid), this.elected))) return true
-    member.joinFailed()
-    return false
+  leaderGreeted(zxid: number, extension: Pick<Extension, 'identity' | 'historyId' | 'hasRunStandalone'> | null): boolean {
+    if (this.refuses(this.context.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.elected))) {
+      this.joinFailed()
+      return false
+    }
+    if (extension?.hasRunStandalone === true) this.keepLeader()
+    return true
   }
 
   /** Returns the fields of ACKEPOCH. `lastZxid` and `epoch` are those of the effect `sendAckEpoch`. */
@@ -215,7 +219,7 @@ export class LearnerController {
   /** Leaves the leader and discards its snapshot, which could not be stored. If a majority fails this way, it elects its own leader. */
   snapshotFailed(): void {
     if (this.isOver) return
-    this.context.member.joinFailed()
+    this.joinFailed()
     this.leave("this server cannot store its leader's snapshot", true)
   }
 
@@ -236,12 +240,28 @@ export class LearnerController {
     this.judgeLeader()
   }
 
+  /**
+   * Passing over a winner is safe because every quorum has each acknowledged write. That is false for the writes of a standalone server.
+   * Such a winner is also silent for long, because it waits for more voters than a quorum. So once it has answered, this server holds
+   * nothing against it until it serves. If it hangs meanwhile, `initLimit` ends the wait.
+   */
+  private keepLeader(): void {
+    const { member, leaderId } = this.context
+    this.keepsLeader = true
+    this.stopWatching()
+    member.backoff.forgetFailuresOf(leaderId)
+  }
+
+  private joinFailed(): void {
+    if (!this.keepsLeader) this.context.member.joinFailed()
+  }
+
   private awaitLeader(): void {
     this.watch(this.joinLimitMs)
   }
 
   private watch(limitMs: number): void {
-    if (this.silenceLimitMs === 0) return
+    if (this.silenceLimitMs === 0 || this.keepsLeader) return
     this.liveness.restart(limitMs)
     this.scheduleInterval()
   }
@@ -287,7 +307,7 @@ export class LearnerController {
       truncateLog: (zxid, fingerprint) => this.truncateLog(zxid, fingerprint),
       leave: (reason, isDatabaseBroken, exitStatus) => this.leave(reason, isDatabaseBroken, exitStatus),
       reportForeignDisk: (leaderEpoch) => member.dataConflictFound({ kind: 'outside', leaderEpoch }),
-      joinTimedOut: () => member.joinFailed(),
+      joinTimedOut: () => this.joinFailed(),
       sendAckEpoch: (lastZxid, epoch) => {
         if (this.checkInvariant(lastZxid === member.info.replica.lastTransactionZxid, 'a learner reports the end of its log'))
           shell.sendAckEpoch(lastZxid, epoch)
@@ -298,6 +318,7 @@ export class LearnerController {
       },
       serve: () => {
         this.hasJoined = true
+        this.keepsLeader = false
         this.stopWatching()
         shell.serve()
       },

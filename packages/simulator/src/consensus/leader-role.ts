@@ -198,6 +198,7 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
   sendLeaderInfo(wire: SimulatedLink, zxid: number): void {
     wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY_HISTORY.bytes, {
       lastMark: this.host.replica.latestMarks()[0],
+      hasRunStandalone: this.controller.hasRunStandalone,
       identity: this.host.election.screening.guard.identity,
     })
   }

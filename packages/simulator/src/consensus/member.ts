@@ -117,9 +117,9 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
 
   /** Classifies the disk. `claim` is null for another server's disk, which cannot show which transactions this server acknowledged. */
   get verdict(): DiskVerdict {
-    const { loss, ownerId } = this.disk
+    const { loss, ownerId, hasServedStandalone } = this.disk
     const isOwn = (ownerId ?? this.id) === this.id
-    if (loss === null) return { kind: isOwn ? 'whole' : 'foreign' }
+    if (loss === null) return { kind: hasServedStandalone ? 'standalone' : isOwn ? 'whole' : 'foreign' }
     return { kind: 'incomplete', ...loss, claim: isOwn ? loss.claim : null }
   }
 
@@ -351,6 +351,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     disk.isApproved = false
     disk.isEmptied = false
     disk.ownerId = this.id
+    disk.hasServedStandalone = false
     if (this.shared.settings.features.has('purge')) this.replica.purge(this.shared.random.pick([0, 1, 5]))
   }
 

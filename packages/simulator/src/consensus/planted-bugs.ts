@@ -8,6 +8,7 @@ import {
   FastLeaderElection,
   Leader,
   Learner,
+  LearnerController,
   LearnerSync,
   MemberLifecycle,
   MemberReplacements,
@@ -188,6 +189,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackAcceptedEpoch', false)),
   'no-late-supporters': { breaks: OUTAGE, plant: always(FastLeaderElection, 'lateSupporters', null) },
   'nobody-is-passed-over': { breaks: OUTAGE, plant: always(FastLeaderElection, 'excludeCandidate') },
+  'standalone-winner-is-passed-over': { breaks: LOST_COMMIT, plant: always(LearnerController, 'keepLeader') },
   'replaced-machine-is-answered': {
     breaks: [/^replaced: .* must not answer/],
     plant: always(MemberReplacements, 'whyFormerMachine', null),

@@ -36,6 +36,7 @@ export type CoveragePoint =
   | 'piece from log'
   | 'old machine learns the list'
   | 'partitioned member leaves'
+  | 'standalone writes'
 
 /** How a learner fails if it can store the epoch but not the leader's snapshot or log. After `exits`, a service manager restarts it. */
 export type LearnerSyncFailureMode = 'exits' | 'leaves' | 'hangs'

@@ -7,6 +7,7 @@ import { injectFaultPair } from './fault-pairs.ts'
 import { FaultPhase } from './fault-phase.ts'
 import { healAllServers, healQuorumAndExpectCommit, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
 import { randomReplacedDiskSettings, randomSettings } from './settings.ts'
+import { scaleToOneAndBack } from './standalone-interlude.ts'
 
 export interface ScheduleOptions {
   /** By default the seed decides. */
@@ -22,7 +23,7 @@ export interface ScheduleOutcome {
   readonly failure: Error | null
 }
 
-/** Runs the schedule of a seed. Every tenth seed targets replaced disks. */
+/** Runs the schedule of a seed. Seeds that end in 9 target replaced disks, and those that end in 4 a disk that has run standalone. */
 export function runSchedule(seed: number, { voterCount, timing = 0, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
@@ -42,6 +43,7 @@ export function runSchedule(seed: number, { voterCount, timing = 0, print }: Sch
     healQuorumAndExpectCommit(ensemble, faultPhase)
     healAllServers(ensemble, faultPhase)
     if (isForFence) replaceDiskWhileFollowerStuck(ensemble)
+    else if (seed % 10 === 4) scaleToOneAndBack(ensemble)
     else injectFaultPair(ensemble)
     return { ensemble, failure: null }
   } catch (error) {

@@ -7,6 +7,7 @@ import { EMPTY_HISTORY, type Transaction } from './storage-model.ts'
 /** The packet fields that the server's roles read directly, bypassing the state machines. */
 export interface PacketExtras {
   readonly hasClients?: boolean
+  readonly hasRunStandalone?: boolean
   readonly identity?: ClusterIdentity
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */

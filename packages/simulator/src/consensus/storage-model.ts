@@ -65,6 +65,8 @@ export class ModelDisk {
   clusterId = 0
   /** The server id in the file `memberId`, which names the disk's owner. */
   ownerId: number | null = null
+  /** A standalone server has used this disk since its member last served. */
+  hasServedStandalone = false
   /** Whether an operator has approved this disk by creating the file `initialize`. */
   isApproved = false
   /** The server knows that its data is gone. */

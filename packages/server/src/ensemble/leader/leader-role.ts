@@ -326,6 +326,7 @@ export class LeaderRole implements Role, LeaderShell<QuorumLink> {
       lastTransaction,
       aclInherit,
       historyId: clusterId,
+      hasRunStandalone: this.controller.hasRunStandalone,
       identity: this.deps.neighbours.identity,
       ...features,
     })
