@@ -81,7 +81,9 @@ export async function recipes(stage: Stage): Promise<void> {
   for (const payload of payloads) await queue.put(payload, { delayMs: 0 })
   await Promise.all(Array.from({ length: 45 }, (_, index) => queue.put(`{"to":"user-${index}@example.com"}`, { delayMs: 0 })))
   await queue.pause()
+  await queue.setLimits({ runningMax: 5, rate: { count: 100, windowMs: 60_000 } })
   await jobs.getByText('Workers take no jobs').waitFor()
+  await jobs.getByText(/all workers together: 5 running, 100 per (1 min|60 s)/).waitFor()
   await jobs.getByRole('group').getByText('Waiting').click()
   for (const name of [/<img src=x.*U\+202E.*<\/td>/, /W{200} ?… 98 KiB/, /binary, 2 B/])
     await jobs.getByRole('row', { name }).waitFor()
@@ -104,7 +106,7 @@ export async function recipes(stage: Stage): Promise<void> {
   const queues = page.getByRole('region', { name: 'Queues' })
   await queues.getByRole('row', { name: /eu\/invoices 1 0 0 0/ }).waitFor()
   await queues
-    .getByRole('row', { name: /Bob's mails paused 52 1 1 1/ })
+    .getByRole('row', { name: /Bob's mails paused 52 1 1 1 5 running/ })
     .getByRole('button')
     .click()
   assert.equal(

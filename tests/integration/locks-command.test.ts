@@ -92,7 +92,7 @@ test('locks finds each kind of recipe, leaves out queues and look-alikes, and ch
   const recipeAt = async (path: string) => (await visitor.read<RecipeReply>('recipe', { path })).recipe
   for (const { path, kind, holderCount, waitingCount } of await found(server.port, ''))
     expect(await recipeAt(path)).toMatchObject({ path, kind, holderCount, waitingCount })
-  expect(await recipeAt('/app/inboxes')).toMatchObject({ memberCount: 1, shards: [{ holders: [{ name: 'one' }] }] })
+  expect(await recipeAt('/app/inboxes')).toMatchObject({ memberCount: 1, shards: [{ holders: [{ name: 'billing: one' }] }] })
   for (const path of ['/', '/app', '/app/disk', '/app/mails/waiting']) expect([path, await recipeAt(path)]).toEqual([path, null])
   stop.abort()
   await running

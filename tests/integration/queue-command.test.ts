@@ -235,13 +235,13 @@ test('queue pauses and resumes, shows the pause, and does not pretend to pause a
   expect(await queueCommand(server, '/app/new')).toMatchObject({ out: expect.stringContaining('paused'), error: '' })
 })
 
-test('--pause refuses a node whose children are jobs', async () => {
+test.each(['--pause', '--rate 1/s'])('%s refuses a node whose children are jobs', async (action) => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`)
   await new FifoQueue(zk, '/mails').put('job')
   await zk.create('/kazoo/entry-100-0000000000', 'job', { withParents: true })
   for (const path of ['/kazoo', '/mails/entries']) {
-    expect(await queueCommand(server, `${path} --pause`)).toMatchObject({ code: 1, error: expect.stringContaining('are jobs') })
+    expect(await queueCommand(server, `${path} ${action}`)).toMatchObject({ code: 1, error: expect.stringContaining('are jobs') })
     expect(await zk.children(path)).toHaveLength(1)
   }
 })
@@ -332,22 +332,128 @@ test("the console shows the addresses of a service's instances, however large th
   expect(children.map(({ facts }) => facts?.address)).toEqual(['10.0.0.7:80', undefined])
 })
 
-test('at a path that is no queue, queue still prints zeros, and names the queues below it on stderr', async () => {
-  await using server = await ServerFixture.start()
+test('at a parent, queue lists the queues below with their counts, pauses and limits, and refuses every action', async () => {
+  await using server = await ServerFixture.start(ADMIN)
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
-  await failJobs(new FifoQueue(zk, '/app/mails'), 1)
+  await failJobs(new FifoQueue(zk, '/app/mails'), 2)
+  await new FifoQueue(zk, '/app/mails/eu').put('job', { delayMs: 3_600_000 })
   await new FifoQueue(zk, '/app/eu/\u202e').put('job')
   await zk.delete((await new FifoQueue(zk, '/app/done').put('job')) ?? '')
+  await new FifoQueue(zk, '/app/done').pause()
+  const limits = { runningMax: 5, rate: { count: 100, windowMs: 90_000 } }
+  await new FifoQueue(zk, '/app/new').setLimits(limits)
   await zk.create('/app/blog/entries/first', '', { withParents: true })
-  const error = '/app is no queue, or an unused one. Queues below it:\n  /app/done\n  /app/eu/\\u202e\n  /app/mails\n'
-  expect(await queueCommand(server, '/app')).toEqual({ code: 0, out: 'waiting  0\nrunning  0\ndelayed  0\nfailed   0\n', error })
-  expect(JSON.parse((await queueCommand(server, '/app --json')).out)).toMatchObject({ waiting: 0, failures: [] })
-  expect(await queueCommand(server, '/')).toMatchObject({ code: 1, error: expect.stringContaining('  /app/mails\n') })
+  const table = [
+    'QUEUE           WAITING  RUNNING  DELAYED  FAILED  PAUSED  LIMITS',
+    '/app/done       0        0        0        0       yes     -',
+    '/app/eu/\\u202e  1        0        0        0       -       -',
+    '/app/mails      0        0        0        2       -       -',
+    '/app/mails/eu   0        0        1        0       -       -',
+    '/app/new        0        0        0        0       -       5 running, 100 per 90 s',
+    'total           1        0        1        2',
+  ]
+  for (const path of ['/app', '/'])
+    expect(await queueCommand(server, path)).toEqual({ code: 0, out: `${table.join('\n')}\n`, error: '' })
+  const json = JSON.parse((await queueCommand(server, '/app --json')).out)
+  expect(json).toMatchObject({
+    waiting: 1,
+    failed: 2,
+    isIncomplete: false,
+    queues: [{ isPaused: true }, {}, { failed: 2 }, {}, { limits }],
+  })
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  expect((await visitor.read<QueuesReply>('queues', { path: '/app' })).queues).toMatchObject(json.queues)
+  for (const action of ['--requeue all', '--discard all -y', '--empty -y', '--failed', '--waiting', '--rate 1/s', '--resume'])
+    expect(await queueCommand(server, `/app ${action}`)).toEqual({
+      code: 1,
+      out: '',
+      error: expect.stringContaining('  /app/mails\n'),
+    })
   expect((await queueCommand(server, '/app/done')).error).toBe('')
   expect((await queueCommand(server, '/app/blog')).error).toContain('No queue was found below it')
   await zk.setAcl('/app/eu', CREATOR_ALL_ACL)
   await Promise.all(Array.from({ length: 50 }, (_, index) => new FifoQueue(zk, `/app/z/${index}`).put('job')))
-  expect((await queueCommand(server, '/app')).error).toMatch(/done\n {2}\/app\/mails\n(.*\n){48}and 2 more\nThe search left out/)
+  expect((await queueCommand(server, '/app --pause')).error).toMatch(/done\n(.*\n){49}and 4 more\nThe search left out/)
+  expect(JSON.parse((await queueCommand(server, '/app --json')).out)).toMatchObject({
+    isIncomplete: true,
+    queues: { length: 54 },
+  })
+})
+
+test('queue sets and removes each limit, and shows them as the console does', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  expect((await queueCommand(server, '/mails --rate 5/s')).error).toContain('Check that')
+  await queue.put('job')
+  const out = '/mails is limited to 3 running, 5 per 1 s\n'
+  expect(await queueCommand(server, '/mails --running-max 3')).toEqual({ code: 0, out, error: '' })
+  const limits = { runningMax: 3, rate: { count: 100, windowMs: 60_000 } }
+  expect([
+    JSON.parse((await queueCommand(server, '/mails --rate 100/1m --json')).out),
+    JSON.parse((await queueCommand(server, '/mails --json')).out),
+    await inConsole(server, '/mails'),
+    { limits: await queue.limits() },
+  ]).toMatchObject([{ limits }, { limits }, { limits }, { limits }])
+  expect((await queueCommand(server, '/mails')).out).toContain('\nlimits   3 running, 100 per 1 min\n')
+  expect((await queueCommand(server, '/mails --rate none --running-max none')).out).toBe('/mails has no limits\n')
+  expect((await zk.children('/mails')).sort()).toEqual(['entries', 'receipts'])
+})
+
+test('queue shows, cancels and runs single jobs, and says why it cannot', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new DelayQueue(zk, '/mails')
+  const put = (data: string, delayMs: number) => queue.put(data, { delayMs }).then((path) => jobIdOf(path) ?? '')
+  const [failed, running, waiting, delayed] = [await put('a', 0), await put('b', 0), await put('c', 0), await put('d', 3_600_000)]
+  await (await queue.take()).fail({ reason: 'gone' })
+  await queue.take()
+  for (const [state, id] of Object.entries({ failed, running, waiting, delayed })) {
+    expect(JSON.parse((await queueCommand(server, `/mails --job ${id} --json`)).out)).toMatchObject({ id, state })
+    expect((await queueCommand(server, `/mails --job ${id}`)).out).toMatch(new RegExp(`^${id}  .*\n  state   ${state}\n`, 's'))
+  }
+  expect(await queueCommand(server, `/mails --cancel ${waiting} --cancel ${running} --cancel ${failed}`)).toEqual({
+    code: 1,
+    out: '1 job cancelled\n',
+    error: `The job ${running} is running\nThe job ${failed} has failed: --discard deletes it\n`,
+  })
+  for (const action of ['job', 'cancel', 'run-now'])
+    expect(await queueCommand(server, `/mails --${action} ${waiting}`)).toMatchObject({
+      code: 1,
+      error: expect.stringContaining('has no job'),
+    })
+  const taking = queue.take()
+  expect(await queueCommand(server, `/mails --run-now ${delayed}`)).toEqual({ code: 0, out: '1 job due\n', error: '' })
+  expect(jobIdOf((await taking).path)).toBe(delayed)
+})
+
+test('--empty asks first, and leaves running and failed jobs', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  await failJobs(queue, 1)
+  await Promise.all(Array.from({ length: 70 }, (_, index) => queue.put('job', { delayMs: (index % 2) * 3_600_000 })))
+  const running = await queue.take()
+  expect(await queueCommand(server, '/mails --empty --json')).toMatchObject({ code: 1, error: expect.stringContaining('--yes') })
+  expect(await queue.size()).toBe(70)
+  const error = 'The queue still has 1 job: running, or added meanwhile\n'
+  expect(await queueCommand(server, '/mails --empty --yes')).toEqual({ code: 0, out: '69 jobs cancelled\n', error })
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 0, delayed: 0, running: 1, failed: 1 })
+  await running.acknowledge()
+})
+
+test.each(['--cancel', '--run-now'])('%s adds no open node to a protected queue', async (action) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const path = await new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL }).put('job', { delayMs: 3_600_000 })
+  expect(await queueCommand(server, `/mails ${action} ${path}`)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('No permission'),
+  })
+  expect((await queueCommand(server, `/mails ${action} ${path}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })).code).toBe(0)
+  const { acl } = await zk.getAcl('/mails')
+  for (const node of ['taken', ...(await zk.children('/mails/entries')).map((name) => `entries/${name}`)])
+    expect((await zk.getAcl(`/mails/${node}`)).acl).toEqual(acl)
 })
 
 test('queue requeues and discards one job or all, and names a job that it cannot find', async () => {
@@ -398,6 +504,12 @@ test.each([
   ['/mails --limit 5', 1, 'need one of --waiting'],
   ['/mails --waiting --limit 0', 1, '--limit is "0"'],
   ['/mails --waiting --after 17', 1, '--after is "17"'],
+  ['/mails --rate 100', 1, '--rate is "100"'],
+  ['/mails --rate 100/60', 1, '--rate is "100/60"'],
+  ['/mails --running-max 0', 1, '--pause stops all jobs'],
+  ['/mails --rate 1/s --pause', 1, 'only one of --pause and --rate'],
+  ['/mails --cancel all', 1, '--empty cancels all jobs'],
+  ['/mails --job 17', 1, '--job is "17"'],
   ['/missing', 0, '/missing does not exist'],
 ])('queue %s says what is wrong', async (line, code, message) => {
   await using server = await ServerFixture.start()

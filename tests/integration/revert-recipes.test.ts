@@ -318,6 +318,26 @@ test('the plan is short with 200 queues, whether it leaves them out or not', asy
   expect(out.length).toBeLessThan(4000)
 })
 
+test("a revert changes a queue's limits only if it names the queue, and knows a job whose delay was ended", async () => {
+  await using stage = await start()
+  const [mails, idle] = [new DelayQueue(stage.zk, '/app/mails'), new FifoQueue(stage.zk, '/app/idle')]
+  const path = await mails.put('job', { delayMs: 3_600_000 })
+  await mails.setLimits({ runningMax: 1 })
+  const to = await stage.mistake()
+  for (const queue of [mails, idle]) await queue.setLimits({ runningMax: 2 })
+  await mails.runNow(path)
+  const { leftOut } = JSON.parse((await stage.run(stage.argsOf('/app', to, '--json'))).out)
+  expect([leftOut, await mails.limits(), await idle.limits()]).toMatchObject([
+    [{ path: '/app/idle' }, { path: '/app/mails' }],
+    { runningMax: 2 },
+    { runningMax: 2 },
+  ])
+  const { effects } = await stage.run(stage.argsOf('/app', to, '--include', '/app'))
+  expect(effects.slice(0, 2)).toEqual(['removes the limits of the queue /app/idle', 'changes the limits of the queue /app/mails'])
+  expect(effects.join()).not.toContain('deletes')
+  expect([await mails.limits(), await mails.jobCounts()]).toMatchObject([{ runningMax: 1 }, { waiting: 0, delayed: 1 }])
+})
+
 test('the plan says what happens to pauses, schedules and counters, and nothing about nodes that only share their names', async () => {
   await using stage = await start()
   const { zk } = stage

@@ -70,9 +70,11 @@ export interface PauseState {
   readonly pausedAtMs: number | null
 }
 
-export interface QueueState extends Partial<PauseState> {
+export interface QueueState extends PauseState {
   readonly kind: 'queue'
   readonly path: string
+  /** Null if the limits may not be read. */
+  readonly limits: layouts.QueueLimits | null
   /** A count is null if it needs a directory that could not be listed. */
   readonly waiting: number | null
   readonly running: number | null
@@ -161,6 +163,8 @@ const QUEUE_PARTS = new Set([
   layouts.RECEIPTS_DIRECTORY,
   layouts.DEAD_LETTER_DIRECTORY,
   layouts.PAUSE_NODE,
+  layouts.LIMITS_NODE,
+  layouts.ADMISSIONS_NODE,
   PIN_NAME,
 ])
 const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
@@ -237,8 +241,10 @@ export class RecipeStateReader {
 
   /** Reads a queue's state; null for other nodes. Like `tskeeper queue`, it treats a priority as a due time in the distant past. */
   async queue(path: string, names: readonly string[], nowMs: number, request?: JobPageRequest): Promise<QueueReading | null> {
-    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE } = layouts
-    if (![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE].some((name) => names.includes(name)))
+    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE, LIMITS_NODE } = layouts
+    if (
+      ![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, PAUSE_NODE, LIMITS_NODE].some((name) => names.includes(name))
+    )
       return null
     // List the claims first, so that a large backlog cannot exhaust the source's listing limit before them.
     const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
@@ -251,7 +257,7 @@ export class RecipeStateReader {
       [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0) || layouts.parseEntryName(sample ?? '') !== null
     const isSetUp =
       names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
-    if (!hasJobs && !isSetUp && !(await this.hasOnlyPause(path, names))) return null
+    if (!hasJobs && !isSetUp && !(await this.hasOnlySettings(path, names))) return null
     const claimed = new Set(claims?.map(({ name }) => name))
     const open = claims && entries && (await this.parsed(entries, (entry) => (claimed.has(entry.name) ? null : entry)))
     const waiting = open?.filter((entry) => layouts.dueMs(entry, true) <= nowMs).length ?? null
@@ -265,6 +271,7 @@ export class RecipeStateReader {
       failed: failed?.length ?? (await this.childCount(childPath(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`))),
       total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES_DIRECTORY))),
       ...(names.includes(PAUSE_NODE) ? await this.pause(path) : { isPaused: false, pausedAtMs: null }),
+      limits: names.includes(LIMITS_NODE) ? await this.limits(path) : layouts.NO_LIMITS,
       runningJobs: hasLists ? await this.runningJobs(path, claims ?? []) : [],
       failures: hasLists ? await this.failures(childPath(path, DEAD_LETTER_DIRECTORY), failed ?? []) : [],
     }
@@ -277,9 +284,17 @@ export class RecipeStateReader {
     return { isPaused: node !== null, pausedAtMs: node?.ctimeMs ?? null }
   }
 
-  /** Whether the node is a paused queue without jobs, whose directories the servers may have deleted. */
-  private async hasOnlyPause(path: string, names: readonly string[]): Promise<boolean> {
-    if (!names.includes(layouts.PAUSE_NODE) || !names.every(isQueuePartName)) return false
+  /** The limits that consumers obey, so none if the node is invalid. Null if it may not be read. */
+  async limits(queue: string): Promise<layouts.QueueLimits | null> {
+    const node = await this.source.node(childPath(queue, layouts.LIMITS_NODE), DATA_BYTES_MAX)
+    return node === 'unreadable' ? null : (layouts.parseLimits(node?.text ?? '') ?? layouts.NO_LIMITS)
+  }
+
+  /** Whether the node is a paused or limited queue without jobs, whose directories the servers may have deleted. */
+  private async hasOnlySettings(path: string, names: readonly string[]): Promise<boolean> {
+    if (!names.every(isQueuePartName)) return false
+    if (names.includes(layouts.LIMITS_NODE)) return true
+    if (!names.includes(layouts.PAUSE_NODE)) return false
     const node = await this.facts(childPath(path, layouts.PAUSE_NODE))
     return node?.text === '' && node.childCount === 0 && node.session === null
   }

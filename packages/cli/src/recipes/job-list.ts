@@ -1,8 +1,7 @@
 // The jobs that `tskeeper queue` lists with their payloads, as text and as JSON.
 
 import { escapeControls, shellQuote, shownText } from '@tskeeper/protocol/basics'
-import { jobIdOf } from '@tskeeper/protocol/recipe-state'
-import type { DelayQueue, FailedJob, JobState, ListedJob } from '@tskeeper/recipes'
+import type { DelayQueue, FailedJob, FoundJob, JobState, ListedJob } from '@tskeeper/recipes'
 import type { Environment } from '../command/environment.ts'
 import { dataJson } from '../text/json-values.ts'
 
@@ -35,6 +34,15 @@ export async function printJobPage(queue: DelayQueue, request: JobPageRequest, e
   return count
 }
 
+export function foundJobJson(job: FoundJob): object {
+  return { state: job.state, ...(job.state === 'failed' ? failedJobJson(job) : listedJobJson(job)) }
+}
+
+export function foundJobText(job: FoundJob): string {
+  const text = job.state === 'failed' ? failedJobText(job).slice(1) : listedJobText(job, job.state)
+  return text + linesText([`  state   ${job.state}`, `  path    ${job.path}`])
+}
+
 function listedJobJson({ id, path, queuedAtMs, dueMs, attempts, worker, data }: ListedJob): object {
   const payload = dataJson({ data: data ?? new Uint8Array(0), isNull: data === null })
   return { id, path, queuedAtMs, dueMs, attempts, worker, ...payload }
@@ -52,16 +60,12 @@ function listedJobText({ id, queuedAtMs, dueMs, attempts, worker, data }: Listed
   ])
 }
 
-export function failedJobJson({ path, reason, failedAtMs, data }: FailedJob): object {
-  return { id: jobIdOf(path), path, failedAtMs, reason, ...dataJson({ data, isNull: false }) }
+export function failedJobJson({ id, path, reason, failedAtMs, data }: FailedJob): object {
+  return { id, path, failedAtMs, reason, ...dataJson({ data, isNull: false }) }
 }
 
-export function failedJobText({ path, reason, failedAtMs, data }: FailedJob): string {
-  const lines = [
-    `${jobIdOf(path)}  failed at ${isoTime(failedAtMs)}`,
-    `  reason  ${reason ?? 'unknown'}`,
-    `  data    ${payloadText(data)}`,
-  ]
+export function failedJobText({ id, reason, failedAtMs, data }: FailedJob): string {
+  const lines = [`${id}  failed at ${isoTime(failedAtMs)}`, `  reason  ${reason ?? 'unknown'}`, `  data    ${payloadText(data)}`]
   return `\n${linesText(lines)}`
 }
 

@@ -99,7 +99,7 @@ export function skippedSubtreesText(leftOut: readonly SkippedSubtree[], limit: s
   return lines.join('')
 }
 
-function tableText(rows: readonly (readonly string[])[]): string {
+export function tableText(rows: readonly (readonly string[])[]): string {
   const cells = rows.map((row) => row.map(shownText))
   const widths: number[] = []
   for (const row of cells)

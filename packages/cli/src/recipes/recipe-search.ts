@@ -6,6 +6,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import {
   displayTextOfNodeData,
+  isQueuePartName,
   isRecipeLeafName,
   type LineState,
   type RecipeNodeInfo,
@@ -60,7 +61,7 @@ export async function searchLocks(
   return { locks: [...found.values()].sort(byPath), own, searchedCount, leftOut: [...source.leftOut.values()].sort(byPath) }
 }
 
-/** The sorted paths of the queues at or below `top`. It does not search inside a queue. */
+/** The sorted paths of the queues at or below `top`. It does not search the nodes that belong to a queue. */
 export async function searchQueues(source: ClientRecipeSource, top: string): Promise<string[]> {
   const found: string[] = []
   await walk(source, top, async (path, names) => {
@@ -69,7 +70,7 @@ export async function searchQueues(source: ClientRecipeSource, top: string): Pro
     const isQueue =
       isKnown || (names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length)
     if (isQueue) found.push(path)
-    return isQueue ? [] : names
+    return isQueue ? names.filter((name) => !isQueuePartName(name)) : names
   })
   return found.sort()
 }

@@ -2,7 +2,7 @@
 
 import { baseName, counterAfterName, parentPath } from '@tskeeper/protocol'
 import { hexText, shellQuote, shownText } from '@tskeeper/protocol/basics'
-import { dueMs, PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { dueMs, LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import { truncatedPathList } from '../subtree/subtree-diff.ts'
 import { timeText } from '../text/time-arguments.ts'
 import { claimOf, type JobNode, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
@@ -35,7 +35,7 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
       continue
     }
     if (recipe === undefined) continue
-    const text = { queue: pauseText, schedule: scheduleText, counter: counterText }[recipe.kind](step, recipe)
+    const text = { queue: settingText, schedule: scheduleText, counter: counterText }[recipe.kind](step, recipe)
     if (text !== null) effects.push({ path: recipe.path, text })
   }
   for (const [path, jobs] of queues) effects.push({ path, text: jobsText(path, jobs, found) })
@@ -138,7 +138,9 @@ function listText(items: readonly string[]): string {
   return items.length < 2 ? items.join() : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`
 }
 
-function pauseText({ type, path }: RevertStep, queue: Recipe): string | null {
+function settingText({ type, path }: RevertStep, queue: Recipe): string | null {
+  if (baseName(path) === LIMITS_NODE)
+    return `${type === 'create' ? 'brings back' : type === 'set' ? 'changes' : 'removes'} the limits of the queue ${shownText(queue.path)}`
   if (baseName(path) !== PAUSE_NODE || type === 'set') return null
   return `${type === 'create' ? 'pauses' : 'resumes'} the queue ${shownText(queue.path)}`
 }

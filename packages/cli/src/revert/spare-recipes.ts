@@ -8,7 +8,7 @@
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
-import { PAUSE_NODE } from '@tskeeper/protocol/layouts'
+import { LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { RecipeHistory } from './recipe-history.ts'
 import { findRecipeNodes, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
@@ -71,7 +71,8 @@ export async function spareRecipes(
     if (live !== undefined) for (let above = path; !staying.has(above); above = parentPath(above)) staying.add(above)
     const job = jobNodeAt(path, trees)
     // The directories and claims of a queue come and go, which is not worth a mention.
-    if (!differs(path, trees) || (recipe.kind === 'queue' && job === null && baseName(path) !== PAUSE_NODE)) continue
+    if (!differs(path, trees) || (recipe.kind === 'queue' && job === null && ![PAUSE_NODE, LIMITS_NODE].includes(baseName(path))))
+      continue
     leftOut.set(`${recipe.path}\0${recipe.kind}`, recipe)
   }
   return {

@@ -39,7 +39,7 @@ interface QueueViewProps {
 }
 
 export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewProps): JSX.Element {
-  const { path, waiting, running, delayed, failed, total, isPaused, pausedAtMs = null } = queue
+  const { path, waiting, running, delayed, failed, total, isPaused, pausedAtMs, limits } = queue
   const { state, cursors } = choice
   const counts = waiting === null ? { 'In the queue': total, Running: running, Failed: failed } : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
   const command = (options: string): string => `tskeeper queue ${shellQuote(path)} ${options}`
@@ -52,6 +52,12 @@ export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewPro
         </p>
       )}
       {isPaused === null && <p class="paused-box">An ACL hides the pause of this queue. Workers that may not read it keep taking jobs.</p>}
+      {limits === null && <p class="paused-box">An ACL hides the limits of this queue. Workers that may not read them ignore them.</p>}
+      {limits !== null && limitsText(limits) !== '' && (
+        <p class="recipe-parts">
+          <b>Limits</b> for all workers together: {limitsText(limits)}
+        </p>
+      )}
       <dl class="recipe-counts">
         {Object.entries(counts).map(([name, count]) => (
           <div key={name}>
@@ -61,6 +67,7 @@ export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewPro
         ))}
       </dl>
       {isPaused === false ? <Command purpose="pause the queue" text={command('--pause')} /> : <Command purpose="resume the queue" text={command('--resume')} />}
+      {limits !== null && limitsText(limits) !== '' && <Command purpose="remove the limits" text={command('--running-max none --rate none')} />}
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">
         <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => onChoose({ state: chosen, cursors: [] })} />
@@ -208,9 +215,9 @@ export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | 
     <section class="panel recipe" aria-label="Queues">
       <h2>Queues</h2>
       <table class="cards queues">
-        <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Command']} />
+        <Head columns={['Queue', 'Waiting', 'Running', 'Delayed', 'Failed', 'Limits', 'Command']} />
         <tbody>
-          {queues.map(({ path: each, waiting, running, delayed, failed, total, isPaused }) => (
+          {queues.map(({ path: each, waiting, running, delayed, failed, total, isPaused, limits }) => (
             <tr key={each}>
               <th scope="row">
                 <NodeLink path={each} text={each} /> {isPaused !== false && <b class="tag paused">{isPaused ? 'paused' : 'pause hidden'}</b>}
@@ -219,6 +226,7 @@ export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | 
               <td data-label="Running">{knownCount(running)}</td>
               <td data-label="Delayed">{knownCount(delayed)}</td>
               <td data-label="Failed">{knownCount(failed)}</td>
+              <td data-label="Limits">{limits === null ? HIDDEN : limitsText(limits) || 'none'}</td>
               <td data-label="Command">
                 <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={`tskeeper queue ${shellQuote(each)} ${isPaused === false ? '--pause' : '--resume'}`} />
               </td>
@@ -229,6 +237,11 @@ export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | 
       {reply?.isIncomplete === true && <p class="nothing">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>}
     </section>
   )
+}
+
+function limitsText({ runningMax, rate }: NonNullable<QueueState['limits']>): string {
+  const parts = [runningMax && `${countText(runningMax)} running`, rate && `${countText(rate.count)} per ${durationText(rate.windowMs)}`]
+  return parts.filter((part) => part !== null).join(', ')
 }
 
 function knownCount(count: number | null): string {

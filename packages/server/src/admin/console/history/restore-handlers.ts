@@ -8,6 +8,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import {
   DEAD_LETTER_DIRECTORY,
   ENTRIES_DIRECTORY,
+  LIMITS_NODE,
   nameBeforeFailure,
   PAUSE_NODE,
   parseEntryName,
@@ -92,6 +93,7 @@ function effectOf(path: string, data: Uint8Array | null, isDeleted: boolean): st
   const [name, parent] = [baseName(path), parentPath(path)]
   if (name === 'record' && /^\{"timeMs":\d+,"nextMs":/.test(Buffer.from(data?.subarray(0, 64) ?? []).toString()))
     return `This sets the schedule ${parent} back, so the jobs of the periods since then may run again.`
+  if (name === LIMITS_NODE) return `If ${parent} is a queue, this sets its limits for all workers.`
   if (!isDeleted) return null
   if (name === PAUSE_NODE && !data?.length) return `If ${parent} is a queue, this pauses it.`
   const entry = baseName(parent) === ENTRIES_DIRECTORY ? parseEntryName(name) : null

@@ -1,0 +1,92 @@
+// The list of the queues below a path, and the text of a queue's limits.
+
+import type { ZooKeeper } from '@tskeeper/client'
+import { shownText } from '@tskeeper/protocol/basics'
+import { NO_LIMITS, type QueueLimits } from '@tskeeper/protocol/layouts'
+import { type QueueState, RecipeStateReader } from '@tskeeper/protocol/recipe-state'
+import type { Environment } from '../command/environment.ts'
+import { forEachConcurrently } from '../subtree/tree-walk.ts'
+import { tableText } from './locks-text.ts'
+import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
+
+/** The most nodes to search for queues. */
+const SEARCHED_MAX = 100_000
+const COUNTS = ['waiting', 'running', 'delayed', 'failed'] as const
+
+export interface QueueSearch {
+  /** Sorted. They include the searched path if it is a queue itself. */
+  readonly paths: readonly string[]
+  /** A line for the user if the search may have missed queues, or an empty string. */
+  readonly gapText: string
+}
+
+type QueueRow = Pick<QueueState, 'path' | (typeof COUNTS)[number] | 'isPaused' | 'pausedAtMs' | 'limits'>
+
+export async function findQueues(client: ZooKeeper, top: string): Promise<QueueSearch> {
+  const source = new ClientRecipeSource(client, SEARCHED_MAX)
+  const paths = await searchQueues(source, top)
+  return { paths, gapText: source.leftOut.size === 0 ? '' : 'The search left out nodes that are protected or too many.\n' }
+}
+
+export async function printQueues(
+  client: ZooKeeper,
+  top: string,
+  { paths, gapText }: QueueSearch,
+  isJson: boolean,
+  environment: Environment,
+): Promise<void> {
+  const source = new ClientRecipeSource(client, Number.POSITIVE_INFINITY)
+  const rows = new Map<string, QueueRow>()
+  await forEachConcurrently(paths, async (path) => void rows.set(path, await readRow(source, path)))
+  const queues = paths.flatMap((path) => rows.get(path) ?? [])
+  const sums = COUNTS.map((name) => [name, queues.reduce((sum, queue) => sum + (queue[name] ?? 0), 0)] as const)
+  const gap = gapText || (source.leftOut.size === 0 ? '' : 'Some counts are hidden by an ACL, and missing from the totals.\n')
+  const cellsOf = (queue: QueueRow): string[] => [
+    queue.path,
+    ...COUNTS.map((name) => String(queue[name] ?? '?')),
+    queue.isPaused === null ? '?' : queue.isPaused ? 'yes' : '-',
+    queue.limits === null ? '?' : limitsText(queue.limits) || '-',
+  ]
+  const head = ['QUEUE', ...COUNTS.map((name) => name.toUpperCase()), 'PAUSED', 'LIMITS']
+  environment.out(
+    isJson
+      ? `${shownText(JSON.stringify({ path: top, ...Object.fromEntries(sums), queues, isIncomplete: gap !== '' }))}\n`
+      : tableText([head, ...queues.map(cellsOf), ['total', ...sums.map(([, sum]) => String(sum))]]),
+  )
+  environment.error(gap)
+}
+
+/** Such as `5 running, 100 per 1 min`. Empty without limits. */
+export function limitsText({ runningMax, rate }: QueueLimits): string {
+  const parts = [runningMax && `${runningMax} running`, rate && `${rate.count} per ${windowText(rate.windowMs)}`]
+  return parts.filter((part) => part !== null).join(', ')
+}
+
+/** Exact, because `durationText` rounds. */
+function windowText(windowMs: number): string {
+  const units = [
+    ['d', 86_400_000],
+    ['h', 3_600_000],
+    ['min', 60_000],
+    ['s', 1000],
+  ] as const
+  const [unit, unitMs] = units.find(([, unitMs]) => windowMs % unitMs === 0) ?? ['ms', 1]
+  return `${windowMs / unitMs} ${unit}`
+}
+
+async function readRow(source: ClientRecipeSource, path: string): Promise<QueueRow> {
+  const reading = await new RecipeStateReader(source, 0).queue(path, (await source.children(path)) ?? [], Date.now())
+  // The reader knows a queue by its jobs, so it gives nothing for one that is empty or hides them.
+  const count = reading === null && source.leftOut.has(`${path}/entries`) ? null : 0
+  const empty = {
+    waiting: count,
+    running: count,
+    delayed: count,
+    failed: 0,
+    isPaused: false,
+    pausedAtMs: null,
+    limits: NO_LIMITS,
+  }
+  const { waiting, running, delayed, failed, isPaused, pausedAtMs, limits } = reading?.state ?? empty
+  return { path, waiting, running, delayed, failed, isPaused, pausedAtMs, limits }
+}
