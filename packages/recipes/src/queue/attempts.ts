@@ -8,8 +8,9 @@
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { layouts } from '../argument-rules.ts'
 import { rootClientOf } from '../nodes/directory.ts'
-import { retryInSession } from '../session/retry.ts'
+import { retryAcrossSessions, retryInSession } from '../session/retry.ts'
 
 /** The name of the temporary child that counts a claim. */
 export const ATTEMPT_NODE_NAME = '_tskeeper_attempt'
@@ -36,11 +37,26 @@ export function claimCountOf(stat: Stat): number {
   return (stat.cversion >> 1) - stat.aversion
 }
 
+/** The number of attempts at an entry that ended without a result, for example because the job crashed its process. */
+export async function interruptionsOf(zk: ZooKeeper, queue: string, name: string, signal: AbortSignal): Promise<number> {
+  // Ignore NO_AUTH here, because the claim that follows will report it.
+  const statOf = (directory: string) =>
+    retryAcrossSessions(zk, signal, () => zk.exists(`${queue}/${directory}/${name}`)).catch((error: unknown) =>
+      isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+    )
+  const stat = await statOf(layouts.ENTRIES_DIRECTORY)
+  if (stat === null || claimCountOf(stat) <= 0) return 0
+  // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
+  const [claim, entry] = await Promise.all([statOf(layouts.CLAIMS_DIRECTORY), statOf(layouts.ENTRIES_DIRECTORY)])
+  return claim === null && entry !== null ? claimCountOf(entry) : 0
+}
+
 /** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
 export function countJobAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): JobAttempt {
   const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
   countsOfClient.set(rootClientOf(zk), counts)
-  const key = `${stat.czxid}${path}`
+  // Building the key costs more than the rest, and most clients never count in memory.
+  const key = isCounted && counts.size === 0 ? '' : `${stat.czxid}${path}`
   const before = counts.get(key) ?? 0
   // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going
   // negative.

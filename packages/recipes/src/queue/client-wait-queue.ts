@@ -1,13 +1,13 @@
-// The wait queue in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
+// The wait queue of a queue's clients: idle consumers, and consumers or producers that have lost a race.
 //
 // It uses the node layout of `Lock`, but is only an optimisation that saves requests: claims and version checks
 // keep the queue correct in any order. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
 // stays pending for too long, the waiter permanently skips all waiters that are queued at that moment.
 
-import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../argument-rules.ts'
+import { type Acl, retries, type TimerHandle, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
+import { expectingErrors, layouts } from '../argument-rules.ts'
 import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
-import { raceWithSignal } from '../session/cancellation.ts'
+import { raceWithSignal, unlessAborted } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../wait-queue/contender-node.ts'
 import type { SequentialName } from '../wait-queue/sequence.ts'
@@ -20,146 +20,227 @@ const GRACE_MS = 200
 const TURN_FACTOR = 3
 /** The lower bound of time estimates. Shorter measurements reflect event loop delays rather than network latency. */
 const ESTIMATE_MS_MIN = 8
+/** A consumer gets two turns to claim the entries that others leave to it, which covers a lost race, and at least this long. */
+const PATIENCE_MS_MIN = 100
+/** How many passed waiters a client remembers when it passes more. */
+const PASSED_MAX = 1_000
 
-/** The work that a waiter does in its turn. */
-export interface WaiterTask {
-  readonly acl: readonly Acl[]
-  /**
-   * How many round trips a woken waiter stays in a contended wait queue. It may leave almost one round trip before its write, because its
-   * successor needs a full round trip to be notified and read. Without this overlap, taking turns on high-latency links is twice as slow as
-   * racing.
-   */
-  readonly stayRoundTrips: number
+/** Tells a waiter whether those ahead of it leave work undone. */
+export interface WorkProbe {
   /** Whether the waiter would find something to do. Never rejects. */
   hasWork(): Promise<boolean>
+  /** Called after `hasWork` has found none. Waits for as long as a watch shows that there is no work, or until `left` resolves. False without a watch. */
+  untilWorkIsPossible?(left: Promise<void>): Promise<boolean>
+}
+
+/** The other waiters, oldest first, without those that this client has passed. */
+export interface Place {
+  readonly ahead: readonly SequentialName[]
+  readonly behind: readonly SequentialName[]
+}
+
+interface Joining {
+  readonly acl: readonly Acl[]
+  /** How many entries a consumer will claim. */
+  readonly wants?: number
+  /** Called when the requests are sent, so that the caller can add reads to their round trip. */
+  readonly onSent?: () => void
+}
+
+/** How many entries a waiter will claim. One for a waiter whose name does not tell. */
+export function wantsOf({ name }: SequentialName): number {
+  return Number(/-wants-(\d{1,3})-/.exec(name)?.[1] ?? 1)
 }
 
 /** A client's view of one wait queue. */
 export class ClientWaitQueue {
-  /** Whether to join the wait queue before attempting an operation. The caller sets it after losing a race; an empty queue clears it. */
+  /** Whether to join the wait queue before attempting an operation. The caller sets it after losing a race; joining clears it. */
   isContended = false
   /** Whether the servers have refused to delete a waiter's node, which then stays until the session ends. */
   hasLeftovers = false
   /** The names of the waiters' nodes that this client no longer waits for. */
   passed: ReadonlySet<string> = new Set()
+  /** Since when this client has left entries to each waiter, and when it last did so. */
+  yielded: { readonly sinceMs: ReadonlyMap<string, number>; readonly atMs: number } | null = null
   readonly #zk: ZooKeeper
   readonly #directory: string
-  #hasJoined = false
+  /** The number of this client's latest node. */
+  #sequence: number | null = null
 
   constructor(zk: ZooKeeper, directory: string) {
     this.#zk = zk
     this.#directory = directory
   }
 
-  async join(waiterTask: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
-    const contendedSinceMs = this.isContended ? this.#zk.runtime.clock.monotonicMs() : null
+  async join({ acl, wants, onSent }: Joining, signal: AbortSignal | null): Promise<Waiter> {
+    const [zk, directory, previous] = [this.#zk, this.#directory, this.#sequence]
+    const [isContended, beganMs] = [this.isContended, zk.runtime.clock.monotonicMs()]
     this.isContended = false
     // Create the directory first. Consumers that start together on a backlog all find it missing, and then each fail one write, not two.
-    if (contendedSinceMs !== null && !this.#hasJoined)
-      await ensureDirectory(this.#zk, this.#directory, waiterTask.acl, signal).catch(() => undefined)
-    this.#hasJoined = true
-    const options = {
-      directory: this.#directory,
-      kind: layouts.LOCK_MARKER,
-      kinds: [layouts.LOCK_MARKER],
-      data: '',
-      acl: waiterTask.acl,
+    if (isContended && previous === null) await ensureDirectory(zk, directory, acl, signal).catch(() => undefined)
+    const kind = wants === undefined ? layouts.LOCK_MARKER : `wants-${wants}-${layouts.LOCK_MARKER}`
+    let listing: Promise<readonly string[]> | null = null
+    const listAlong = (): void => {
+      listing = expectingErrors(() => zk.children(directory, { retry: retries.none })).catch(() => [])
+      onSent?.()
     }
-    return new Waiter(this, await createContender(this.#zk, options, signal), waiterTask, contendedSinceMs)
+    const options = { directory, kind, kinds: [layouts.LOCK_MARKER], data: '', acl }
+    const contender = await createContender(zk, options, signal, wants === undefined ? undefined : listAlong)
+    contender.listing = listing
+    this.#sequence = layouts.parseSequence(contender.name, layouts.LOCK_MARKER)
+    return new Waiter(this, contender, beganMs, previous === null || this.#sequence !== previous + 1)
   }
 }
 
 /** One client's node in the wait queue. */
 export class Waiter implements Disposable {
+  /** Whether other clients may have joined since this client last did. */
+  readonly followsOthers: boolean
+  /** Whether this waiter has passed all others, who may be alive and have done the same. */
+  hasPassedAll = false
   readonly #waitQueue: ClientWaitQueue
   readonly #contender: ContenderNode
-  readonly #errand: WaiterTask
-  /** When the client began to join a contended wait queue. Null for an idle waiter. */
-  #contendedSinceMs: number | null
-  #state: 'behind' | 'first' | 'gone' = 'behind'
+  /** When the client began to join. */
+  readonly #beganMs: number
+  /** The estimated duration of one waiter's turn. Null until the first listing. */
+  #turnMs: number | null = null
+  #isGone = false
   #leaving: TimerHandle | null = null
 
-  constructor(waitQueue: ClientWaitQueue, contender: ContenderNode, waiterTask: WaiterTask, contendedSinceMs: number | null) {
+  constructor(waitQueue: ClientWaitQueue, contender: ContenderNode, beganMs: number, followsOthers: boolean) {
     this.#waitQueue = waitQueue
     this.#contender = contender
-    this.#errand = waiterTask
-    this.#contendedSinceMs = contendedSinceMs
+    this.#beganMs = beganMs
+    this.followsOthers = followsOthers
   }
 
-  /**
-   * Resolves with `first` at once if nobody is ahead, and with `gone` if the waiter's node is lost. Otherwise waits until the predecessor
-   * has left or is skipped, and resolves with `called`: the caller may then try its work, although others may still be ahead.
-   */
-  async next(signal: AbortSignal | null): Promise<'first' | 'called' | 'gone'> {
-    const { zk, options, sessionId, name: own } = this.#contender
-    const { clock, timers } = zk.runtime
-    this.#leaving?.cancel()
-    if (this.#state !== 'behind') return zk.sessionId === sessionId ? this.#state : 'gone'
-    const listedMs = clock.monotonicMs()
-    const all = await listDirectory(zk, options.directory, signal)
-    const [nowMs, sinceMs] = [clock.monotonicMs(), this.#contendedSinceMs]
-    const waitQueue = await sortWaitQueue(
-      zk,
-      options,
-      all.filter((name) => name === own || !this.#waitQueue.passed.has(name)),
-      signal,
-    )
-    const index = waitQueue.findIndex(({ name }) => name === own)
-    const predecessor = waitQueue[index - 1]
-    if (predecessor === undefined) return index === 0 ? (this.#state = 'first') : 'gone'
-    const watched = await watchNode(zk, childPath(options.directory, predecessor.name), signal)
-    if (zk.sessionId !== sessionId) return 'gone'
-    const turnMs = Math.max(ESTIMATE_MS_MIN, TURN_FACTOR * (nowMs - (sinceMs ?? nowMs)))
-    if (watched !== null) await this.#waitOrPass(watched.changed, waitQueue.slice(0, index), turnMs, signal)
-    if (this.#contendedSinceMs !== null) {
-      this.#contendedSinceMs = null
-      this.#waitQueue.isContended = true
-      const stayMs = Math.max(ESTIMATE_MS_MIN, this.#errand.stayRoundTrips * (nowMs - listedMs))
-      this.#leaving = timers.after(stayMs, () => this.leave())
-    }
-    return 'called'
+  /** Whether the waiter has left, or its session has ended. */
+  get isGone(): boolean {
+    return this.#isGone || this.#contender.zk.sessionId !== this.#contender.sessionId
+  }
+
+  /** The operation with which a transaction leaves the wait queue. Call `noteDeparted` if it succeeds. */
+  get departure(): TransactionOperation | null {
+    return this.isGone ? null : { type: 'delete', path: this.#contender.path }
+  }
+
+  noteDeparted(): void {
+    this.#isGone = true
   }
 
   /** Deletes the waiter's node in the background. A write that was sent before is applied before the next waiter wakes. */
   leave(): void {
     this.#leaving?.cancel()
-    if (this.#state !== 'gone') deleteContender(this.#contender).catch(() => (this.#waitQueue.hasLeftovers = true))
-    this.#state = 'gone'
+    if (!this.#isGone) deleteContender(this.#contender).catch(() => (this.#waitQueue.hasLeftovers = true))
+    this.#isGone = true
   }
 
   [Symbol.dispose](): void {
     this.leave()
   }
 
-  async #waitOrPass(
-    left: Promise<void>,
-    places: readonly SequentialName[],
-    turnMs: number,
+  /** Lists the wait queue. Returns null if the waiter's node is lost. */
+  async place(signal: AbortSignal | null): Promise<Place | null> {
+    const { zk, options, listing, name: own } = this.#contender
+    this.#contender.listing = null
+    // The listing that was sent with the create lacks the node if the create was sent again.
+    const early = listing ? await unlessAborted(signal, listing) : []
+    const all = early.includes(own) ? early : await listDirectory(zk, options.directory, signal)
+    this.#turnMs ??= Math.max(ESTIMATE_MS_MIN, TURN_FACTOR * (zk.runtime.clock.monotonicMs() - this.#beganMs))
+    const names = all.filter((name) => name === own || !this.#waitQueue.passed.has(name))
+    const waiters = await sortWaitQueue(zk, options, names, signal)
+    const index = waiters.findIndex(({ name }) => name === own)
+    return index < 0 || this.isGone ? null : { ahead: waiters.slice(0, index), behind: waiters.slice(index + 1) }
+  }
+
+  /**
+   * Waits for the turn of a client whose work is always pending. It leaves `stayRoundTrips` later, which may be almost one round trip
+   * before its write, because its successor needs a full round trip to be notified and read. Without this overlap, taking turns on
+   * high-latency links is twice as slow as racing.
+   */
+  async untilTurn(stayRoundTrips: number): Promise<void> {
+    const { clock, timers } = this.#contender.zk.runtime
+    const listedMs = clock.monotonicMs()
+    const ahead = (await this.place(null))?.ahead ?? []
+    if (ahead.length === 0) return
+    const stayMs = Math.max(ESTIMATE_MS_MIN, stayRoundTrips * (clock.monotonicMs() - listedMs))
+    await this.waitBehind(ahead, { hasWork: async () => true }, true, null)
+    this.#waitQueue.isContended = true
+    this.#leaving = timers.after(stayMs, () => this.leave())
+  }
+
+  /** Waits until the predecessor leaves, another waiter wakes this one, or all those ahead are passed because they leave work undone. */
+  async waitBehind(
+    waiters: readonly SequentialName[],
+    probe: WorkProbe,
+    isWorkPending: boolean,
     signal: AbortSignal | null,
   ): Promise<void> {
-    for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
-      const present = new Set(await listDirectory(this.#contender.zk, this.#contender.options.directory, signal))
+    const { zk, options } = this.#contender
+    const watched = await watchNode(zk, childPath(options.directory, waiters.at(-1)?.name ?? ''), signal)
+    if (watched === null || this.isGone) return
+    const turnMs = this.#turnMs ?? ESTIMATE_MS_MIN
+    /** Whether work has been pending since the wait began. */
+    let isBusy = isWorkPending
+    let ahead = waiters
+    let graceMs = isBusy ? Math.min(POLL_MS, ahead.length * turnMs) : null
+    let pollMs = POLL_MS
+    while (!(await settlesWithin(zk, graceMs ?? pollMs, [watched.changed], signal))) {
+      const hasWork = await raceWithSignal<unknown>(signal, [watched.changed, probe.hasWork()])
+      if (hasWork === undefined) return
+      if (!hasWork || graceMs === null) {
+        isBusy = false
+        graceMs = hasWork ? GRACE_MS : null
+        // On average, a poll comes half a period after the work. An event must not make it later.
+        pollMs = !hasWork && (await probe.untilWorkIsPossible?.(watched.changed)) ? POLL_MS / 2 : POLL_MS
+        continue
+      }
+      const present = new Set(await listDirectory(zk, options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
       // Keep waiting while the queue advances. If waiters skipped a queue that is only long or slow, they would all race for the work.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
-      const isMoving =
-        this.#contendedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
-      if (!isMoving) return void (this.#waitQueue.passed = present)
+      if (!isBusy || rest.length === 0 || ahead.length - rest.length < expectedCount / TURN_FACTOR) {
+        this.#waitQueue.passed = present
+        this.hasPassedAll = true
+        return
+      }
       ahead = rest
+      graceMs = Math.min(POLL_MS, ahead.length * turnMs)
     }
   }
 
-  /** Resolves with false when the predecessor leaves, or with true if work is still pending after the grace period. */
-  async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
-    let graceMs = this.#contendedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
-    while (!(await settlesWithin(this.#contender.zk, graceMs ?? POLL_MS, [left], signal))) {
-      const hasWork = await raceWithSignal<unknown>(signal, [left, this.#errand.hasWork()])
-      if (hasWork === undefined) break
-      if (hasWork && graceMs !== null) return true
-      graceMs = hasWork ? GRACE_MS : null
-      this.#contendedSinceMs = null
+  /**
+   * Call it before leaving entries to the waiters ahead. Passes those that have had their time to claim them, and returns whether there
+   * were any. A client that has not seen the wait queue lately judges the first waiter by the age of its node, unless it was just woken.
+   */
+  async passStalled(ahead: readonly SequentialName[], wasWoken: boolean, signal: AbortSignal): Promise<boolean> {
+    const { zk, options, path } = this.#contender
+    const waitQueue = this.#waitQueue
+    const { yielded } = waitQueue
+    const nowMs = zk.runtime.clock.monotonicMs()
+    const patienceMs = Math.min(POLL_MS, Math.max(PATIENCE_MS_MIN, 2 * (this.#turnMs ?? 0)))
+    const sinceMs = new Map(ahead.map(({ name }) => [name, yielded?.sinceMs.get(name) ?? nowMs]))
+    const stalled = [...sinceMs].filter(([, seenMs]) => nowMs - seenMs > patienceMs).map(([name]) => name)
+    const first = ahead[0]?.name
+    if (first !== undefined && stalled.length === 0 && !wasWoken && (yielded === null || nowMs - yielded.atMs > POLL_MS)) {
+      const statOf = (node: string) =>
+        unlessAborted(
+          signal,
+          zk.exists(node).catch(() => null),
+        )
+      const [theirs, ours] = await Promise.all([statOf(childPath(options.directory, first)), statOf(path)])
+      if (theirs !== null && ours !== null && ours.ctime - theirs.ctime > patienceMs) stalled.push(first)
     }
-    return false
+    if (stalled.length === 0) waitQueue.yielded = { sinceMs, atMs: nowMs }
+    else waitQueue.passed = new Set([...[...waitQueue.passed].slice(-PASSED_MAX), ...stalled])
+    return stalled.length > 0
+  }
+
+  /** Wakes the successors of these waiters, by writing to the nodes that they watch. If that fails, they wake one after the other. */
+  wakeSuccessorsOf(waiters: readonly SequentialName[]): void {
+    const { zk, options } = this.#contender
+    for (const { name } of waiters)
+      expectingErrors(() => zk.set(childPath(options.directory, name), '', { retry: retries.none })).catch(() => undefined)
   }
 }
 

@@ -10,51 +10,26 @@ import { combineAbortSignals, isCausedByAbort } from '../lock/lease-loss-signal.
 import { nodeNameOf } from '../nodes/directory.ts'
 import { handlerBackoffMs, repeatAcrossSessions } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
-import { isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
-import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
+import { isClientTerminated, isQuotaOrMemoryError, isSessionExpiredError } from '../session/retry.ts'
 import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { ATTEMPTS_ADVICE, ATTEMPTS_KEYS } from './attempts.ts'
 import { settlesWithin } from './client-wait-queue.ts'
 import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { RANK_MAX } from './entry-name.ts'
 import type { QueueListing } from './entry-picker.ts'
+import type { ConsumerSlots } from './entry-taker.ts'
+import { giveBackDelayOf, isAbortBy } from './give-back-error.ts'
 import { mayBeAtCountQuota } from './quota-reserve.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import { logFieldsOf, type TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
-export interface JobContext extends Pick<TakenEntry, 'path' | 'attempt' | 'fencingToken'> {
+export interface JobContext extends Pick<TakenEntry, 'id' | 'path' | 'attempt' | 'fencingToken'> {
   /** Aborted when the claim is lost, and with `TIMEOUT` when the time is up. A shutdown does not abort it. */
   readonly signal: AbortSignal
 }
 
 /** Does a job. The job is done if the handler returns before its signal is aborted, and has failed if it throws. */
 export type JobHandler<T> = (job: T, context: JobContext) => unknown
-
-/**
- * A handler throws this error to give its job back unfinished. During a shutdown of `process`, the job returns to its position at once, and
- * the attempt does not count. At any other time it is an ordinary failure, so that a job cannot run forever.
- *
- * ```ts
- * await new FifoQueue(zk, '/reports').process(async () => {
- *   for (let step = 0; step < 100; step++) {
- *     if (shutdown.aborted) throw new GiveBackError()
- *     await computeStep()
- *   }
- * }, { signal: shutdown })
- * ```
- */
-export class GiveBackError extends Error {
-  override readonly name = 'GiveBackError'
-
-  constructor(message = 'the handler gave its job back', options?: { readonly cause?: unknown }) {
-    super(message, options)
-  }
-}
-
-/** Compares the name, because a program may load two copies of this package. */
-function isGiveBackError(error: unknown): boolean {
-  return checks.inspected(() => Object(error).name === 'GiveBackError', false)
-}
 
 /** Options of `process`. */
 export interface ProcessOptions {
@@ -68,7 +43,7 @@ export interface ProcessOptions {
    * result, as after a crash or a `release`.
    *
    * - It runs concurrently with other jobs, but not concurrently with a last attempt of this call.
-   * - After its second interruption, the client runs only one such job at a time.
+   * - After its second interruption, the client runs only one such job at a time, and one more for each that has succeeded in its session.
    * - On its last attempt, it does not run concurrently with another interrupted job of the client.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
@@ -85,16 +60,25 @@ export interface ProcessOptions {
    * delays a shutdown, and may overlap with the next attempt.
    */
   readonly timeoutMs?: number
-  /** Shuts the consumer down. Running jobs finish or throw `GiveBackError`. A job that was claimed but not started keeps its attempts. */
+  /**
+   * Shuts the consumer down, which waits for the running jobs. A job keeps its attempt if it has not started, if its handler throws
+   * `GiveBackError`, or if it fails with this signal's reason or an `AbortError`, as `fetch(url, { signal: shutdown })` does.
+   */
   readonly signal?: AbortSignal
 }
 
-/** A consumer's current capacity for new jobs. */
-export interface ConsumerSlots {
-  readonly free: number
-  readonly isolation: CrashIsolation | null
-  /** Resolves when the consumer may claim an entry. The queue is read without waiting for this. */
-  untilFree?(signal: AbortSignal): Promise<void>
+/**
+ * The state of a claimed job.
+ *
+ *   running --+-- leaving: a first attempt has succeeded, and claims for its slot may follow its acknowledgement
+ *             +-- finishing: a later attempt has succeeded, and `CrashIsolation` may defer other jobs until it is acknowledged
+ *             +-- returning --- held: it could not be moved, so it keeps its claim for its delay, but frees its slot
+ */
+type JobState = 'running' | 'leaving' | 'finishing' | 'returning' | 'held'
+
+interface Slot {
+  readonly entry: TakenEntry
+  state: JobState
 }
 
 /** The queue operations and settings that a consumer uses. */
@@ -106,7 +90,7 @@ interface Source<T> extends QueueSettings {
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and skips it for `delayMs`. */
-  passOver(entry: TakenEntry, delayMs: number): Promise<void>
+  passOver(entry: TakenEntry, delayMs: number, isCounted: boolean): Promise<void>
   decode(data: Uint8Array): T
 }
 
@@ -135,13 +119,18 @@ export const CONSUMER_OPTIONS_RULE: Rule = rules.options<ProcessOptions>(
       abortSignal: 'signal',
       ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
       ...rules.sameAdviceFor(ATTEMPTS_KEYS, ATTEMPTS_ADVICE),
+      ...rules.sameAdviceFor(
+        'limiter rate rateLimit runningMax',
+        rules.errorWhenSet('call queue.setLimits({ runningMax, rate }), which limits all workers together'),
+      ),
     },
   },
 )
 
 /** `signal` is an own property, because programs may spread the context. */
-function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => AbortSignal): JobContext {
+function contextOf({ id, path, attempt, fencingToken }: TakenEntry, signalOf: () => AbortSignal): JobContext {
   return {
+    id,
     path,
     attempt,
     fencingToken,
@@ -161,14 +150,9 @@ export class Consumer<T> implements ConsumerSlots {
   readonly #options: ProcessOptions
   /** Aborted when the consumer stops taking entries. */
   readonly #stop = new AbortController()
-  /** The number of jobs that occupy a slot. */
-  #runningCount = 0
-  /** The number of entries that `#holdBack` delays. */
-  #heldCount = 0
-  /** The jobs in slots whose handlers have succeeded. */
-  readonly #finished = new Set<TakenEntry>()
-  /** The finished jobs whose acknowledgements were sent, so that claims for their slots may follow. */
-  readonly #leaving = new Set<TakenEntry>()
+  readonly #slots = new Set<Slot>()
+  /** The number of `#slots` in each state. */
+  readonly #counts: Record<JobState, number> = { running: 0, leaving: 0, finishing: 0, returning: 0, held: 0 }
   /** The listing that a finished job has sent ahead of its acknowledgement, for the loop's next claims. */
   #listing: Promise<QueueListing> | null = null
   #onFreeSlot: () => void = () => {}
@@ -187,37 +171,50 @@ export class Consumer<T> implements ConsumerSlots {
 
   get free(): number {
     // Report at least one slot, because a program may lower `concurrency` while the consumer waits for an entry.
-    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#leaving.size))
+    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots + this.#counts.leaving))
   }
 
   get #freeSlots(): number {
-    return (this.#options.concurrency ?? 1) - this.#runningCount
+    return (this.#options.concurrency ?? 1) - this.#slots.size + this.#counts.held
   }
 
   async untilFree(signal: AbortSignal): Promise<void> {
-    while (this.#freeSlots + this.#leaving.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    while (this.#freeSlots + this.#counts.leaving <= 0) await unlessAborted(signal, this.#untilJobEnds())
     signal.throwIfAborted()
   }
 
   async run(): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
     using stopping = combineAbortSignals(shutdown.signal, this.#stop.signal)
+    const freeLostSlots = (): void => {
+      for (const slot of this.#slots) this.#freeIfSessionMayBeOver(slot)
+    }
+    const stops = [this.#zk.on('state', freeLostSlots), this.#zk.on('suspect', freeLostSlots)]
     try {
       await repeatAcrossSessions(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      while (this.#runningCount + this.#heldCount > 0) await this.#untilJobEnds()
+      while (this.#slots.size > 0) await this.#untilJobEnds()
+      for (const stop of stops) stop()
     }
     if (this.#fatal !== null) throw this.#fatal
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
     try {
-      while (this.#freeSlots + this.#finished.size <= 0) await unlessAborted(signal, this.#untilJobEnds())
+      while (this.#freeSlots + this.#counts.leaving + this.#counts.finishing <= 0)
+        await unlessAborted(signal, this.#untilJobEnds())
       const entries = await this.#source.take(this, signal, this.#listing).finally(() => (this.#listing = null))
       if (entries.length > 0) await this.#start(entries, signal)
-      else await settlesWithin(this.#zk, RECHECK_MS, [this.#untilJobEnds()], signal)
+      else
+        await settlesWithin(
+          this.#zk,
+          RECHECK_MS,
+          [this.#untilJobEnds(), this.isolation?.untilTurn() ?? this.#untilJobEnds()],
+          signal,
+        )
     } finally {
+      this.isolation?.stopWaiting()
       this.isolation?.withdraw()
     }
     return true
@@ -228,9 +225,9 @@ export class Consumer<T> implements ConsumerSlots {
     const beganMs = clock.monotonicMs()
     let turnMs = beganMs
     for (const entry of entries) {
-      while (this.#freeSlots <= 0 && this.#leaving.size > 0) await this.#untilJobEnds()
+      while (this.#freeSlots <= 0 && this.#counts.leaving > 0) await this.#untilJobEnds()
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
-      void this.#runInSlot(entry, signal)
+      void this.#runInSlot({ entry, state: 'running' }, signal)
     }
     // Measure the blocking time in a timer, to include handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
@@ -245,20 +242,47 @@ export class Consumer<T> implements ConsumerSlots {
   }
 
   /** Never rejects. */
-  async #runInSlot(entry: TakenEntry, signal: AbortSignal): Promise<void> {
-    this.#runningCount += 1
-    const work = signal.aborted || entry.isOver ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry, signal)
-    const onEnd = this.isolation?.start(entry.path)
+  async #runInSlot(slot: Slot, signal: AbortSignal): Promise<void> {
+    const { entry } = slot
+    this.#slots.add(slot)
+    this.#counts.running += 1
+    const work = signal.aborted || entry.isOver ? this.#return(slot, this.#source.giveBack(entry)) : this.#work(slot, signal)
+    this.isolation?.start(entry)
     try {
       await work
     } catch (error) {
-      this.#stopAfter(error)
+      if (this.#slots.has(slot)) this.#stopAfter(error)
     }
-    this.#runningCount -= 1
-    this.#finished.delete(entry)
-    this.#leaving.delete(entry)
-    onEnd?.()
+    this.#free(slot)
+  }
+
+  #setState(slot: Slot, state: JobState): void {
+    if (!this.#slots.has(slot)) return
+    this.#counts[slot.state] -= 1
+    this.#counts[state] += 1
+    slot.state = state
+  }
+
+  #free(slot: Slot): void {
+    if (!this.#slots.delete(slot)) return
+    this.#counts[slot.state] -= 1
+    this.isolation?.end(slot.entry, slot.state === 'finishing')
     this.#onFreeSlot()
+  }
+
+  /** A job that waits only for the servers gives up its slot with its session, so that a shutdown cannot hang. Its requests continue. */
+  #freeIfSessionMayBeOver(slot: Slot): void {
+    if (slot.state === 'running' || slot.state === 'held') return
+    const zk = this.#zk
+    if (zk.isSuspect || zk.sessionId !== slot.entry.sessionId || isClientTerminated(zk)) this.#free(slot)
+  }
+
+  /** Records that `work` puts a job back. */
+  async #return(slot: Slot, work: Promise<void>): Promise<void> {
+    this.#setState(slot, 'returning')
+    // Let the caller start the job's isolation first, which freeing the slot ends.
+    void Promise.resolve().then(() => this.#freeIfSessionMayBeOver(slot))
+    await work
   }
 
   #stopAfter(error: unknown): void {
@@ -266,72 +290,69 @@ export class Consumer<T> implements ConsumerSlots {
     this.#stop.abort()
   }
 
-  /** Waits for `work`, but only until the session may have expired, so that a shutdown cannot hang. `work` itself is not cancelled. */
-  #withinSession(work: Promise<void>): Promise<void> {
-    return untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, work)
-  }
-
-  async #work(entry: TakenEntry, signal: AbortSignal): Promise<void> {
-    const { path } = entry
+  async #work(slot: Slot, signal: AbortSignal): Promise<void> {
+    const { entry } = slot
     let job: T
     try {
       job = this.#source.decode(entry.data)
     } catch (error) {
-      loggerOf(this.#zk).error(`the job ${path} cannot be decoded, and moves to ${this.#source.path}/failed`, { path, error })
-      return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${failureReasonText(error)}`, null))
+      const message = `the job ${entry.path} cannot be decoded, and moves to ${this.#source.path}/failed`
+      loggerOf(this.#zk).error(message, logFieldsOf(entry.path, error))
+      return this.#retry(slot, `the job cannot be decoded: ${failureReasonText(error)}`, null)
     }
     try {
       await runWithTimeLimit(this.#zk, entry, this.#options.timeoutMs, (signalOf) =>
         this.#handler(job, contextOf(entry, signalOf)),
       )
     } catch (error) {
-      return this.#afterFailure(entry, error)
+      return this.#afterFailure(slot, error)
     }
-    // Only a first attempt passes its slot on early, because `CrashIsolation` may defer other jobs until a later attempt has ended.
-    const passesSlotOn = entry.attempt === 1
+    const isFirst = entry.attempt === 1
     // Await nothing before the acknowledgement is sent: the program may be about to close the client.
-    if (passesSlotOn && this.#freeSlots === 0 && this.#finished.size === 0) this.#listing ??= this.#source.list(signal)
-    const acknowledging = this.#withinSession(this.#acknowledge(entry))
-    this.#finished.add(entry)
-    if (passesSlotOn) this.#leaving.add(entry)
-    if (passesSlotOn || this.#freeSlots <= 0) this.#onFreeSlot()
-    await acknowledging
+    if (isFirst && this.#freeSlots === 0 && this.#counts.leaving + this.#counts.finishing === 0)
+      this.#listing ??= this.#source.list(signal)
+    const acknowledging = entry.acknowledge()
+    this.#setState(slot, isFirst ? 'leaving' : 'finishing')
+    if (isFirst || this.#freeSlots <= 0) this.#onFreeSlot()
+    this.#freeIfSessionMayBeOver(slot)
+    try {
+      await acknowledging
+    } catch (error) {
+      await this.#afterRefusedAcknowledgement(entry, error)
+    }
   }
 
-  #afterFailure(entry: TakenEntry, error: unknown): Promise<void> {
+  #afterFailure(slot: Slot, error: unknown): Promise<void> {
+    const { entry } = slot
     const { path, attempt, signal } = entry
     const report = (next: string): void =>
-      loggerOf(this.#zk).error(`attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`, {
-        path,
-        error,
-      })
+      loggerOf(this.#zk).error(
+        `attempt ${attempt} at a job of ${this.#source.path} failed: ${nodeNameOf(path)} ${next}`,
+        logFieldsOf(path, error),
+      )
     if (signal.aborted) {
       if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue')
       return entry.release()
     }
+    const wishedMs = giveBackDelayOf(error)
+    if (wishedMs !== null && wishedMs > 0)
+      return this.#return(slot, this.#putBack(slot, entry.postpone(wishedMs), wishedMs, false))
     const isShuttingDown = this.#options.signal?.aborted === true || this.#stop.signal.aborted
-    if (isShuttingDown && isGiveBackError(error)) return this.#withinSession(this.#source.giveBack(entry))
+    if ((isShuttingDown && wishedMs === 0) || isAbortBy(error, this.#options.signal))
+      return this.#return(slot, this.#source.giveBack(entry))
     const { delayMs, reportFault } = this.#backoff(entry, error)
     const isLast = delayMs === null || attempt >= this.#source.attemptsMax
     report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
     reportFault?.()
-    return this.#withinSession(this.#putBack(entry, error, delayMs))
+    return this.#retry(slot, error, delayMs)
   }
 
-  /** Acknowledges a job. If the servers refuse, the consumer stops, because it would otherwise repeat the same jobs forever. */
-  async #acknowledge(entry: TakenEntry): Promise<void> {
-    try {
-      await entry.acknowledge()
-    } catch (error) {
-      await using _ = entry
-      if (!isSessionExpiredError(error)) throw error
-      checks.warnOfIncident(
-        this.#zk,
-        'lost claim',
-        `the job ${entry.path} is done, but its claim was lost, so it may run again`,
-        { path: entry.path },
-      )
-    }
+  /** Unless the claim was lost, the consumer stops, because it would otherwise repeat the same jobs forever. */
+  async #afterRefusedAcknowledgement(entry: TakenEntry, error: unknown): Promise<void> {
+    await using _ = entry
+    if (!isSessionExpiredError(error)) throw error
+    const message = `the job ${entry.path} is done, but its claim was lost, so it may run again`
+    checks.warnOfIncident(this.#zk, 'lost claim', message, logFieldsOf(entry.path))
   }
 
   #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {
@@ -345,36 +366,39 @@ export class Consumer<T> implements ConsumerSlots {
       const message = `the function backoff failed for the job ${path}, so the default delay applies`
       return {
         delayMs: handlerBackoffMs(this.#zk, attempt),
-        reportFault: () => loggerOf(this.#zk).error(message, { path, error }),
+        reportFault: () => loggerOf(this.#zk).error(message, logFieldsOf(path, error)),
       }
     }
   }
 
-  async #putBack(entry: TakenEntry, cause: unknown, delayMs: number | null): Promise<void> {
+  /** Schedules the next attempt. Without a delay, moves the job to `failed`. */
+  #retry(slot: Slot, cause: unknown, delayMs: number | null): Promise<void> {
     const reason = failureReasonText(cause)
+    const moving = delayMs === null ? slot.entry.fail({ reason }) : slot.entry.retry({ delayMs, reason })
+    return this.#return(slot, this.#putBack(slot, moving, delayMs ?? 0, true))
+  }
+
+  /** Waits for an entry's move. If a quota, an ACL or its size prevents that, delays the entry by keeping its claim. */
+  async #putBack(slot: Slot, moving: Promise<void>, delayMs: number, isCounted: boolean): Promise<void> {
+    const { entry } = slot
     try {
-      await (delayMs === null ? entry.fail({ reason }) : entry.retry({ delayMs, reason }))
+      await moving
     } catch (error) {
       if (isSessionExpiredError(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
       loggerOf(this.#zk).error(
         `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds it for a while`,
-        { path: entry.path, error },
+        logFieldsOf(entry.path, error),
       )
-      const pauseMs = Math.max(delayMs ?? 0, handlerBackoffMs(this.#zk, entry.attempt))
+      const pauseMs = Math.max(delayMs, handlerBackoffMs(this.#zk, entry.attempt))
       // Near a count quota, release the claim instead of holding it, because other jobs need the quota that its node uses.
-      const isNearQuota = isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path))
-      if (isNearQuota) await this.#source.passOver(entry, pauseMs)
-      else void this.#holdBack(entry, pauseMs)
+      if (isQuotaOrMemoryError(error) && (await mayBeAtCountQuota(this.#zk, this.#source.path)))
+        return this.#source.passOver(entry, pauseMs, isCounted)
+      this.#setState(slot, 'held')
+      this.isolation?.end(entry, false)
+      this.#onFreeSlot()
+      using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: pauseMs })
+      await untilAborted(delay.signal, entry.signal)
+      await this.#return(slot, isCounted || entry.isOver ? entry.release() : this.#source.giveBack(entry))
     }
-  }
-
-  /** Delays an entry by keeping its claim. For entries that a quota, an ACL or their size keeps from being renamed. Never rejects. */
-  async #holdBack(entry: TakenEntry, delayMs: number): Promise<void> {
-    this.#heldCount += 1
-    using delay = new Cancellation(this.#zk, 'holding a job', { signal: this.#stop.signal, deadlineMs: delayMs })
-    await untilAborted(delay.signal, entry.signal)
-    await entry.release().catch((error: unknown) => this.#stopAfter(error))
-    this.#heldCount -= 1
-    this.#onFreeSlot()
   }
 }

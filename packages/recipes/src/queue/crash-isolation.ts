@@ -3,7 +3,8 @@
 //
 // A job is *interrupted* if an attempt had no result. Usually its worker was killed for another reason, so it runs like any other
 // job, except concurrently with a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own
-// last attempt. A client runs one suspect at a time. Other jobs fill the remaining slots.
+// last attempt. A client runs one suspect at a time, and other jobs fill the remaining slots. Each suspect that succeeds makes a guilty job
+// less likely than a deploy or an outage, and so admits one more at a time, until the session ends. The rules for last attempts never relax.
 //
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
@@ -34,30 +35,40 @@ interface Job extends Risk {
   untilMs: number
 }
 
-/** The interrupted jobs that each client claims or runs, in all its queues. */
-const interruptedOfClient = new WeakMap<ZooKeeper, Set<Job>>()
+/** What all consumers of a client share. */
+interface ClientJobs {
+  /** The interrupted jobs that the client claims or runs. */
+  readonly interrupted: Set<Job>
+  /** The wake-up calls of the consumers that have deferred a job, the longest waiting first. */
+  readonly waiting: Map<CrashIsolation, () => void>
+  /** How many suspects have succeeded, and in which session. */
+  cleared: { readonly sessionId: bigint; readonly count: number }
+}
+
+const jobsOfClient = new WeakMap<ZooKeeper, ClientJobs>()
 
 function conflict(one: Risk, other: Risk): boolean {
-  return (one.isInterrupted && other.isLast) || (one.isLast && other.isInterrupted) || (one.isSuspect && other.isSuspect)
+  return (one.isInterrupted && other.isLast) || (one.isLast && other.isInterrupted)
 }
 
 /** Decides which jobs one call of `process` may start. */
 export class CrashIsolation {
-  readonly #clock: ZooKeeper['runtime']['clock']
+  readonly #zk: ZooKeeper
   readonly #attemptsMax: number
   readonly #blockingMsMax: number
-  readonly #interrupted: Set<Job>
+  readonly #client: ClientJobs
   readonly #admitted = new Map<string, Job>()
-  readonly #running = new Set<Job>()
+  readonly #running = new Map<object, Job>()
   /** The interrupted jobs that were deferred. They are remembered because an entry's name does not show interruptions. */
   readonly #deferred = new Map<string, Risk>()
 
   constructor(zk: ZooKeeper, { attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
-    this.#clock = zk.runtime.clock
+    this.#zk = zk
     this.#attemptsMax = attemptsMax
     this.#blockingMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : BLOCKING_MS_MAX
-    this.#interrupted = interruptedOfClient.get(rootClientOf(zk)) ?? new Set()
-    interruptedOfClient.set(rootClientOf(zk), this.#interrupted)
+    const cleared = { sessionId: 0n, count: 0 }
+    this.#client = jobsOfClient.get(rootClientOf(zk)) ?? { interrupted: new Set(), waiting: new Map(), cleared }
+    jobsOfClient.set(rootClientOf(zk), this.#client)
   }
 
   /** Whether an entry is known to conflict with another job of this client, and must wait. Later entries may overtake it. */
@@ -65,7 +76,8 @@ export class CrashIsolation {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
     if (risk.isInterrupted) return this.#hasConflict(risk)
     // While any job is deferred, run jobs on their final attempt one at a time. Overlapping ones could starve the deferred job.
-    return risk.isLast && (this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#some(this.#running, (job) => job.isLast)))
+    if (!risk.isLast) return false
+    return this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#count(this.#running.values(), (job) => job.isLast) > 0)
   }
 
   /** Forgets the deferred jobs that other consumers have taken. */
@@ -81,28 +93,50 @@ export class CrashIsolation {
       if (job.isInterrupted) this.#deferred.set(entry.name, job)
       if (this.defers(entry)) continue
       this.#deferred.delete(entry.name)
-      if (job.isInterrupted) this.#interrupted.add(job)
+      if (job.isInterrupted) this.#client.interrupted.add(job)
       this.#admitted.set(entry.name, job)
       admitted.push(entry)
     }
     return admitted
   }
 
-  /** Records that an admitted entry runs, and returns the function that records its end. */
-  start(path: string): () => void {
-    const job = this.#admitted.get(nodeNameOf(path)) as Job
-    job.untilMs = this.#clock.monotonicMs() + this.#blockingMsMax
+  /** Records that an admitted entry runs. */
+  start(entry: { readonly path: string }): void {
+    const job = this.#admitted.get(nodeNameOf(entry.path)) as Job
+    job.untilMs = this.#zk.runtime.clock.monotonicMs() + this.#blockingMsMax
     this.#admitted.delete(job.name)
-    this.#running.add(job)
-    return () => {
-      this.#running.delete(job)
-      this.#interrupted.delete(job)
+    this.#running.set(entry, job)
+  }
+
+  /** Records the end of a job that `start` was called with. Idempotent. */
+  end(entry: object, hasSucceeded: boolean): void {
+    const job = this.#running.get(entry)
+    this.#running.delete(entry)
+    if (job === undefined || !this.#client.interrupted.delete(job)) return
+    const isCleared = hasSucceeded && job.isSuspect
+    if (isCleared) this.#client.cleared = { sessionId: this.#zk.sessionId, count: this.#clearedCount + 1 }
+    // Wake only as many consumers as may start a job. Waking all at each end would take quadratic time.
+    let wakeCount = isCleared ? 2 : 1
+    for (const [other, wake] of this.#client.waiting) {
+      if (wakeCount-- === 0) break
+      other.stopWaiting()
+      wake()
     }
+  }
+
+  /** Resolves when the end of another consumer's job may have made room for a deferred one. */
+  untilTurn(): Promise<void> {
+    return new Promise((resolve) => this.#client.waiting.set(this, resolve))
+  }
+
+  /** Gives up the place that `untilTurn` has taken. */
+  stopWaiting(): void {
+    this.#client.waiting.delete(this)
   }
 
   /** Cancels the reservations that `admit` made for entries that have not started. */
   withdraw(): void {
-    for (const job of this.#admitted.values()) this.#interrupted.delete(job)
+    for (const job of this.#admitted.values()) this.#client.interrupted.delete(job)
     this.#admitted.clear()
   }
 
@@ -114,13 +148,22 @@ export class CrashIsolation {
     return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }
   }
 
-  #hasConflict(risk: Risk): boolean {
-    const neighbours = [this.#running, this.#admitted.values(), risk.isInterrupted ? this.#interrupted : []]
-    return neighbours.some((jobs) => this.#some(jobs, (job) => conflict(job, risk)))
+  get #clearedCount(): number {
+    const { sessionId, count } = this.#client.cleared
+    return sessionId === this.#zk.sessionId ? count : 0
   }
 
-  #some(jobs: Iterable<Job>, passes: (job: Job) => boolean): boolean {
-    for (const job of jobs) if (passes(job) && job.untilMs > this.#clock.monotonicMs()) return true
-    return false
+  #hasConflict(risk: Risk): boolean {
+    const { interrupted } = this.#client
+    if (risk.isSuspect && this.#count(interrupted, (job) => job.isSuspect) > this.#clearedCount) return true
+    const neighbours = [this.#running.values(), this.#admitted.values(), risk.isInterrupted ? interrupted : []]
+    return neighbours.some((jobs) => this.#count(jobs, (job) => conflict(job, risk)) > 0)
+  }
+
+  /** Counts the jobs that pass a test and still block others. */
+  #count(jobs: Iterable<Job>, passes: (job: Job) => boolean): number {
+    let count = 0
+    for (const job of jobs) if (passes(job) && job.untilMs > this.#zk.runtime.clock.monotonicMs()) count += 1
+    return count
   }
 }

@@ -1,33 +1,33 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
+//
+// A batch of claims is one transaction, so it is won or lost as a whole. After that each claim stands alone: it has its own lease, and its
+// own transaction ends it.
 
 import {
   decodeText,
   isZooKeeperError,
   makeUuid,
+  type NodeValue,
   retries,
   TransactionError,
   type TransactionOperation,
   type ZooKeeper,
 } from '@tskeeper/client'
 import { checks, expectingErrors, layouts, loggerOf } from '../argument-rules.ts'
-import { NodeLease, untilDoneOrAborted } from '../lock/lease.ts'
-import { childPath, ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
+import { untilDoneOrAborted } from '../lock/lease.ts'
+import { ensureDirectory, nodeNameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { handlerBackoffMs } from '../session/background-loop.ts'
 import { Cancellation, EventLoopTurn, unlessAborted } from '../session/cancellation.ts'
-import {
-  backOffUntilConnected,
-  isQuotaOrMemoryError,
-  isSessionExpiredError,
-  isTransientError,
-  retryAcrossSessions,
-} from '../session/retry.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, isSessionExpiredError, isTransientError } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
-import { watchNode } from '../session/shared-watch.ts'
-import { ATTEMPT_NODE_NAME, claimCountOf, countJobAttempt } from './attempts.ts'
+import { type WatchedValue, watchNode } from '../session/shared-watch.ts'
+import { ATTEMPT_NODE_NAME, countJobAttempt } from './attempts.ts'
+import { Claim } from './claim.ts'
+import type { Waiter } from './client-wait-queue.ts'
 import type { EntryName } from './entry-name.ts'
 import { failureReasonPath, readFailure } from './failure-reasons.ts'
-import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
-import { type SourceQueue, TakenEntry } from './taken-entry.ts'
+import { nodeQuotaAboveReserve, reclaimQuota, remainingNodeQuota, withQuotaAdvice } from './quota-reserve.ts'
+import { logFieldsOf, type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
@@ -35,16 +35,57 @@ const GIVE_BACK_MS_MAX = 1_000
 const LAST_RESORT_FROM = 3
 const REFUSALS_MAX = 6
 /**
- * After this many successful claims in a row, the follow-up reads are sent without waiting for the claim's reply. If the claim then fails,
+ * After this many successful batches in a row, the follow-up reads are sent without waiting for the claims' reply. If the claims then fail,
  * the reads are wasted and cause one extra watch event.
  */
 const PIPELINED_FROM = 2
+/** The size limit of one transaction, far below the servers' request size limit. */
+const TRANSACTION_BYTES_MAX = 32 * 1024
+/** A claim's bytes in a transaction, apart from its paths, its ACL and the client's name. */
+const CLAIM_BYTES = 200
+/** A transaction can exceed a count quota. So it uses only a share of the rest, and those of this many consumers fit at once. */
+const CONSUMERS_MAX = 16
+/** How often a busy consumer checks that its queue still has no quota. */
+const QUOTA_RECHECK_MS = 1_000
+
+const ONCE = { retry: retries.none }
 
 /**
  * The in-flight claims with empty data (no `mark`), by session and path. Such a claim uses no byte quota. Only its ephemeral owner
  * identifies it, so a session makes only one at a time for each entry.
  */
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
+
+/** What a batch's transaction does besides claiming. */
+export interface ClaimTerms {
+  /** The versioned write of a queue with limits. If it fails, another consumer was faster. It admits only one transaction. */
+  readonly fence: ((claimCount: number) => TransactionOperation) | null
+  /** The consumer's place in the wait queue, which it gives up with the claims, and keeps if it loses the race. */
+  readonly waiter: Waiter | null
+}
+
+/** One entry of a batch. */
+interface Slot {
+  readonly name: EntryName
+  /** The entry's path. */
+  readonly path: string
+  readonly claimPath: string
+  /** `spent`: the entry was claimed, but had no attempts left. */
+  state: 'unclaimed' | 'spent' | TakenEntry | { readonly error: unknown }
+}
+
+/** The claims of one transaction. */
+interface Batch extends ClaimTerms {
+  readonly slots: readonly [Slot, ...Slot[]]
+  /** A unique id stored in the claim nodes, to tell this attempt from all others, even this client's. Empty at a quota or memory limit. */
+  readonly mark: string
+}
+
+/** A claim node, if it is the batch's own. */
+type OwnNode = WatchedValue<NodeValue> | null
+
+/** The reads that follow a transaction: its first claim, and all its entries. */
+type Reads = readonly [first: Promise<OwnNode>, entries: Promise<PromiseSettledResult<NodeValue | null>[]>]
 
 export class EntryClaimer {
   readonly #zk: ZooKeeper
@@ -53,8 +94,10 @@ export class EntryClaimer {
   readonly #claims: string
   readonly #turn: EventLoopTurn
   #hasWarned = false
-  /** The number of consecutive successful claims. */
+  /** The number of consecutive successful transactions. */
   #winCount = 0
+  /** When the queue was last found to have no quota. Null if it has one, or may have. */
+  #unlimitedAtMs: number | null = null
 
   constructor(zk: ZooKeeper, queue: SourceQueue) {
     this.#zk = zk
@@ -68,132 +111,142 @@ export class EntryClaimer {
    * Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none. `wonCount` also includes
    * claimed entries that are not returned because they exceeded `attemptsMax`.
    */
-  async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<{ entries: TakenEntry[]; wonCount: number }> {
-    const claims = names.map((name) => this.#newClaim(name))
-    const takings = claims.map((claim, index) => this.#take(claim, index === 0))
-    const giveBack = (index: number): Promise<void> => this.giveBack((claims[index] as Claim).path, takings[index] ?? null)
-    const outcomes = await unlessAborted(signal, Promise.allSettled(takings)).catch(async (error: unknown) => {
-      const givingBack = Promise.all([...names.keys()].map(giveBack))
+  async claimAll(
+    names: readonly EntryName[],
+    signal: AbortSignal,
+    terms: ClaimTerms = { fence: null, waiter: null },
+  ): Promise<{ entries: TakenEntry[]; wonCount: number }> {
+    const slots = names.map(
+      (name): Slot => ({
+        name,
+        path: `${this.#entries}/${name.name}`,
+        claimPath: `${this.#claims}/${name.name}`,
+        state: 'unclaimed',
+      }),
+    )
+    const size = slots.length === 1 ? 1 : this.#transactionSize(slots, await unlessAborted(signal, this.remainingQuota()))
+    const claiming = this.#claimInParts(slots, size, terms, slots[0])
+    try {
+      await unlessAborted(signal, claiming)
+    } catch (error) {
+      const givingBack = claiming.then(() => Promise.all(slots.map((slot) => this.#abandon(slot))))
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
       // count toward their entries' `attemptsMax`.
       using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
       if (this.#zk.state === 'connected') await untilDoneOrAborted(timeout.signal, givingBack)
       throw error
-    })
+    }
     const entries: TakenEntry[] = []
     const errors: unknown[] = []
-    for (const [index, outcome] of outcomes.entries()) {
-      if (outcome.status === 'rejected') {
-        errors.push(outcome.reason)
-        void giveBack(index)
-      } else if (outcome.value !== null) entries.push(outcome.value)
+    let spentCount = 0
+    for (const slot of slots) {
+      const { state } = slot
+      if (state instanceof TakenEntry) entries.push(state)
+      else if (state === 'spent') spentCount += 1
+      else if (state !== 'unclaimed') {
+        errors.push(state.error)
+        void this.#abandon(slot)
+      }
     }
     if (entries.length === 0 && errors.length > 0) throw errors[0]
-    return { entries, wonCount: claims.filter(({ isWon }) => isWon).length }
+    return { entries, wonCount: entries.length + spentCount }
+  }
+
+  /** Like `remainingNodeQuota`. A queue that had no quota is checked in the background, so that its claims wait for no further read. */
+  async remainingQuota(): Promise<number | null> {
+    const [checkedMs, nowMs] = [this.#unlimitedAtMs, this.#zk.runtime.clock.monotonicMs()]
+    if (checkedMs !== null && nowMs - checkedMs < QUOTA_RECHECK_MS) return Number.POSITIVE_INFINITY
+    const reading = remainingNodeQuota(this.#zk, this.#queue.path).then((capacity) => {
+      this.#unlimitedAtMs = capacity === Number.POSITIVE_INFINITY ? nowMs : null
+      return capacity
+    })
+    if (checkedMs === null) return await reading
+    this.#unlimitedAtMs = nowMs
+    return Number.POSITIVE_INFINITY
   }
 
   /** Filters out the entries whose claims are lost. Those claims do not count as attempts, because no caller received the entries. */
-  async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<TakenEntry[]> {
+  async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<readonly TakenEntry[]> {
     const lost = entries.filter((entry) => entry.isOver)
-    if (lost.length === 0) return [...entries]
-    const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
+    if (lost.length === 0) return entries
+    const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry)))
     await untilDoneOrAborted(signal, untilDoneOrSessionMayHaveExpired(this.#zk, this.#zk.sessionId, givingBack))
     const others = entries.filter((entry) => !lost.includes(entry))
     return await this.stillHeld(others, signal)
   }
 
-  /** The number of attempts to process the entry that ended without a result, for example because the job crashed its process. */
-  async interruptionsOf({ name }: EntryName, signal: AbortSignal): Promise<number> {
-    // Ignore NO_AUTH here, because the claim that follows will report it.
-    const statOf = (directory: string) =>
-      retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
-        isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
-      )
-    const stat = await statOf(this.#entries)
-    if (stat === null || claimCountOf(stat) <= 0) return 0
-    // Check for a live claim: the counted attempt may be another consumer's running one, not an interruption.
-    const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
-    return claim === null && entry !== null ? claimCountOf(entry) : 0
-  }
-
-  /** Releases an entry, and skips it for `delayMs`. */
-  skip(entry: TakenEntry, delayMs: number): Promise<void> {
+  /** Releases an entry, and skips it for `delayMs`. Unless `isCounted`, it keeps its attempt. */
+  skip(entry: TakenEntry, delayMs: number, isCounted = true): Promise<void> {
     this.#queue.picker.skip(nodeNameOf(entry.path), delayMs)
-    return entry.release()
+    return isCounted ? entry.release() : this.giveBack(entry)
   }
 
-  /** Releases a claim that was never delivered to a caller, and subtracts it from the entry's attempt count. Never rejects. */
-  async giveBack(path: string, taking: TakenEntry | null | Promise<TakenEntry | null>): Promise<void> {
-    let entry: TakenEntry | null = null
+  /** Releases a claim, and subtracts it from the entry's attempt count. Never rejects. */
+  giveBack(entry: TakenEntry): Promise<void> {
+    return entry.giveBackUnseen().catch((error: unknown) => this.#warnOfCountedAttempt(entry.path, error))
+  }
+
+  /** Undoes the claim of an entry that no caller will receive. Never rejects. */
+  async #abandon({ state, path }: Slot): Promise<void> {
+    if (state instanceof TakenEntry) await this.giveBack(state)
+    else if (typeof state === 'object' && isZooKeeperError(state.error, 'CLOSED')) this.#warnOfCountedAttempt(path, state.error)
+  }
+
+  #warnOfCountedAttempt(path: string, error: unknown): void {
+    if (!Number.isFinite(this.#queue.attemptsMax)) return
+    const advice = 'before close(), cancel take() and await it'
+    const message = `an attempt may have been counted for an entry that was never delivered; ${advice}`
+    loggerOf(this.#zk).warn(message, logFieldsOf(path, error))
+  }
+
+  /** How many of the claims fit into one transaction. */
+  #transactionSize(slots: readonly Slot[], capacity: number | null): number {
+    const pathLength = this.#zk.chroot.length + Math.max(...slots.map(({ path }) => path.length))
+    const ownBytes = JSON.stringify(this.#queue.acl).length + (checks.hooksOf(this.#zk)?.name.length ?? 0)
+    const bySize = TRANSACTION_BYTES_MAX / (CLAIM_BYTES + ownBytes + 3 * pathLength)
+    return Math.max(1, Math.floor(Math.min(bySize, nodeQuotaAboveReserve(capacity) / CONSUMERS_MAX)))
+  }
+
+  /** Claims with transactions of up to `size` entries. At a quota or memory limit, only `head` is tried again. Never rejects. */
+  async #claimInParts(all: readonly Slot[], size: number, { fence, waiter }: ClaimTerms, head: Slot | undefined): Promise<void> {
+    const parts: Promise<void>[] = []
+    for (let start = 0; start < (fence === null ? all.length : 1); start += size) {
+      const slots = all.slice(start, start + size) as [Slot, ...Slot[]]
+      const batch = { slots, mark: makeUuid(this.#zk.runtime.random), fence, waiter: start === 0 ? waiter : null }
+      parts.push(this.#claimOrSplit(batch, head))
+    }
+    await Promise.all(parts)
+  }
+
+  async #claimOrSplit(batch: Batch, head: Slot | undefined): Promise<void> {
+    const { slots } = batch
     try {
-      entry = await taking
-      await entry?.giveBackUnseen()
-    } catch (error) {
-      if (!Number.isFinite(this.#queue.attemptsMax) || (entry === null && !isZooKeeperError(error, 'CLOSED'))) return
-      const advice = 'before close(), cancel take() and await it'
-      loggerOf(this.#zk).warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, {
-        path,
-        error,
+      await this.#claim(batch).catch((error: unknown) => {
+        // The waiter's node uses quota, too.
+        if (isQuotaOrMemoryError(error)) batch.waiter?.leave()
+        // The refusal may concern only some of the entries.
+        if (slots.length > 1 && error instanceof TransactionError) return this.#claimInParts(slots, 1, batch, head)
+        if (!isQuotaOrMemoryError(error)) throw error
+        return slots[0] === head ? this.#claimAtLimit({ ...batch, slots: [head], mark: '' }) : undefined
       })
-    }
-  }
-
-  #newClaim(name: EntryName): Claim {
-    return {
-      name,
-      path: childPath(this.#entries, name.name),
-      claimPath: childPath(this.#claims, name.name),
-      mark: makeUuid(this.#zk.runtime.random),
-      isCounted: true,
-      isWon: false,
-    }
-  }
-
-  /**
-   * Returns the claimed entry, or null if another client was faster or the entry has no attempts left. At a quota or memory limit, only
-   * the first entry of a batch is retried.
-   */
-  async #take(claim: Claim, isFirst: boolean): Promise<TakenEntry | null> {
-    let entry: TakenEntry | null = null
-    try {
-      entry = await this.#claim(claim)
     } catch (error) {
-      if (!isQuotaOrMemoryError(error)) throw error
-      if (isFirst) entry = await this.#claimAtLimit({ ...claim, mark: '' })
-    }
-    claim.isWon = entry !== null
-    if (entry === null || entry.attempt <= this.#queue.attemptsMax) return entry
-    await this.#failExhausted(entry)
-    return null
-  }
-
-  /** Moves an entry to `failed` whose last allowed attempt ended with `release` or with an expired session. */
-  async #failExhausted(entry: TakenEntry): Promise<void> {
-    const { path } = entry
-    const reason = `attempt ${entry.attempt - 1} had no result: its consumer released the job or lost its session`
-    try {
-      await entry.fail({ reason })
-      loggerOf(this.#zk).error(`the job ${path} has moved to ${this.#queue.path}/failed, because ${reason}`, { path })
-    } catch (error) {
-      if (entry.signal.aborted) await entry.release()
-      else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
-      // Retry later after a quota or memory error. Otherwise keep the claim until the session ends, so the entry blocks no others.
-      if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
+      for (const slot of slots) if (slot.state === 'unclaimed') slot.state = { error }
     }
   }
 
-  /** Retries a claim that a hard quota or the server's memory limit has rejected. */
-  async #claimAtLimit(claim: Claim): Promise<TakenEntry | null> {
+  /** Retries a single claim that a hard quota or the server's memory limit has rejected. */
+  async #claimAtLimit(batch: Batch): Promise<void> {
+    const [{ claimPath }] = batch.slots
     const running = unmarkedClaims.get(rootClientOf(this.#zk)) ?? new Set<string>()
     unmarkedClaims.set(rootClientOf(this.#zk), running)
-    const key = this.#zk.chroot + claim.claimPath
-    if (running.has(key)) return null
+    const key = this.#zk.chroot + claimPath
+    if (running.has(key)) return
     running.add(key)
     try {
-      if ((await readNode(this.#zk, claim.claimPath, null)) !== null) return null
+      if ((await readNode(this.#zk, claimPath, null)) !== null) return
       for (let refusals = 1; ; refusals += 1) {
         try {
-          return await this.#claim(claim)
+          return await this.#claim(batch)
         } catch (error) {
           if (!isQuotaOrMemoryError(error)) throw error
           const isWorthRetrying = refusals < LAST_RESORT_FROM || (await reclaimQuota(this.#zk, this.#queue.path, 0))
@@ -205,107 +258,138 @@ export class EntryClaimer {
     }
   }
 
-  /** Creates the claim node, provided that the entry still exists. Returns null if another client was faster. */
-  async #claim(claim: Claim): Promise<TakenEntry | null> {
-    for (let failures = 0, isAmbiguous = false; ; ) {
+  /** Creates the claim nodes, provided that all entries still exist. Leaves the slots unclaimed if another client was faster. */
+  async #claim(batch: Batch): Promise<void> {
+    for (let failures = 0, isAmbiguous = false, isCounted = true; ; ) {
+      const departure = batch.waiter?.departure ?? null
+      const operations = this.#operationsOf(batch, isCounted, departure)
+      const committing = expectingErrors(() => this.#zk.multi(operations, ONCE))
+      // The reads are sent one event loop turn later, so that the servers work while they are encoded.
+      const reading = this.#winCount < PIPELINED_FROM ? undefined : this.#turn.next.then(() => this.#read(batch))
       try {
-        const committing = this.#commit(claim)
-        // The reads are sent one event loop turn later. So all claims of a batch share one fsync, and the servers work while the reads are
-        // encoded.
-        const reading = this.#winCount < PIPELINED_FROM ? undefined : this.#turn.next.then(() => this.#read(claim))
         await committing
-        this.#winCount += 1
-        return await this.#hold(claim, await reading)
       } catch (error) {
         this.#winCount = 0
-        const [isTaken, isMissing] = [isZooKeeperError(error, 'NODE_EXISTS'), isZooKeeperError(error, 'NO_NODE')]
-        const isAtEntry = error instanceof TransactionError && error.failedIndex > 0
-        if (isAtEntry && !isMissing && claim.isCounted) {
-          // An ACL or a quota rejects the temporary child that counts attempts, so claim the entry without counting this attempt.
-          claim.isCounted = false
-          this.#warnUncounted(claim.path, error)
-        } else if (isTransientError(error)) {
+        const failed = error instanceof TransactionError ? operations[error.failedIndex] : undefined
+        const isMissing = isZooKeeperError(error, 'NO_NODE')
+        const isAtEntry = failed?.path.startsWith(`${this.#entries}/`) === true
+        const isAtClaim = failed?.path.startsWith(`${this.#claims}/`) === true
+        const isLost = isMissing || isZooKeeperError(error, isAtClaim ? 'NODE_EXISTS' : 'BAD_VERSION')
+        if (isTransientError(error)) {
           isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
           await backOffUntilConnected(this.#zk, null, ++failures)
-        } else if (!isTaken && !isMissing) throw error
-        else if (isAmbiguous) return await this.#hold(claim)
-        else if (isTaken || isAtEntry) return null
-        else await ensureDirectory(this.#zk, this.#claims, this.#queue.acl, null)
+        } else if (failed === departure) batch.waiter?.leave()
+        else if (isAtEntry && !isMissing && isCounted && batch.slots.length === 1) {
+          // An ACL or a quota rejects the temporary child that counts attempts, so claim the entry without counting this attempt.
+          isCounted = false
+          this.#warnUncounted(batch.slots[0].path, error)
+        } else if (!isLost) throw error
+        else if (isAmbiguous) return await this.#hold(batch, isCounted, this.#read(batch))
+        else if (isAtClaim && isMissing) await ensureDirectory(this.#zk, this.#claims, this.#queue.acl, null)
+        else return
+        continue
       }
+      this.#winCount += 1
+      if (departure !== null) batch.waiter?.noteDeparted()
+      return await this.#hold(batch, isCounted, (await reading) ?? this.#read(batch))
     }
   }
 
-  #commit({ path, claimPath, mark, isCounted }: Claim): Promise<unknown> {
+  #operationsOf(
+    { slots, mark, fence }: Batch,
+    isCounted: boolean,
+    departure: TransactionOperation | null,
+  ): TransactionOperation[] {
     const data = layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? '')
-    const operations: TransactionOperation[] = [
-      { type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl },
-    ]
-    const child = childPath(path, ATTEMPT_NODE_NAME)
-    if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
-    else operations.push({ type: 'check', path, version: -1 })
-    return expectingErrors(() => this.#zk.multi(operations, { retry: retries.none }))
+    const operations = fence === null ? [] : [fence(slots.length)]
+    for (const { path, claimPath } of slots) {
+      operations.push({ type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl })
+      const child = `${path}/${ATTEMPT_NODE_NAME}`
+      if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
+      else operations.push({ type: 'check', path, version: -1 })
+    }
+    // It comes last, so that a transaction that is repeated after a lost reply fails at its own claims.
+    if (departure !== null) operations.push(departure)
+    return operations
   }
 
-  #warnUncounted(path: string, error: TransactionError): void {
+  #warnUncounted(path: string, error: unknown): void {
     if (this.#hasWarned || !Number.isFinite(this.#queue.attemptsMax)) return
     this.#hasWarned = true
-    loggerOf(this.#zk).warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
-      path,
-      error,
-    })
+    const message = 'the servers refuse to count attempts, so this client counts its own attempts in memory'
+    loggerOf(this.#zk).warn(message, logFieldsOf(path, error))
   }
 
-  #read({ path, claimPath }: Claim): Reads {
-    const reads = [watchNode(this.#zk, claimPath, null), readNode(this.#zk, path, null)] as const
-    for (const read of reads) read.catch(() => undefined)
-    return reads
+  #read({ slots, mark }: Batch): Reads {
+    const zk = this.#zk
+    const first = this.#watchIfOwn(slots[0], mark)
+    first.catch(() => undefined)
+    return [first, Promise.allSettled(slots.map(({ path }) => readNode(zk, path, null)))]
   }
 
-  /** Returns the claimed entry, or null if the claim is not this attempt's or the entry is gone. */
-  async #hold(claim: Claim, [watching, reading]: Reads = this.#read(claim)): Promise<TakenEntry | null> {
-    const { name, isCounted, path, claimPath, mark } = claim
-    const watched = await watching.catch((error: unknown) => (isSessionExpiredError(error) ? null : Promise.reject(error)))
-    if (watched === null) return null
-    const { data, stat } = watched.value
-    if (layouts.parseClaimText(decodeText(data)).mark !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
+  async #watchIfOwn({ claimPath }: Slot, mark: string): Promise<OwnNode> {
+    const watched = await watchNode(this.#zk, claimPath, null).catch((error: unknown) =>
+      isSessionExpiredError(error) ? null : Promise.reject(error),
+    )
+    if (watched === null || watched.value.stat.ephemeralOwner !== this.#zk.sessionId) return null
+    return layouts.parseClaimText(decodeText(watched.value.data)).mark === mark ? watched : null
+  }
+
+  /** Gives each slot its entry, unless its claim is not the batch's own or the entry is gone. */
+  async #hold({ slots, mark }: Batch, isCounted: boolean, [watching, reading]: Reads): Promise<void> {
+    const zk = this.#zk
+    // One claim proves the transaction, and has the zxid of all. If it is missing, an operator may have deleted only that one.
+    const first = await watching
+    const others = first === null ? await Promise.all(slots.slice(1).map((slot) => this.#watchIfOwn(slot, mark))) : []
+    const nodes = await reading
     const options = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: this.#queue.acl }
-    const contender = {
-      zk: this.#zk,
-      path: claimPath,
-      name: name.name,
-      options,
-      sessionId: stat.ephemeralOwner,
-      czxid: stat.czxid,
+    const claims: Claim[] = []
+    const pending: Promise<void>[] = []
+    for (const [index, slot] of slots.entries()) {
+      const own = first ?? others[index - 1] ?? null
+      if (own === null) continue
+      const { ephemeralOwner: sessionId, czxid } = own.value.stat
+      const node = { zk, path: slot.claimPath, name: slot.name.name, options, sessionId, czxid }
+      const claim = new Claim(node, own === first && index > 0 ? null : own.changed)
+      claims.push(claim)
+      const filling = this.#fill(slot, claim, nodes[index] as PromiseSettledResult<NodeValue | null>, isCounted)
+      if (filling !== null) pending.push(filling.catch((error: unknown) => void (slot.state = { error })))
     }
-    const lease = NodeLease.hold(contender, contender.czxid, watched.changed)
-    const entry = await reading.catch(async (error: unknown) => {
-      await lease.release()
-      throw error
-    })
-    if (entry !== null) {
-      const { count, undo } = countJobAttempt(this.#zk, path, entry.stat, isCounted)
-      const reasonPath = failureReasonPath(this.#queue.path, name)
-      const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
-      const attempt = name.attempts + count
-      return new TakenEntry(this.#zk, this.#queue, { name, path, data: entry.data, attempt, failure, undo }, lease)
-    }
-    await lease.release()
-    return null
+    Claim.watchAfterTurn(zk, claims)
+    if (pending.length > 0) await Promise.all(pending)
   }
-}
 
-type Reads = readonly [claim: ReturnType<typeof watchNode>, entry: ReturnType<typeof readNode>]
+  /** Puts a claimed entry into its slot. Returns a promise only if that needs further requests. */
+  #fill(slot: Slot, claim: Claim, read: PromiseSettledResult<NodeValue | null>, isCounted: boolean): Promise<void> | null {
+    if (read.status === 'rejected') slot.state = { error: read.reason }
+    if (read.status === 'rejected' || read.value === null) return claim.watch().release()
+    const { name, path } = slot
+    const { data, stat } = read.value
+    const { count, undo } = countJobAttempt(this.#zk, path, stat, isCounted)
+    const attempt = name.attempts + count
+    const deliver = (failure: TakenEntry['failure']): Promise<void> | null => {
+      const entry = new TakenEntry(this.#zk, this.#queue, { name, path, data, attempt, failure, undo }, claim)
+      slot.state = attempt <= this.#queue.attemptsMax ? entry : 'spent'
+      return slot.state === entry ? null : this.#failExhausted(entry)
+    }
+    const reasonPath = failureReasonPath(this.#queue.path, name)
+    if (reasonPath === null) return deliver(null)
+    return readFailure(this.#zk, reasonPath, stat).then((failure) => deliver(failure) ?? undefined)
+  }
 
-/** The state of one entry in a batch. */
-interface Claim {
-  readonly name: EntryName
-  /** Whether the claim's transaction also increments the entry's attempt count. */
-  isCounted: boolean
-  /** Whether this client got the entry, even if it had no attempts left. */
-  isWon: boolean
-  /** The entry's path. */
-  readonly path: string
-  readonly claimPath: string
-  /** A unique id stored in the claim node, to tell this attempt from all others, even this client's. Empty at a quota or memory limit. */
-  readonly mark: string
+  /** Moves an entry to `failed` whose last allowed attempt ended with `release` or with an expired session. */
+  async #failExhausted(entry: TakenEntry): Promise<void> {
+    const { path } = entry
+    const logger = loggerOf(this.#zk)
+    const reason = `attempt ${entry.attempt - 1} had no result: its consumer released the job or lost its session`
+    try {
+      await entry.fail({ reason })
+      logger.error(`the job ${path} has moved to ${this.#queue.path}/failed, because ${reason}`, logFieldsOf(path))
+    } catch (error) {
+      if (entry.signal.aborted) await entry.release()
+      else logger.error(`the job ${path} keeps failing but could not be moved, and is skipped`, logFieldsOf(path, error))
+      // Retry later after a quota or memory error. Otherwise keep the claim until the session ends, so the entry blocks no others.
+      if (isQuotaOrMemoryError(error)) await this.skip(entry, handlerBackoffMs(this.#zk, entry.attempt))
+    }
+  }
 }

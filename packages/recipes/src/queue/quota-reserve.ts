@@ -32,8 +32,7 @@ export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<n
 }
 
 /** Whether new nodes would use up the consumers' reserve. False if the quota is exhausted, which is left to the servers to enforce. */
-export async function isQuotaNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
-  const capacity = await remainingNodeQuota(zk, path)
+export function isQuotaNearlyFull(capacity: number | null): boolean {
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
 }
 

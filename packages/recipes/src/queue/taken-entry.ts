@@ -19,7 +19,7 @@ import {
   rules,
   waitOptionsRule,
 } from '../argument-rules.ts'
-import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
+import { leaseAsJson } from '../lock/lease.ts'
 import { childPath, ensureDirectory, parentPathOf } from '../nodes/directory.ts'
 import { hasHiddenPasswords, lastingAcl, nearestAcl } from '../nodes/existing-acl.ts'
 import { GuardedEphemeralWrite } from '../nodes/guarded-write.ts'
@@ -28,6 +28,7 @@ import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryIn
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
 import type { JobAttempt } from './attempts.ts'
+import type { Claim } from './claim.ts'
 import type { QueueSettings } from './crash-isolation.ts'
 import {
   type EntryName,
@@ -105,7 +106,7 @@ export class TakenEntry implements AsyncDisposable {
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
   readonly failure: Failure | null
   readonly #zk: ZooKeeper
-  readonly #claim: NodeLease
+  readonly #claim: Claim
   readonly #queue: SourceQueue
   readonly #name: EntryName
   readonly #undoAttempt: JobAttempt['undo']
@@ -123,6 +124,7 @@ export class TakenEntry implements AsyncDisposable {
         requeue: NON_BLOCKING_METHOD_SIGNATURE,
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
+        postpone: null,
         toJSON: null,
       },
       (self) => self.#zk,
@@ -134,7 +136,7 @@ export class TakenEntry implements AsyncDisposable {
     zk: ZooKeeper,
     queue: SourceQueue,
     entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<JobAttempt, 'undo'> & { readonly name: EntryName },
-    claim: NodeLease,
+    claim: Claim,
   ) {
     this.#zk = zk
     this.path = entry.path
@@ -148,12 +150,22 @@ export class TakenEntry implements AsyncDisposable {
     this.#takenMs = zk.runtime.clock.monotonicMs()
   }
 
+  /** The job's id, which stays the same from `put` to `failed`. `cancel` and `tskeeper queue` take it. */
+  get id(): string {
+    return layouts.jobIdOf(this.path)
+  }
+
   /**
    * Aborted when another client may take the entry: the session may have expired or has ended, or the claim was deleted or
    * released.
    */
   get signal(): AbortSignal {
-    return this.#claim.signal
+    return this.#claim.watch().signal
+  }
+
+  /** @internal The session that holds the claim. */
+  get sessionId(): bigint {
+    return this.#claim.node.sessionId
   }
 
   /** @internal The same as `signal.aborted`, without the cost of creating the signal. */
@@ -166,7 +178,7 @@ export class TakenEntry implements AsyncDisposable {
    * stale consumer.
    */
   get fencingToken(): bigint {
-    return this.#claim.fencingToken
+    return this.#claim.node.czxid
   }
 
   /**
@@ -224,6 +236,14 @@ export class TakenEntry implements AsyncDisposable {
     })
   }
 
+  /** @internal Like `retry`, but the attempt does not count. The job takes turns with others, because it may come back forever. */
+  postpone(delayMs: number): Promise<void> {
+    const { clock } = this.#zk.runtime
+    this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
+    const name = retryEntryName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
+    return this.#end('retrying', undefined, { path: childPath(parentPathOf(this.path), name), mode: 'persistent' })
+  }
+
   /** @internal Releases a claim that was never delivered to a caller, without counting it as an attempt. */
   async giveBackUnseen(): Promise<void> {
     try {
@@ -245,13 +265,13 @@ export class TakenEntry implements AsyncDisposable {
    * The attempt counts.
    */
   release(options?: CleanupOptions): Promise<void> {
-    const releasing = untilDoneOrSessionMayHaveExpired(this.#zk, this.#claim.sessionId, this.#release())
+    const releasing = untilDoneOrSessionMayHaveExpired(this.#zk, this.#claim.node.sessionId, this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, releasing)
   }
 
   /** For `JSON.stringify`. */
   toJSON(key?: string): object {
-    return leaseAsJson(this, key, { attempt: this.attempt, data: this.data })
+    return leaseAsJson(this, key, { id: this.id, attempt: this.attempt, data: this.data })
   }
 
   /** Puts the entry back unless it was acknowledged. */
@@ -262,7 +282,7 @@ export class TakenEntry implements AsyncDisposable {
   async #release(): Promise<void> {
     // Errors of `acknowledge`, `retry` and `fail` go to their callers. Here they only mean that the entry still exists.
     await Promise.allSettled(this.#endings.values())
-    await this.#claim.release()
+    await this.#claim.watch().release()
   }
 
   /** Runs `acknowledge`, `retry` or `fail`. Each runs at most once, and only if none of the others has succeeded. */
@@ -298,19 +318,16 @@ export class TakenEntry implements AsyncDisposable {
       typeof this.failure?.reason === 'string'
     /** A path in the transaction whose parent directory is missing. */
     let pathWithoutParent: string | undefined
-    const claim = new GuardedEphemeralWrite(this.#zk, {
-      path: this.#claim.path,
-      sessionId: this.#claim.sessionId,
-      czxid: this.fencingToken,
-    })
+    const claim = new GuardedEphemeralWrite(this.#zk, this.#claim.node)
     for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
       try {
         if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
         await this.#commit(claim, successor, hasReasons, changes)
         break
       } catch (error) {
+        const lease = this.#claim.watch()
         const isMissing = isZooKeeperError(error, 'NO_NODE')
-        if (isMissing && error.path === this.#claim.path) this.#claim.noteDeleted()
+        if (isMissing && error.path === this.#claim.node.path) lease.noteDeleted()
         pathWithoutParent = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
         if (pathWithoutParent !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
@@ -318,12 +335,11 @@ export class TakenEntry implements AsyncDisposable {
         if (isTransientError(error)) await backOffUntilConnected(this.#zk, null, failures)
         else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
         // Retry without the nodes that store failure reasons: an ACL, a quota or the size limit may have rejected only those operations.
-        else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
+        else if (hasReasons && !(isMissing && error.path === this.#claim.node.path)) hasReasons = false
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withQuotaAdvice(error, this.#queue.path, 'move an entry')
       }
     }
-    this.#claim.noteDeleted()
-    await this.#claim.release()
+    this.#claim.finish()
     if (successor?.reason !== undefined)
       void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
   }
@@ -341,7 +357,7 @@ export class TakenEntry implements AsyncDisposable {
   ): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const operations: TransactionOperation[] = [
-      { type: 'delete', path: this.#claim.path },
+      { type: 'delete', path: this.#claim.node.path },
       { type: 'delete', path: this.path },
     ]
     this.#checkClaim()
@@ -362,7 +378,7 @@ export class TakenEntry implements AsyncDisposable {
     const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
     if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once))))) return
     this.#checkClaim()
-    throw new ZooKeeperError('NO_NODE', `${this.#claim.path} was deleted`, { path: this.#claim.path })
+    throw new ZooKeeperError('NO_NODE', `${this.#claim.node.path} was deleted`, { path: this.#claim.node.path })
   }
 
   /**
@@ -393,7 +409,7 @@ export class TakenEntry implements AsyncDisposable {
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
     // Detect ACL inheritance (`acl.inherit`): we created the claim node with the open ACL, so any other initial ACL was inherited.
     const inherited = await Promise.all([
-      this.#zk.getAcl(this.#claim.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
+      this.#zk.getAcl(this.#claim.node.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
       ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentPathOf(target)))),
     ])
     if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
@@ -418,9 +434,9 @@ export class TakenEntry implements AsyncDisposable {
 
   /** Throws if the claim is known to be lost, because another client may then own a claim node with the same path. */
   #checkClaim(): void {
-    const { sessionId, isOver } = this.#claim
+    const { sessionId } = this.#claim.node
     if (this.#zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session of the claim has expired')
-    const reason: unknown = isOver ? this.signal.reason : null
+    const reason: unknown = this.isOver ? this.signal.reason : null
     if (isZooKeeperError(reason, 'NO_NODE') || isZooKeeperError(reason, 'ABORTED')) throw reason
   }
 
@@ -429,6 +445,11 @@ export class TakenEntry implements AsyncDisposable {
     // A node created after our claim is the same job, recreated by `requeue`. The original entry is then gone.
     return stat === null || stat.czxid > this.fencingToken
   }
+}
+
+/** The fields of a log line about a job. */
+export function logFieldsOf(path: string, error?: unknown): Record<string, unknown> {
+  return { id: layouts.jobIdOf(path), path, ...(error !== undefined && { error }) }
 }
 
 function isLoss(error: unknown): boolean {

@@ -128,8 +128,9 @@ test('queue objects share one read of the pause, and its watch ends by itself', 
     await new FifoQueue(zk, PATH).put(job)
     await (await new FifoQueue(zk, PATH).take()).acknowledge()
   }
-  expect([reads(), expiries.length]).toEqual([1, 1])
-  expiries[0]?.()
+  // The limits have a watch of the same kind.
+  expect([reads(), expiries.length]).toEqual([1, 2])
+  for (const expire of expiries) expire()
   await zk.sync()
   await expect(zk.removeWatches(PAUSE)).rejects.toMatchObject({ code: 'NO_WATCHER' })
 })

@@ -5,7 +5,7 @@ import { FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { frameSplitter } from '../../../../tests/support/raw-connection.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
-import { sleep, WorkerFleet } from './worker-fleet.ts'
+import { LONG_SESSION_MS, sleep, WorkerFleet } from './worker-fleet.ts'
 
 const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
 
@@ -64,18 +64,19 @@ test('a distant worker does not set the pace of the wait queue', async () => {
   expect(beside.durationMs / without.durationMs).toBeLessThan(1.3)
 })
 
-test('an idle worker sends one request a second, and a job wakes few of them', async () => {
+test('an idle worker only checks its permissions, and a job wakes few of them', async () => {
   const fleet = await WorkerFleet.start(1)
   await fleet.site.pass(1_000)
   const counts = countTraffic(fleet)
   for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
   await fleet.site.pass(1_500)
   Object.assign(counts, { requests: 0, events: 0 })
-  await fleet.site.pass(3_000)
+  await fleet.site.pass(LONG_SESSION_MS)
   expect(counts.requests).toBeLessThanOrEqual(30 * 3)
   for (let count = 0; count < 20; count++, await fleet.site.pass(130)) fleet.put(String(count))
   expect([fleet.done.size, counts.transactions]).toEqual([20, 40])
-  expect(counts.events / 20).toBeLessThan(8)
+  // Only the first job fires every worker's watch.
+  expect((counts.events - 30) / 20).toBeLessThan(8)
 })
 
 test('with delayed jobs, idle workers do not list the queue for each new job', async () => {

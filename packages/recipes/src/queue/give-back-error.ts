@@ -1,0 +1,77 @@
+// The errors with which a handler ends a job without using up an attempt.
+
+import { checks, rules } from '../argument-rules.ts'
+import { RANK_MAX } from './entry-name.ts'
+
+/** A job that is given back never runs out of attempts, so it must not return at once. */
+const DELAY_MS_MIN = 1_000
+/** How many nested causes of an error are compared with the reason of a shutdown. */
+const CAUSES_MAX = 8
+
+/** Options of `GiveBackError`. */
+export interface GiveBackOptions {
+  /** The job runs again after this many milliseconds, but at least a second. The attempt does not count, also outside a shutdown. */
+  readonly delayMs?: number
+  readonly cause?: unknown
+}
+
+const OPTIONS = rules.options<GiveBackOptions>(
+  {
+    // A delay may be negative, as `time - Date.now()` is for a time that has passed.
+    delayMs: rules.neverIgnored(
+      rules.numeric(rules.duration(rules.number('a number of milliseconds, such as 30_000', -RANK_MAX, RANK_MAX))),
+    ),
+    cause: rules.anything,
+  },
+  { instead: rules.sameAdviceFor('delay retryAfter retryAfterMs', 'delayMs') },
+)
+
+/**
+ * A handler throws this error to give its job back unfinished, without using up an attempt.
+ *
+ * With `delayMs`, the job runs again after that time, as often as the handler asks. Meanwhile it takes turns with the other jobs.
+ *
+ * ```ts
+ * await new FifoQueue(zk, '/hooks', { attemptsMax: 5 }).process(async (body) => {
+ *   const response = await fetch('https://example.com/hook', { method: 'POST', body })
+ *   if (response.status === 429) throw new GiveBackError({ delayMs: 30_000 })
+ * })
+ * ```
+ *
+ * Without a delay, it works only during a shutdown of `process`, and the job returns to its position at once. At any other time it is an
+ * ordinary failure, so that a job cannot run in a tight loop forever.
+ */
+export class GiveBackError extends Error {
+  override readonly name = 'GiveBackError'
+  /** The delay, raised to at least a second. Null without one. */
+  readonly delayMs: number | null
+
+  constructor(options?: GiveBackOptions)
+  constructor(message: string | undefined, options?: GiveBackOptions)
+  constructor(first?: string | GiveBackOptions, second?: GiveBackOptions) {
+    // A program may pass an error as the message, as it may to `Error`.
+    const hasMessage = first === undefined || typeof first === 'string' || first instanceof Error
+    const [options] = checks.checkArguments('GiveBackError', { options: OPTIONS }, [hasMessage ? second : first])
+    super(hasMessage && first !== undefined ? String(first) : 'the handler gave its job back', options)
+    this.delayMs = options?.delayMs === undefined ? null : Math.max(DELAY_MS_MIN, options.delayMs)
+  }
+}
+
+/** The delay of a `GiveBackError`, 0 if it has none, and null for other errors. Uses the name, because a program may load two copies of this package. */
+export function giveBackDelayOf(error: unknown): number | null {
+  return checks.inspected(() => {
+    const { name, delayMs } = Object(error)
+    if (name !== 'GiveBackError') return null
+    return Number.isFinite(delayMs) ? Math.min(RANK_MAX, Math.max(DELAY_MS_MIN, delayMs)) : 0
+  }, null)
+}
+
+/** Whether an error or one of its causes is the reason of the aborted signal, or an `AbortError`, which many libraries throw in its place. */
+export function isAbortBy(error: unknown, signal: AbortSignal | undefined): boolean {
+  if (signal?.aborted !== true) return false
+  return checks.inspected(() => {
+    for (let depth = 0, cause = error; depth < CAUSES_MAX && cause !== undefined; depth++, cause = Object(cause).cause)
+      if (cause === signal.reason || Object(cause).name === 'AbortError') return true
+    return false
+  }, false)
+}

@@ -1,0 +1,85 @@
+// Tells a consumer that waits behind others whether they leave an entry unclaimed.
+//
+// It polls a queue that has entries or is in use, because a watch would wake every waiter for every job. It watches a queue that stays
+// empty, and goes back to polling at the first event.
+
+import type { ZooKeeper } from '@tskeeper/client'
+import { layouts } from '../argument-rules.ts'
+import { recheckIntervalMs } from '../session/background-loop.ts'
+import { retryInSession } from '../session/retry.ts'
+import { retainQueueView, watchBacklog } from './backlog-cache.ts'
+import { settlesWithin, type WorkProbe } from './client-wait-queue.ts'
+import type { EntryPicker, QueueListing } from './entry-picker.ts'
+import type { QueueLimiter } from './queue-limits.ts'
+
+/** What a consumer reads of its queue. */
+export interface ListedQueue {
+  readonly zk: ZooKeeper
+  readonly path: string
+  readonly limits: QueueLimiter
+  readListing(signal: AbortSignal): Promise<QueueListing>
+}
+
+export class EntryProbe implements WorkProbe {
+  readonly #queue: ListedQueue
+  readonly #picker: EntryPicker
+  readonly #signal: AbortSignal
+  readonly #entries: string
+  /** The number of entries minus claims at the last listing, counted over the existing nodes and over all nodes ever created. */
+  #balances = ''
+  /** Until when no entry is due, unless the balances change. */
+  #dueMs = 0
+  /** The `cversion` of the entries' directory at the last poll. */
+  #cversion: number | null = null
+  /** Whether the last poll found the queue empty, and unchanged since the poll before. */
+  #isQuiet = false
+
+  constructor(queue: ListedQueue, picker: EntryPicker, signal: AbortSignal) {
+    this.#queue = queue
+    this.#picker = picker
+    this.#signal = signal
+    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
+  }
+
+  /** Reports no work on an error, so that a temporarily revoked permission fails only the consumer at the head of the wait queue. */
+  hasWork(): Promise<boolean> {
+    this.#isQuiet = false
+    return this.#poll().catch(() => false)
+  }
+
+  async untilWorkIsPossible(left: Promise<void>): Promise<boolean> {
+    const { zk } = this.#queue
+    while (this.#isQuiet) {
+      const entries = await watchBacklog(zk, this.#entries, this.#signal).catch(() => null)
+      if (entries?.value.size !== 0) return false
+      // Read again from time to time, because servers drop the event while an ACL hides the directory.
+      if (await settlesWithin(zk, recheckIntervalMs(zk), [left, entries.changed], this.#signal)) return true
+    }
+    return false
+  }
+
+  /** Lists the queue only if an entry is due, or a balance has changed. A job that is put, claimed and finished changes neither balance. */
+  async #poll(): Promise<boolean> {
+    const [{ zk, path, limits }, signal] = [this.#queue, this.#signal]
+    const statOf = async (directory: string) =>
+      (await retryInSession(zk, signal, () => zk.exists(directory))) ?? { numChildren: 0, cversion: 0 }
+    const entries = await statOf(this.#entries)
+    this.#isQuiet = entries.numChildren === 0 && entries.cversion === (this.#cversion ?? entries.cversion)
+    this.#cversion = entries.cversion
+    if (entries.numChildren === 0) {
+      this.#dueMs = 0
+      return false
+    }
+    retainQueueView(zk, this.#entries)
+    const taken = await statOf(`${path}/${layouts.CLAIMS_DIRECTORY}`)
+    const unclaimedCount = entries.numChildren - taken.numChildren
+    const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
+    if (zk.runtime.clock.nowMs() < this.#dueMs && balances === this.#balances) return false
+    const [backlog, claims] = await this.#queue.readListing(signal)
+    const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
+    this.#balances = balances
+    // Cache the due time only if the listing agrees with the Stats' child counts: an entry may have been claimed between the reads.
+    this.#dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
+    return names.length > 0 && (await limits.admit(signal))?.count !== 0
+  }
+}
