@@ -8,27 +8,31 @@ import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
 import { integerAtLeast, numberOption, readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
-import { medianAndRangeOf } from '../packages/bench/src/compare/statistics.ts'
+import { processorSecondsOf } from '../packages/bench/src/compare/process-sampler.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../packages/bench/src/compare/statistics.ts'
 import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 import { printLockRates } from './measure-locks.ts'
 
 const USAGE = `usage: bench:queue [options]
 
 Starts one server that syncs its log, and measures a queue with jobs of 100 bytes, an empty handler and a concurrency of 32.
-Then it measures locks, on a new server.
+A job's processor time is that of the workers and the server together. Then it measures locks, on a new server.
 
   --only PART        queue or locks
   --backlogs N,...   the numbers of waiting jobs (2000,100000)
-  --repeat N         runs for each figure, of which the median counts (5)
-  --bullmq FOLDER    also measures BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server
+  --workers N,...    the numbers of worker processes (1,10)
+  --repeat N         runs for each figure, of which the median counts (7)
+  --bullmq FOLDER    alternates with BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server
   --redis FOLDER     also measures Redis's lock, from a folder with redis-semaphore and ioredis; needs redis-server`
 
 const JOB = 'x'.repeat(100)
 const CONCURRENCY = 32
-/** The jobs of one run. The backlog is filled up before each run, so it falls by at most this many. */
-const RUN_JOBS = 2_000
-const WARM_UP_RUNS = 5
-const WORKERS = 10
+/** The measured jobs of one run. Each run first adds its jobs to the backlog. */
+const RUN_JOBS = 10_000
+/** The jobs for each worker that precede the measured ones, and leave out its start. */
+const LEAD_JOBS = 400
+const REPORTED_JOBS = 20
+const WARM_UP_RUNS = 3
 
 interface Place {
   readonly port: number
@@ -39,6 +43,7 @@ interface Place {
 
 interface Running extends AsyncDisposable {
   readonly port: number
+  readonly pid: number
 }
 
 interface Bullmq {
@@ -49,14 +54,14 @@ interface Bullmq {
 const loadBullmq = (folder: string): Bullmq => createRequire(join(resolve(folder), 'index.js'))('bullmq')
 const redisOf = ({ port }: Place): object => ({ connection: { host: '127.0.0.1', port } })
 
-/** Works between the messages `start` and `stop`. Reports every 20th job, and answers `stop` with the number of jobs. */
+/** Works between the messages `start` and `stop`. Reports its progress, and answers `stop` with the number of jobs. */
 async function work(place: Place): Promise<void> {
   const zk = place.bullmq === null ? await connect(`127.0.0.1:${place.port}`) : null
   process.send?.(0)
   for (;;) {
     await once(process, 'message')
     let count = 0
-    const handler = async (): Promise<void> => void (++count % 20 === 0 && process.send?.('progress'))
+    const handler = async (): Promise<void> => void (++count % REPORTED_JOBS === 0 && process.send?.('progress'))
     if (zk === null) {
       const options = { ...redisOf(place), concurrency: CONCURRENCY, removeOnComplete: { count: 0 } }
       const worker = new (loadBullmq(place.bullmq ?? '').Worker)(place.name, handler, options)
@@ -82,35 +87,54 @@ function answerOf(worker: ChildProcess): Promise<number> {
   })
 }
 
-/** The median of each measurement, after some runs in which V8 compiles the code. They alternate, because a host's speed drifts. */
-async function medians(repeats: number, ...runs: (() => Promise<number>)[]): Promise<number[]> {
-  const rates = runs.map((): number[] => [])
+/** The results of each measurement, after some runs in which V8 compiles the code. They alternate, because a host's speed drifts. */
+async function alternate<T>(repeats: number, ...runs: (() => Promise<T>)[]): Promise<T[][]> {
+  const results = runs.map((): T[] => [])
   for (let count = 0; count < WARM_UP_RUNS + repeats; count++)
-    for (const [index, run] of runs.entries()) rates[index]?.push(await run())
-  return rates.map((all) => medianAndRangeOf(all.slice(WARM_UP_RUNS))?.median ?? 0)
+    for (const [index, run] of runs.entries()) results[index]?.push(await run())
+  return results.map((all) => all.slice(WARM_UP_RUNS))
+}
+
+interface Run {
+  /** Jobs per second. */
+  readonly rate: number
+  /** The processor time for a job. */
+  readonly costUs: number
 }
 
 interface Workers extends AsyncDisposable {
-  /** Jobs per second. The clock starts at the 200th job, which leaves out the start of the workers. */
-  readonly run: () => Promise<number>
+  readonly run: () => Promise<Run>
 }
 
-async function startWorkers(place: Place, count: number, fill: (count: number) => Promise<unknown>): Promise<Workers> {
+type Fill = (count: number) => Promise<unknown>
+
+async function startWorkers(place: Place, server: Running, count: number, fill: Fill): Promise<Workers> {
   const workers = Array.from({ length: count }, () => fork(process.argv[1] ?? '', [JSON.stringify(place)]))
   await Promise.all(workers.map(answerOf))
+  const ids = [server.pid, ...workers.map(({ pid = 0 }) => pid)]
+  const sample = () => ({ atMs: performance.now(), processorS: processorSecondsOf(ids) })
+  const leadJobs = count * LEAD_JOBS
   return {
     async run() {
-      await fill(RUN_JOBS)
-      const times: number[] = []
-      let finish = (): void => {}
-      const promise = new Promise<void>((settle) => (finish = settle))
-      const onProgress = (): void => void (times.push(performance.now()) === 10 + RUN_JOBS / 20 && finish())
+      await fill(leadJobs + RUN_JOBS)
+      let [reported, begin, end, finish] = [0, sample(), sample(), (): void => {}]
+      const finished = new Promise<void>((settle) => (finish = settle))
+      const onProgress = (): void => {
+        reported += REPORTED_JOBS
+        if (reported === leadJobs) begin = sample()
+        if (reported !== leadJobs + RUN_JOBS) return
+        end = sample()
+        finish()
+      }
       for (const worker of workers) worker.on('message', onProgress).send('start')
-      await promise
+      await finished
       for (const worker of workers) worker.off('message', onProgress).send('stop')
       const done = (await Promise.all(workers.map(answerOf))).reduce((sum, each) => sum + each)
-      await fill(done - RUN_JOBS)
-      return (RUN_JOBS * 1_000) / ((times[9 + RUN_JOBS / 20] ?? 0) - (times[9] ?? 0))
+      await fill(done - leadJobs - RUN_JOBS)
+      return {
+        rate: (RUN_JOBS * 1_000) / (end.atMs - begin.atMs),
+        costUs: ((end.processorS - begin.processorS) * 1e6) / RUN_JOBS,
+      }
     },
     async [Symbol.asyncDispose]() {
       for (const worker of workers) worker.kill()
@@ -118,35 +142,53 @@ async function startWorkers(place: Place, count: number, fill: (count: number) =
   }
 }
 
-async function ourRates(port: number, backlog: number, repeats: number, bullmq: string | undefined): Promise<number[]> {
-  await using zk = await connect(`127.0.0.1:${port}`)
-  const place = { port, name: `queue-${backlog}`, bullmq: null }
+function medianText(values: readonly number[]): string {
+  return Math.round(medianAndRangeOf(values)?.median ?? 0).toLocaleString('en')
+}
+
+/** The table rows of one backlog: one for puts, and one for each number of workers. */
+async function rowsOf(server: Running, backlog: number): Promise<{ puts: string[]; jobs: string[][] }> {
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const place = { port: server.port, name: `queue-${backlog}`, bullmq: null }
   const queue = new FifoQueue(zk, `/${place.name}`)
   const fill = (length: number) => Promise.all(Array.from({ length }, () => queue.put(JOB)))
   await fill(backlog)
-  let key = 0
-  const putRate = (hasKeys: boolean) =>
-    medians(repeats, async () => {
-      const [beganMs, paths] = [performance.now(), [] as (string | null)[]]
-      const produce = async (): Promise<void> => {
-        while (paths.length < RUN_JOBS) paths.push(await queue.put(JOB, hasKeys ? { deduplicationKey: String(key++) } : {}))
-      }
-      await Promise.all(Array.from({ length: CONCURRENCY }, produce))
-      const rate = (paths.length * 1_000) / (performance.now() - beganMs)
-      await Promise.all(paths.map((path) => zk.delete(path ?? '')))
-      return rate
-    })
-  const rates = [await putRate(false), await putRate(true)].flat()
-  // This client would otherwise follow the workers.
-  await zk.removeWatches(`${queue.path}/entries`).catch(() => undefined)
-  const rateOf = async (count: number, folder?: string): Promise<number[]> => {
-    await using ours = await startWorkers(place, count, fill)
-    return await (folder === undefined ? medians(repeats, ours.run) : bullmqRate(folder, backlog, repeats, ours))
+  const size = backlog.toLocaleString('en')
+  const jobs: string[][] = []
+  for (const count of workerCounts) {
+    await using ours = await startWorkers(place, server, count, fill)
+    const runs = await (bullmq === undefined ? alternate(repeats, ours.run) : besideBullmq(bullmq, backlog, count, ours))
+    const figures = runs.flatMap((all) => [medianText(all.map(({ rate }) => rate)), medianText(all.map(({ costUs }) => costUs))])
+    const [mine = [], theirs] = runs
+    const ratio = (of: (run: Run) => number): string =>
+      formatMedianAndRange(summarizeRatios(mine.map((run, index) => [of(run), of(theirs?.[index] ?? run)])))
+    jobs.push([
+      size,
+      String(count),
+      ...figures,
+      ...(theirs ? [ratio(({ rate }) => rate), ratio(({ costUs }) => 1 / costUs)] : []),
+    ])
   }
-  const [single = 0, ...theirs] = await rateOf(1, bullmq)
-  rates.push(single, ...(await rateOf(WORKERS)), ...theirs)
+  let key = 0
+  const putRun = (hasKeys: boolean) => async (): Promise<number> => {
+    const [beganMs, paths] = [performance.now(), [] as (string | null)[]]
+    const produce = async (): Promise<void> => {
+      while (paths.length < RUN_JOBS / 5) paths.push(await queue.put(JOB, hasKeys ? { deduplicationKey: String(key++) } : {}))
+    }
+    await Promise.all(Array.from({ length: CONCURRENCY }, produce))
+    const rate = (paths.length * 1_000) / (performance.now() - beganMs)
+    await Promise.all(paths.map((path) => zk.delete(path ?? '')))
+    return rate
+  }
+  // Puts with keys come last, because they make this client follow the queue.
+  const puts = [...(await alternate(repeats, putRun(false))), ...(await alternate(repeats, putRun(true)))].map(medianText)
   if ((await queue.size()) !== backlog) throw new Error(`${await queue.size()} jobs are left instead of ${backlog}`)
-  return rates
+  return { puts: [size, ...puts], jobs }
+}
+
+function printTable(heads: readonly string[], rows: readonly (readonly string[])[]): void {
+  const [head, ...lines] = [heads, ...rows].map((cells) => `| ${cells.join(' | ')} |`)
+  console.log([head, `${'|---'.repeat(heads.length)}|`, ...lines, ''].join('\n'))
 }
 
 async function startOurs(): Promise<Running> {
@@ -155,7 +197,7 @@ async function startOurs(): Promise<Running> {
     await server.stop()
     removeServerDirectory(server.directory)
   }
-  return { port: server.port, [Symbol.asyncDispose]: stop }
+  return { port: server.port, pid: server.pid ?? 0, [Symbol.asyncDispose]: stop }
 }
 
 async function startRedis(): Promise<Running> {
@@ -168,19 +210,19 @@ async function startRedis(): Promise<Running> {
     await once(redis, 'exit')
     removeServerDirectory(directory)
   }
-  return { port, [Symbol.asyncDispose]: stop }
+  return { port, pid: redis.pid ?? 0, [Symbol.asyncDispose]: stop }
 }
 
-/** The rates of our worker and of BullMQ's, in alternating runs. */
-async function bullmqRate(bullmq: string, backlog: number, repeats: number, ours: Workers): Promise<number[]> {
+/** The runs of our workers and of as many of BullMQ's, in alternation. */
+async function besideBullmq(bullmq: string, backlog: number, count: number, ours: Workers): Promise<Run[][]> {
   await using redis = await startRedis()
   const place = { port: redis.port, name: 'queue', bullmq }
   const queue = new (loadBullmq(bullmq).Queue)(place.name, redisOf(place))
   const fill = (length: number) => queue.addBulk(Array.from({ length }, () => ({ name: 'job', data: JOB })))
   try {
     await fill(backlog)
-    await using theirs = await startWorkers(place, 1, fill)
-    return await medians(repeats, ours.run, theirs.run)
+    await using theirs = await startWorkers(place, redis, count, fill)
+    return await alternate(repeats, ours.run, theirs.run)
   } finally {
     await queue.close()
   }
@@ -193,25 +235,32 @@ function partOf(only: string | undefined): string | undefined {
 
 if (process.send !== undefined) await work(JSON.parse(process.argv[2] ?? ''))
 const text = { type: 'string' } as const
-const options = { backlogs: text, repeat: text, bullmq: text, redis: text, only: text }
-const { backlogs, repeats, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
+const options = { backlogs: text, workers: text, repeat: text, bullmq: text, redis: text, only: text }
+const { backlogs, workerCounts, repeats, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
   backlogs: (values.backlogs ?? '2000,100000')
     .split(',')
     .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, integerAtLeast(1_000))),
-  repeats: numberOption(values, 'repeat', 5, integerAtLeast(1)),
+  workerCounts: (values.workers ?? '1,10')
+    .split(',')
+    .map((workers) => numberOption({ workers }, 'workers', 0, integerAtLeast(1))),
+  repeats: numberOption(values, 'repeat', 7, integerAtLeast(1)),
   bullmq: values.bullmq,
   folder: values.redis,
   only: partOf(values.only),
 }))
 if (only !== 'locks') {
   await using server = await startOurs()
-  const heads = ['waiting jobs', '`put`', '`put` with a key', '`process`', `${WORKERS} workers`, ...(bullmq ? ['BullMQ'] : [])]
-  console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
-  for (const backlog of backlogs) {
-    const figures = [backlog, ...(await ourRates(server.port, backlog, repeats, bullmq))]
-    console.log(`| ${figures.map((figure) => Math.round(figure).toLocaleString('en')).join(' | ')} |`)
-  }
-  console.log()
+  const tables = []
+  for (const backlog of backlogs) tables.push(await rowsOf(server, backlog))
+  const theirs = ["BullMQ's jobs a second", "BullMQ's µs a job", 'speed ratio', 'by processor time']
+  printTable(
+    ['waiting jobs', 'workers', 'jobs a second', 'µs a job', ...(bullmq ? theirs : [])],
+    tables.flatMap(({ jobs }) => jobs),
+  )
+  printTable(
+    ['waiting jobs', '`put`s a second', 'with a key'],
+    tables.map(({ puts }) => puts),
+  )
 }
 if (only !== 'queue') {
   await using server = await startOurs()

@@ -64,6 +64,13 @@ export class ProcessSampler {
   }
 }
 
+/** The processor time that the processes have used so far, in seconds. */
+export function processorSecondsOf(ids: readonly number[]): number {
+  const ticksOf = (fields: readonly string[] | null): number =>
+    fields === null ? 0 : Number(fields[STAT_USER_TICKS]) + Number(fields[STAT_SYSTEM_TICKS])
+  return ids.reduce((sum, id) => sum + ticksOf(readProcessFields(String(id))), 0) / ticksPerS
+}
+
 /** Resident memory of process groups in megabytes. */
 export function residentMb(groups: readonly number[]): number {
   return takeSample(groups).rssMb
