@@ -117,8 +117,24 @@ export class RecoveryLab implements AsyncDisposable {
     return printed
   }
 
-  private async succeed(id: number, command: string): Promise<string> {
-    const { exitCode, output } = await this.execute(id, command)
+  /** Waits until the member's log, `status` and `doctor` print the same command after these words, and runs it unchanged. */
+  async runAdvice(id: number, words: string): Promise<void> {
+    const pattern = new RegExp(`${words}, run \`([^\`]+)\``)
+    await this.untilLog(id, pattern)
+    const [, command = ''] = pattern.exec(this.log(id)) ?? []
+    for (const tool of ['status', 'doctor']) {
+      const output = await this.outputOf(id, `tskeeper ${tool}`)
+      if (!output.includes(command)) throw new FaultFound(`${tool} does not print "${command}": ${output}`)
+    }
+    await this.succeed(id, command, command)
+  }
+
+  async outputOf(id: number, command: string): Promise<string> {
+    return (await this.execute(id, command)).output
+  }
+
+  private async succeed(id: number, command: string, line?: string): Promise<string> {
+    const { exitCode, output } = await this.execute(id, command, line)
     if (exitCode === 0) return output
     throw new FaultFound(`on server ${id}, "${command}" ends with ${exitCode}: ${output}\n${this.log(id).slice(-2000)}`)
   }
@@ -133,7 +149,7 @@ export class RecoveryLab implements AsyncDisposable {
     return output + this.log(id)
   }
 
-  private execute(id: number, command: string): Promise<Outcome> {
+  private execute(id: number, command: string, line: string = this.localised(id, command)): Promise<Outcome> {
     const environment = {
       PATH: `${BIN}:${process.env['PATH'] ?? ''}`,
       HOME: this.directory,
@@ -144,7 +160,7 @@ export class RecoveryLab implements AsyncDisposable {
       TSKEEPER_SERVER: [1, 2, 3].map((member) => `127.0.0.1:${this.portsOf(member).client}`).join(','),
       TSKEEPER_AUTH: 'digest root:secret',
     }
-    const child = spawn('sh', ['-c', this.localised(id, command)], {
+    const child = spawn('sh', ['-c', line], {
       cwd: this.directory,
       env: environment,
       timeout: PATIENCE_MS,

@@ -1,7 +1,7 @@
 // Carries out docs/operating/recovery.md literally, and the procedures of other pages that move data. Each case causes one problem, runs
 // the commands of its section on the right members, and checks their data afterwards. Only hosts, ports and directories differ.
 
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { codeBlocks } from '../support/documented-file.ts'
@@ -90,7 +90,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect((await lab.has(1, '/early')) && !(await lab.has(1, '/late')), 'the server does not serve the copy')
   },
 
-  'Diverged log or wrong cluster': async (lab, [takeOver = '']) => {
+  'Diverged log or wrong cluster': async (lab, [takeOver = '', keep = '']) => {
     await lab.startEnsemble()
     await lab.create(1, '/other')
     // The other installation has had more leaders.
@@ -110,10 +110,13 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     rmSync(lab.path(3, '/var/lib/tskeeper/version-2'), { recursive: true })
     cpSync(other, lab.path(3, '/var/lib/tskeeper/version-2'), { recursive: true })
     await lab.run('# zk3\nzkServer.sh start')
-    await lab.untilStatus(3, /its data are of another history/)
+    await lab.untilStatus(3, /its data belongs to another cluster than that of servers 1 and 2/)
     await lab.run(takeOver)
     await lab.whenServing([1, 2, 3])
     expect((await lab.has(3, '/kept')) && !(await lab.has(3, '/other')), 'server 3 does not hold the data of the ensemble')
+    await lab.run(keep)
+    await lab.whenServing([1, 2, 3])
+    expect(await lab.has(1, '/other'), 'server 1 does not hold the data of the moved disk')
   },
 
   'Only empty members have the new member list': async (lab, [copyList = '']) => {
@@ -133,7 +136,11 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.run('# zk3 zk1\nzkServer.sh start')
     await lab.untilStatus(1, /its own disk is new/)
     await lab.run('# zk2\nzkServer.sh start')
-    await lab.untilLog(3, /its configuration version \w+ is newer/)
+    const procedure = /Follow "Only empty members have the new member list"/
+    for (const id of [1, 2, 3]) await lab.untilStatus(id, procedure)
+    for (const id of [1, 2, 3]) await lab.untilLog(id, procedure)
+    const diagnosis = await lab.outputOf(1, 'tskeeper doctor')
+    expect(procedure.test(diagnosis) && !/create the file \/|Give all members/.test(diagnosis), `doctor says: ${diagnosis}`)
     await lab.run(copyList)
     await lab.whenServing([1, 2, 3])
     for (const id of [1, 2, 3]) expect(await lab.has(id, '/kept'), `server ${id} does not hold the surviving data`)
@@ -302,10 +309,48 @@ const cases: FaultCase[] = Object.entries(scenarios).map(([heading, scenario]) =
   },
 }))
 
+/** A standalone server is started as a member after the new servers have formed an ensemble. */
+function lateServerCase(members: readonly number[], choice: 'take' | 'keep', hasLogsApart: boolean): FaultCase {
+  return {
+    name: `the printed commands, ${choice}, ${members.length} voters${hasLogsApart ? ', with a dataLogDir' : ''}`,
+    only: 'ours',
+    async run() {
+      await using lab = await RecoveryLab.open()
+      const dataLogDir = lab.path(1, "/var/lib/zk's logs")
+      const logs = hasLogsApart ? { dataLogDir } : {}
+      mkdirSync(dataLogDir)
+      lab.writeAlone(1, 'zoo.cfg', logs)
+      await lab.run('# zk1\nzkServer.sh start')
+      await lab.whenServing([1])
+      await lab.create(1, '/own')
+      await lab.run('# zk1\nzkServer.sh stop')
+      const others = members.slice(1)
+      // The second of two voters cannot form an ensemble, so it has run standalone too.
+      if (others.length === 1) lab.writeAlone(2, 'zoo.cfg')
+      await lab.run(`# ${others.map((id) => `zk${id}`).join(' ')}\nzkServer.sh start`)
+      await lab.whenServing(others)
+      await lab.create(2, '/theirs')
+      for (const id of members) lab.writeConfig(id, 'zoo.cfg', members, id === 1 ? logs : {})
+      if (others.length === 1) await lab.run('# zk2\nzkServer.sh restart')
+      await lab.run('# zk1\nzkServer.sh start')
+      await lab.runAdvice(1, choice === 'take' ? "To take the others' data" : "with this server's instead")
+      await lab.whenServing(members)
+      for (const id of members) {
+        const isKept = await lab.has(id, '/own')
+        expect(isKept === (choice === 'keep') && isKept !== (await lab.has(id, '/theirs')), `server ${id} has the wrong tree`)
+      }
+      return 'the log, status and doctor agree'
+    },
+  }
+}
+
 export const recoverySuite: FaultSuite = {
   name: 'recovery',
   cases: [
     ...cases,
+    lateServerCase([1, 2, 3], 'take', true),
+    lateServerCase([1, 2, 3], 'keep', true),
+    lateServerCase([1, 2], 'keep', false),
     {
       name: 'every procedure in recovery.md has a test case',
       only: 'ours',

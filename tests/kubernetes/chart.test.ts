@@ -2,12 +2,14 @@
 // the pods end up as one ensemble.
 
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { serveAlone } from '../faults/operators/foreign-disks.ts'
 import { REPOSITORY } from '../release/released.ts'
+import { LOAD_ROOT } from '../support/ensemble-load.ts'
 import { PREVIOUS, previousCheckout } from '../upgrade/previous-release.ts'
 import { Cluster, SET } from './cluster.ts'
 import { DOMAIN } from './name-server.ts'
@@ -215,6 +217,46 @@ test('two of three pods, with new empty volumes, wait for the only copy of the d
   await expectWaiting(1, 2)
   await scale(3)
   await cluster.untilConverged(3)
+})
+
+/** Gives pod 2 the files of a standalone server, and runs the command that its log prints after these words. */
+async function decideOnForeignVolume(words: string): Promise<void> {
+  const foreign = await serveAlone(mkdtempSync(join(cluster.folder, 'alone-')), 'alone')
+  await cluster.stopWriting()
+  await scale(0)
+  await cluster.untilRolledOut(0)
+  const volume = join(cluster.folder, await cluster.kubectl('get', 'pvc', `data-${SET}-2`, '--output=jsonpath={.metadata.uid}'))
+  rmSync(join(volume, 'version-2'), { recursive: true })
+  cpSync(foreign, join(volume, 'version-2'), { recursive: true })
+  execFileSync('chown', ['-R', `--reference=${join(volume, 'myid')}`, join(volume, 'version-2')])
+  await scale(3)
+  const pattern = new RegExp(`${SET}-2: .*${words}, run \`([^\`]+)\``)
+  await cluster.until(() => expect(cluster.kubelet.log.join('\n')).toMatch(pattern))
+  await cluster.until(() => expect([0, 1].map((ordinal) => cluster.pod(ordinal).isReady)).toEqual([true, true]))
+  const [, advice = ''] = pattern.exec(cluster.kubelet.log.join('\n')) ?? []
+  for (const tool of ['status', 'doctor']) expect(await cluster.exec(2, 'tskeeper', tool)).toContain(advice)
+  for (const step of advice.split(' && ')) {
+    // The simulated kubelet does not serve `kubectl exec`.
+    const [, inPod] = new RegExp(`^kubectl -n default exec (?:-i )?${SET}-2 -- (.*)`).exec(step) ?? []
+    if (inPod === undefined) await cluster.kubectl(...step.split(' ').slice(1))
+    else expect(await cluster.exec(2, 'sh', '-c', `cd /tmp && echo y | ${inPod} && echo succeeded`)).toContain('succeeded')
+  }
+}
+
+test("a pod with another cluster's volume takes the others' data with the printed commands", async () => {
+  await install(3)
+  await decideOnForeignVolume("To take the others' data")
+  await cluster.untilConverged(3)
+})
+
+test("a pod with another cluster's volume gives the others its data with the printed commands", async () => {
+  await install(3)
+  await decideOnForeignVolume("with this server's instead")
+  await cluster.untilRolledOut(3)
+  for (const ordinal of [0, 1, 2]) {
+    await using client = await cluster.connect(ordinal)
+    expect(await client.children(LOAD_ROOT)).toContain('foreign-alone-0')
+  }
 })
 
 test('the pods of a first installation wait for a pod that cannot start, until the operator overrides that', async () => {

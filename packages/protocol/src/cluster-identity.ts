@@ -1,7 +1,7 @@
 // A tskeeper extension of votes, FOLLOWERINFO, OBSERVERINFO and LEADERINFO, which names the sender's cluster. It comes last in each of
 // them, so Apache's servers ignore it.
 //
-//     int "tsid"  long clusterId  long serverId  long recipientId  int servingEpoch  long joinedId  bool isEmpty
+//     int "tsid"  long clusterId  long serverId  long recipientId  int servingEpoch  long unused  bool isEmpty
 //     int count, long relatedId ...  int count, (long zxid, int fingerprint) ...
 
 import type { ByteReader } from './byte-reader.ts'
@@ -16,8 +16,6 @@ export interface ClusterIdentity {
   readonly recipientId: number
   /** The epoch in which the sender serves, or 0. */
   readonly servingEpoch: number
-  /** The cluster for which the sender is ready to give up its history, or 0. */
-  readonly joinedId: number
   /** The sender has neither a cluster ID nor a transaction. */
   readonly isEmpty: boolean
   /** Other cluster IDs with which the sender has found a common transaction. */
@@ -37,7 +35,7 @@ export function writeClusterIdentity(out: ByteWriter, identity: ClusterIdentity)
   out.writeNumber(identity.serverId)
   out.writeNumber(identity.recipientId)
   out.writeInt(identity.servingEpoch)
-  out.writeNumber(identity.joinedId)
+  out.writeNumber(0)
   out.writeBoolean(identity.isEmpty)
   out.writeInt(identity.relatedIds.length)
   for (const id of identity.relatedIds) out.writeNumber(id)
@@ -51,11 +49,12 @@ export function readClusterIdentity(input: ByteReader): ClusterIdentity | null {
   const serverId = input.readNumber()
   const recipientId = input.readNumber()
   const servingEpoch = input.readInt()
-  const joinedId = input.readNumber()
+  // Here 0.9.0 names a cluster for which it would give up its transactions.
+  input.readNumber()
   const isEmpty = input.readBoolean()
   const count = input.readInt()
   if (count < 0 || count > RELATED_IDS_MAX || input.remaining() < count * 8 + 4) return null
   const relatedIds = Array.from({ length: count }, () => input.readNumber())
   const marks = readTransactionMarks(input)
-  return marks === null ? null : { clusterId, serverId, recipientId, servingEpoch, joinedId, isEmpty, relatedIds, marks }
+  return marks === null ? null : { clusterId, serverId, recipientId, servingEpoch, isEmpty, relatedIds, marks }
 }

@@ -14,7 +14,6 @@ const identity = {
   serverId: 3,
   recipientId: -1,
   servingEpoch: 7,
-  joinedId: 9,
   isEmpty: true,
   relatedIds: [4, 5],
   marks: [{ zxid: 2 ** 33 + 1, fingerprint: -6 }],

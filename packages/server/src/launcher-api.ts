@@ -3,3 +3,4 @@
 export { findLogFormat, type LauncherLog, launcherLogIn } from './config/log-format.ts'
 export { parseLaunchArguments } from './config/system-properties.ts'
 export * from './main.ts'
+export type { DiskChoices } from './runtime/runtime.ts'

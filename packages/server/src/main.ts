@@ -28,7 +28,7 @@ import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { nodeClock } from './runtime/node/node-timers.ts'
 import { NonBlockingStdio } from './runtime/node/non-blocking-stdio.ts'
 import { countProcessors } from './runtime/node/system-info.ts'
-import type { Runtime } from './runtime/runtime.ts'
+import type { Runtime, Supervisor } from './runtime/runtime.ts'
 import { LOOPBACK_REMEDY, startupLoopbackWarning, whyOnLoopbackOnly } from './security/loopback-check.ts'
 import { startServer } from './server.ts'
 import type { RunningServer } from './serving/running-server.ts'
@@ -67,6 +67,7 @@ const SHORT_LINES: Readonly<Record<number, string>> = {
 export interface Launcher {
   readonly signals: SignalSource
   readonly intent: () => string
+  readonly supervisor: Supervisor
 }
 
 /** Runs a server until it stops, and returns the exit code. See `HELP` for the arguments. */
@@ -83,7 +84,8 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     print(STDOUT, HELP)
     return 0
   }
-  const runtime = launcher === undefined ? nodeRuntime() : { ...nodeRuntime(), intent: launcher.intent }
+  const supervisor = launcher?.supervisor ?? (isSystemdService() ? { kind: 'systemd' as const } : undefined)
+  const runtime = { ...nodeRuntime(), supervisor, ...(launcher !== undefined && { intent: launcher.intent }) }
   const isQuickstart = launch.rest.includes(QUICKSTART_OPTION)
   const isExplanation = launch.rest[0] === '--explain-config'
   // With --explain-config, stdout is reserved for the explanation, so warnings go to stderr.
@@ -247,12 +249,16 @@ function greet(config: ServerConfig, server: RunningServer): void {
   if (server.consoleUrl !== null) print(STDOUT, `Look inside with a browser: ${server.consoleUrl}`)
 }
 
+function isSystemdService(): boolean {
+  return Boolean(process.env['NOTIFY_SOCKET'])
+}
+
 /**
  * Reports readiness to systemd without waiting for a quorum. Waiting would block the machine's boot, and would keep an operator
  * from starting the members one after another.
  */
 async function notifyServiceManager(logger: ConsoleLogger): Promise<void> {
-  if (!process.env['NOTIFY_SOCKET']) return
+  if (!isSystemdService()) return
   const { notifySystemdReady } = await import('./runtime/node/systemd-notify.ts')
   notifySystemdReady((error) => logger.warn('Cannot notify systemd that the server is ready, so systemd will stop it', { error }))
 }

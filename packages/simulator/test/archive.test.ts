@@ -235,7 +235,7 @@ test.each(SCENARIOS.map((story, index) => ({ ...story, isRunning: index % 3 > 0 
     if (isRestored) await site.restore(backup)
     if (writes > 0) await site.write(writes)
     if (!isRunning) site.archive.start()
-    await site.expectRefusal('the leader has another history', before)
+    await site.expectRefusal('It is an archive: restore the ensemble from it', before)
   },
 )
 

@@ -28,7 +28,14 @@ async function has(trio: ThreeVoterEnsemble, id: number, path: string) {
   return reader.replies[0]?.err === ErrorCode.OK
 }
 
-function withOtherId(trio: ThreeVoterEnsemble, id: number) {
+function removeData(node: ServerNode) {
+  node.killProcess()
+  const disk = node.disk.disk.clone()
+  for (const name of disk.list(DATA)) disk.remove(`${DATA}/${name}`)
+  node.replaceDisk(disk)
+}
+
+function withOtherId(trio: Pick<ThreeVoterEnsemble, 'node'>, id: number) {
   trio.node(id).killProcess()
   const disk = trio.node(id).disk.disk.clone()
   disk.remove(`${DATA}/diskRecord`)
@@ -52,7 +59,7 @@ test.each([0, 2000])('two members with a common transaction elect and agree on o
   expect(await has(trio, 1, `/later${count + 1}`)).toBe(true)
 })
 
-test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until a quorum of the others serves", async (id) => {
+test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until an operator moves it away", async (id) => {
   const other = await ThreeVoterEnsemble.start({ tickTime: '2000' }, 1)
   await other.pass(777)
   await write(other, '/theirs')
@@ -71,8 +78,17 @@ test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until a quorum o
   const lineCount = trio.warnings.length + trio.log.length
   await trio.pass(10_000)
   expect(trio.warnings.length + trio.log.length).toBe(lineCount)
+  // The members that are left may have the right data.
+  expect(trio.warnings.join('\n')).not.toContain('mv ')
 
   for (const stopped of absent) trio.node(stopped).start()
+  await trio.pass(30_000)
+  expect([1, 2, 3, 4].filter((each) => !serves(trio, each))).toEqual([id])
+  expect(clusterIdOf(trio, id)).toBe('12345')
+  expect(trio.node(id).view?.ensemble?.waitingFor).toContain(`mv ${DATA} ${DATA}.cluster-12345 &&`)
+
+  removeData(trio.node(id))
+  trio.node(id).start()
   await trio.until(() => serves(trio, id))
   expect([await has(trio, id, '/ours1'), await has(trio, id, '/theirs1')]).toEqual([true, false])
 })
@@ -178,6 +194,66 @@ test.each([
   }
   start(1)
   expect(await serveWithin(5000, 1)).toBe(true)
+})
+
+const TRIO = [1, 2, 3].map((id) => ({ id, list: [1, 2, 3] }))
+
+test("a member keeps its tree although a neighbour serves at a quorum of its voters' addresses", async () => {
+  const { node, start, serveWithin, runOnce, ask } = placeServers(...TRIO)
+  await runOnce(1, 2, 3)
+  start(1, 2, 3)
+  await serveWithin(5000, 1, 2, 3)
+  expect(await ask(1, create(1, '/ours'))).toBe(ErrorCode.OK)
+  for (const machine of [1, 2, 3]) node(machine).killProcess()
+  const own = node(2).disk.disk.clone()
+  for (const machine of [2, 3]) removeData(node(machine))
+  for (let epoch = 1; epoch <= 3; epoch++) await runOnce(2, 3)
+  start(2, 3)
+  expect(await serveWithin(5000, 2, 3)).toBe(true)
+  start(1)
+  expect(await serveWithin(60_000, 1)).toBe(false)
+
+  for (const machine of [2, 3]) node(machine).killProcess()
+  node(2).replaceDisk(own)
+  start(2)
+  expect(await serveWithin(10_000, 1, 2)).toBe(true)
+  expect(await ask(1, exists(1, '/ours'))).toBe(ErrorCode.OK)
+})
+
+test.each([
+  ['serve', [2, 3], []],
+  ['have served, and start after it', [], [2, 3]],
+  ['have served, and one starts after it', [], [2]],
+])('a standalone server keeps its tree if two new servers without transactions %s', async (_, before, after) => {
+  const { node, start, serveWithin, runAlone, ask } = placeServers(...TRIO)
+  await runAlone(1, '/data')
+  start(2, 3)
+  expect(await serveWithin(5000, 2, 3)).toBe(true)
+  if (before.length === 0) for (const machine of [2, 3]) node(machine).killProcess()
+  start(1, ...after)
+  expect(await serveWithin(60_000, 1)).toBe(false)
+  expect(node(1).view?.ensemble?.waitingFor).toContain('This server keeps its data')
+  node(1).killProcess()
+  node(1).isAlone = true
+  start(1)
+  await serveWithin(1000, 1)
+  expect(await ask(1, exists(1, '/data'))).toBe(ErrorCode.OK)
+})
+
+test('a disk without transactions joins a cluster with another ID, but completes no quorum for it', async () => {
+  const { node, start, serveWithin, runOnce } = placeServers(...TRIO)
+  start(1, 2, 3)
+  expect(await serveWithin(5000, 1, 2, 3)).toBe(true)
+  for (const machine of [1, 2]) node(machine).killProcess()
+  node(3).replaceDisk(withOtherId({ node }, 3))
+  await runOnce(1, 2)
+  const clusterIdOn = (machine: number) => readClusterId(node(machine).disk.disk, DATA)
+  expect(clusterIdOn(3)).not.toBe(clusterIdOn(1))
+  start(1, 3)
+  expect(await serveWithin(5000, 1)).toBe(false)
+  start(2)
+  expect(await serveWithin(5000, 1, 2, 3)).toBe(true)
+  expect(clusterIdOn(3)).toBe(clusterIdOn(1))
 })
 
 /** `idle` has run standalone without any client. `image` is a copy of the previous machine's disk. */

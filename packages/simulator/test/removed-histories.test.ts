@@ -161,7 +161,7 @@ function clusterIdOf(trio: ThreeVoterEnsemble, id: number): string {
   return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/historyId`)).toString()
 }
 
-test('a new disk that leads before it has got the id of the history takes it from a follower that is behind', async () => {
+test('a new disk stores the id of the history with its epoch, and a leader without one takes it from a follower that is behind', async () => {
   const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
   await trio.openSession(2, 40_000)
   await trio.pass(500)
@@ -177,7 +177,13 @@ test('a new disk that leads before it has got the id of the history takes it fro
   trio.network.cut(serverAddress(3), serverAddress(2))
   trio.node(3).crash()
   await trio.pass(100)
-  expect(disk.exists(`${DATA}/historyId`)).toBe(false)
+  expect(clusterIdOf(trio, 2)).toBe(historyId)
+  // A server that has had only Apache's leaders has no id.
+  trio.node(2).killProcess()
+  const withoutId = disk.clone()
+  for (const file of ['diskRecord', 'historyId']) withoutId.remove(`${DATA}/${file}`)
+  trio.node(2).replaceDisk(withoutId)
+  trio.node(2).start()
 
   await trio.until(() => trio.node(2).server?.mode === 'leader')
   expect(clusterIdOf(trio, 2)).toBe(historyId)

@@ -70,15 +70,10 @@ export class DiskLedger {
     return !this.#unfilled.has(id)
   }
 
-  /**
-   * Whether this member has another cluster's disk, and needs an operator. It joins by itself if the members with data are a quorum at the
-   * addresses that it knows.
-   */
+  /** Whether this member has another cluster's disk, and needs an operator. */
   async isStranded(id: number): Promise<boolean> {
     await this.#noteFilled()
-    const { possibleIds, movedId } = this.#site.members
-    const counts = (each: number): boolean => !this.#unfilled.has(each) && !this.#origins.has(each) && each !== movedId
-    return this.#origins.get(id) === 'cluster' && possibleIds.some((ids) => 2 * ids.filter(counts).length <= ids.length)
+    return this.#origins.get(id) === 'cluster'
   }
 
   async #noteFilled(): Promise<void> {

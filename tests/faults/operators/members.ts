@@ -44,12 +44,6 @@ export class Members {
     return this.#asked === null ? [this.#ids] : [this.#ids, this.#asked.ids]
   }
 
-  /** The member that has got a new address in this round, or null. */
-  get movedId(): number | null {
-    const moved = this.#asked?.moved
-    return moved != null && this.#parts.ensemble.portsOf(moved.id) === moved.ports ? moved.id : null
-  }
-
   /** Requests the change and waits for the answer. */
   async change({ kind, id, isEmptied }: PlannedChange): Promise<void> {
     const { ensemble, emptyDisk, tell } = this.#parts

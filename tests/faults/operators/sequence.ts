@@ -32,7 +32,7 @@ const UNDECIDED = /a majority for one of two histories/
 /** The message of a member that has given way to another history. One other member alone cannot elect a leader. */
 const OUTVOTED = /does not belong to the ensemble/
 /** The message of a member that has another cluster ID than a voter. */
-const FOREIGN = /If a member has another cluster's disk, stop that member/
+const FOREIGN = /This server keeps its data/
 /** Members that are starting may decide the case themselves. They have this time, which is more than initLimit. */
 const UNDECIDED_MS = 12_000
 
@@ -278,7 +278,7 @@ class Sequence implements AsyncDisposable {
     const mayBePair = this.#site.members.possibleIds.some((ids) => ids.length === 2)
     if (isLasting && (UNDECIDED.test(answer) || (mayBePair && OUTVOTED.test(answer)))) await this.#decide()
     else if (isLasting && FOREIGN.test(answer) && (await this.#ledger.isStranded(id)))
-      await this.#moveAway(id, "has another cluster's disk, and finds no quorum of the others")
+      await this.#moveAway(id, "has another cluster's disk")
     if (!OUTSIDE.test(answer)) return
     expect(
       !(await this.#ledger.isFilled(id)),

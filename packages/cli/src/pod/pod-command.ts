@@ -8,6 +8,7 @@ import type { LauncherLog } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { launcherLog, reportLauncherFailure } from '../server/launcher-log.ts'
+import { podDiskChoices } from './pod-disk-choices.ts'
 import {
   findDynamicConfigFile,
   podConfigPath,
@@ -42,7 +43,8 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   // started with.
   const password = readOrCreatePassword(pod)
   writePodConfig(pod, membersFile, password)
-  const ended = runServer([podConfigPath(pod)], { signals, intent: () => member.intent })
+  const supervisor = { kind: 'pod', choices: podDiskChoices(pod) } as const
+  const ended = runServer([podConfigPath(pod)], { signals, intent: () => member.intent, supervisor })
   void member.reconcileUntilStopped(password).then(() => signals.emit('SIGTERM'))
   return ended
 }

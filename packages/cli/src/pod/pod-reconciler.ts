@@ -24,7 +24,7 @@ import {
 } from './membership-decisions.ts'
 import { type InitialMembership, initializeMarkerPath } from './pod-files.ts'
 import { fetchPodReports, serveEmptyDiskReport } from './pod-reports.ts'
-import { type PodSettings, podHostName, podName, podServerLine } from './pod-settings.ts'
+import { idsUpTo, type PodSettings, podClientPort, podHostName, podName, podServerLine } from './pod-settings.ts'
 
 const PAUSE_MS = 1000
 const IDLE_PAUSE_MS = 3000
@@ -166,10 +166,9 @@ export class PodReconciler {
   /** Sends the reconfiguration through this pod's own server, because the others may have a different password. */
   private async reconfigure({ joining, leaving, fromVersion }: PodReconfig, password: string): Promise<void> {
     const { pod } = this
-    const port = pod.clientAddress.slice(pod.clientAddress.lastIndexOf(':') + 1)
     const auth = [{ scheme: 'digest', auth: `super:${password}` }]
     const options = { auth, logger: silentLogger, deadlineMs: CONNECT_MS, requestTimeoutMs: REQUEST_MS }
-    await using client = await connect(`127.0.0.1:${port}`, options)
+    await using client = await connect(`127.0.0.1:${podClientPort(pod)}`, options)
     await client.reconfig({
       ...(joining.length > 0 && { joining: joining.map((id) => podServerLine(pod, id)) }),
       ...(leaving.length > 0 && { leaving }),
@@ -213,8 +212,4 @@ function awaitedText(pod: PodSettings, unheard: readonly number[]): string {
     `${unheard.map((id) => podName(pod, id)).join(', ')}, whose volumes may have data. Let these pods run, by scaling up if necessary, ` +
     `or delete their claims. To begin without them, and lose their data, create the file ${initializeMarkerPath(pod)} in each waiting pod`
   )
-}
-
-function idsUpTo(last: number): number[] {
-  return Array.from({ length: last }, (_, index) => index + 1)
 }

@@ -80,6 +80,15 @@ export function podHostName(pod: PodSettings, id: number): string {
   return `${podName(pod, id)}.${pod.domain}`
 }
 
+export function podClientPort({ clientAddress }: PodSettings): string {
+  return clientAddress.slice(clientAddress.lastIndexOf(':') + 1)
+}
+
+/** The server ids of the first pods. */
+export function idsUpTo(last: number): number[] {
+  return Array.from({ length: last }, (_, index) => index + 1)
+}
+
 /** The `server.N` line of a pod. */
 export function podServerLine(pod: PodSettings, id: number): string {
   return `server.${id}=${podHostName(pod, id)}:2888:3888:participant;${pod.clientAddress}`

@@ -62,6 +62,12 @@ export class Electorate {
     return membership !== null && membership.version > this.committed.version ? membership : null
   }
 
+  /** Whether a peer's configuration is older than the one in force. */
+  isOlder(text: string | null): boolean {
+    const membership = text === null || text === this.text ? null : this.parse(text)
+    return membership !== null && membership.version < this.committed.version
+  }
+
   /** Whether a peer's configuration has no address in common with the one in force. */
   isDisjointFrom(text: string | null): boolean {
     const membership = text === null || text === this.text ? null : this.parse(text)

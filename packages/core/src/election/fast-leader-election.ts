@@ -151,6 +151,11 @@ export class FastLeaderElection {
     return this.outcome
   }
 
+  /** This server's vote for itself in its last search. It shows the state of its disk. */
+  get selfVote(): Vote {
+    return this.initialVote
+  }
+
   /** Whether a server other than the designated leader already leads a later epoch, for example because this server was paused. */
   get isOutcomeOvertaken(): boolean {
     const { announced, outcome } = this
@@ -353,9 +358,7 @@ export class FastLeaderElection {
     nowMs: number,
     relation: Exclude<ClusterRelation, 'foreign'> | 'suspect' = 'same',
   ): void {
-    // A guest and its hosts have different histories, so they hold no election together.
-    if (this.isStopped || (relation === 'host' && notification.state === PeerState.looking)) return
-    if (relation === 'guest') return this.replyToGuest(from, notification, nowMs)
+    if (this.isStopped) return
     // The vote of a suspect still counts, because members with static lists may spell all addresses differently.
     const isSuspect = relation === 'suspect' || (relation === 'unknown' && this.electorate.isDisjointFrom(notification.config))
     if (this.peerState === PeerState.looking && !isSuspect && this.isReplacedBy(notification)) return
@@ -499,12 +502,6 @@ export class FastLeaderElection {
     if (membership === null || !this.effects.adoptConfiguration(membership, notification.identity)) return false
     this.stop()
     return true
-  }
-
-  private replyToGuest(from: number, notification: ElectionNotification, nowMs: number): void {
-    if (notification.state !== PeerState.looking) return
-    if (notification.leader === from && this.electorate.voters.has(from)) this.recordSelfVote(notification, nowMs)
-    this.replyToNonVoter(from, nowMs)
   }
 
   /** The votes of observers and of servers that are not members do not count, but the answer tells these servers which leader to follow. */

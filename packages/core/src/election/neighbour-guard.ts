@@ -1,21 +1,20 @@
 // Keeps ensembles apart where addresses are reused. A server at a member's address, or with a member's id, may belong to a neighbour.
 //
-// A member that was given another cluster's disk sees the same as a member among neighbours: servers with another cluster ID. Only the
-// former finds them at a quorum of its voters' addresses, so that decides (rule `quorum-before-join`). Connections that others have opened
-// prove nothing, because a whole neighbouring ensemble dials a member that has inherited one of its addresses (rule `only-dialled-count`).
+// A member that was given another cluster's disk sees the same as a member among neighbours: servers with another cluster ID. So a member
+// with transactions stays out of that cluster, however many of its voters' addresses the cluster has, and an operator decides (rule
+// `other-id-stays-out`). A disk without transactions has nothing to keep, and gives up its ID instead.
 
 import { type ClusterIdentity, type ElectionNotification, PeerState, RELATED_IDS_MAX } from '@tskeeper/protocol/server'
+import { VoteZxidSentinel } from './disk-status.ts'
 import type { Electorate } from './electorate.ts'
 import type { Vote } from './vote.ts'
 
 /**
  * - `same`: the peer has this server's cluster ID, or a transaction in common with it. An empty server goes by its voters' IDs;
  * - `unknown`: one of the two has no cluster ID, or the peer sends none;
- * - `guest`: the peer has another cluster's data, and is ready to replace it. It may join a serving leader, but has no vote;
- * - `host`: this server is the peer's guest;
  * - `foreign`: the peer belongs to another cluster.
  */
-export type ClusterRelation = 'same' | 'unknown' | 'guest' | 'host' | 'foreign'
+export type ClusterRelation = 'same' | 'unknown' | 'foreign'
 
 /** Answers further apart than this form no quorum, because the addresses may have changed hands in between. */
 const ANSWER_LIFETIME_MS = 3000
@@ -27,7 +26,7 @@ export interface GuardedServer {
   readonly serverId: number
   clusterId(): number
   hasTransactions(): boolean
-  election(): { readonly electorate: Electorate; partner(): number | null }
+  election(): { readonly electorate: Electorate; readonly selfVote: Vote; partner(): number | null }
 }
 
 /** Where a notification comes from. */
@@ -38,22 +37,21 @@ export interface NotificationOrigin {
   readonly isDialled: boolean
 }
 
-/** A voter's last word that it serves. `clusterId` is 0 if it has named none. */
+/** A voter's last word that it serves. */
 interface ServiceReport {
   readonly leader: number
   readonly epoch: number
-  readonly clusterId: number
   readonly atMs: number
   /** Its member list has no address in common with this server's. */
   readonly isListDisjoint: boolean
 }
 
-/** What is known of other cluster IDs. It holds only while this server has `clusterId`. */
+/** What is known of other cluster IDs. It holds only while this server's disk has `storedId`. */
 interface Findings {
-  readonly clusterId: number
+  readonly storedId: number
+  /** The ID that this server goes by: `storedId`, or 0 from when it gives that up until it serves. */
+  clusterId: number
   relatedIds: readonly number[]
-  /** The cluster whose guest this server is, and the voters that were seen to serve it. */
-  joined: { readonly clusterId: number; readonly witnesses: ReadonlySet<number> } | null
 }
 
 export class NeighbourGuard {
@@ -67,6 +65,8 @@ export class NeighbourGuard {
   private servingEpoch = 0
   /** The voters that have shown this server's cluster ID since its last role. */
   private readonly identifiedIds = new Set<number>()
+  /** The last notification of each voter that has answered since this server last served, unless the voter was foreign. */
+  private readonly lastWords = new Map<number, ElectionNotification>()
   private hasServed = false
   private firstAnswerMs = Number.POSITIVE_INFINITY
   private lastFindings: Findings | null = null
@@ -76,39 +76,29 @@ export class NeighbourGuard {
   }
 
   private get findings(): Findings {
-    const clusterId = this.server.clusterId()
-    if (this.lastFindings?.clusterId !== clusterId) this.lastFindings = { clusterId, relatedIds: [], joined: null }
+    const storedId = this.server.clusterId()
+    if (this.lastFindings?.storedId !== storedId) this.lastFindings = { storedId, clusterId: storedId, relatedIds: [] }
     return this.lastFindings
   }
 
   private get isEmpty(): boolean {
-    return this.server.clusterId() === 0 && !this.server.hasTransactions()
+    return this.findings.clusterId === 0 && !this.server.hasTransactions()
   }
 
   get identity(): ClusterIdentity {
-    const { clusterId, relatedIds, joined } = this.findings
+    const { clusterId, relatedIds } = this.findings
     const { serverId } = this.server
     const { servingEpoch, isEmpty } = this
-    return {
-      clusterId,
-      serverId,
-      recipientId: -1,
-      servingEpoch,
-      joinedId: joined?.clusterId ?? 0,
-      isEmpty,
-      relatedIds,
-      marks: [],
-    }
+    return { clusterId, serverId, recipientId: -1, servingEpoch, isEmpty, relatedIds, marks: [] }
   }
 
   relationTo(peer: ClusterIdentity | undefined): ClusterRelation {
-    const { clusterId, relatedIds, joined } = this.findings
+    const { clusterId, relatedIds } = this.findings
     if (peer === undefined || peer.clusterId === 0) return 'unknown'
     if (clusterId === 0) return this.isEmpty && this.hasQuorumOfAddresses(peer.clusterId) ? 'same' : 'unknown'
     // Only the server with the longer log may be able to find the common transaction, so the word of either counts.
-    if (peer.clusterId === clusterId || relatedIds.includes(peer.clusterId) || peer.relatedIds.includes(clusterId)) return 'same'
-    if (peer.clusterId === joined?.clusterId) return 'host'
-    return peer.joinedId === clusterId ? 'guest' : 'foreign'
+    const isRelated = relatedIds.includes(peer.clusterId) || peer.relatedIds.includes(clusterId)
+    return peer.clusterId === clusterId || isRelated ? 'same' : 'foreign'
   }
 
   /** Like `relationTo`, for a vote. A leader that sends no identity is a `suspect` once its LEADERINFO was refused. */
@@ -135,14 +125,14 @@ export class NeighbourGuard {
       findings.relatedIds = [...findings.relatedIds, clusterId].slice(-RELATED_IDS_MAX)
   }
 
-  /** This server begins to serve. Under Apache's leader a guest keeps its cluster ID, although it now has its hosts' history. */
+  /** This server begins to serve. */
   synchronised(epoch: number): void {
     const { findings } = this
     this.servingEpoch = epoch
     this.hasServed = true
     this.refusedEpochs.clear()
-    if (findings.joined !== null) this.relate(findings.joined.clusterId)
-    findings.joined = null
+    this.lastWords.clear()
+    findings.clusterId = findings.storedId
   }
 
   roleEnded(): void {
@@ -169,45 +159,50 @@ export class NeighbourGuard {
    * Members may spell their addresses differently, so that cluster is accepted once this server has reached it by its own list.
    */
   private isUninvited({ identity, config }: ElectionNotification): boolean {
-    const { server } = this
-    if (identity === undefined || identity.clusterId === 0 || server.clusterId() !== 0) return false
+    const { server, findings } = this
+    if (identity === undefined || identity.clusterId === 0 || findings.clusterId !== 0) return false
     return ![...this.dialledIds.values()].includes(identity.clusterId) && server.election().electorate.isDisjointFrom(config)
   }
 
   private record({ serverId, isDialled }: NotificationOrigin, notification: ElectionNotification, nowMs: number): void {
-    const { findings, reports } = this
+    const { reports } = this
+    if (isDialled && this.relationTo(notification.identity) === 'foreign' && this.mayGiveUpIdFor(notification))
+      this.findings.clusterId = 0
     const relation = this.relationTo(notification.identity)
     const clusterId = notification.identity?.clusterId ?? 0
     if (isDialled && clusterId !== 0) this.firstAnswerMs = Math.min(this.firstAnswerMs, nowMs)
     if (isDialled) this.dialledIds.set(serverId, clusterId)
-    else if (relation !== 'same' && relation !== 'unknown') return
-    if (relation === 'same' && findings.joined?.witnesses.has(serverId) === true) findings.joined = null
+    else if (relation === 'foreign') return
     if (relation === 'same') this.identifiedIds.add(serverId)
+    if (relation === 'foreign' || this.servingEpoch !== 0) this.lastWords.delete(serverId)
+    else this.lastWords.set(serverId, notification)
     reports.delete(serverId)
     const epoch = servingEpochIn(notification)
     if (epoch !== this.refusedEpochs.get(serverId)) this.refusedEpochs.delete(serverId)
-    if (epoch <= 0) return
+    if (epoch <= 0 || relation === 'foreign') return
     const isListDisjoint = this.server.election().electorate.isDisjointFrom(notification.config)
-    reports.set(serverId, { leader: notification.leader, epoch, clusterId, atMs: nowMs, isListDisjoint })
-    if (relation !== 'foreign' || this.servingEpoch !== 0) return
-    const isFresh = (report: ServiceReport): boolean => nowMs - report.atMs <= ANSWER_LIFETIME_MS
-    const witnesses = this.quorumUnder(
-      notification.leader,
-      epoch,
-      (report) => [0, clusterId].includes(report.clusterId) && isFresh(report),
-    )
-    if (witnesses !== null) findings.joined = { clusterId, witnesses }
-    // A failed first leader has an ID, but nothing to lose. It must not stay out until an oracle lets it lead with an empty tree.
-    else if (serverId === this.server.election().partner() && !this.server.hasTransactions())
-      findings.joined = { clusterId, witnesses: new Set([serverId]) }
+    reports.set(serverId, { leader: notification.leader, epoch, atMs: nowMs, isListDisjoint })
   }
 
-  /** The other voters that serve under this leader, if they are a quorum; else null. */
-  private quorumUnder(leader: number, epoch: number, counts: (report: ServiceReport) => boolean): ReadonlySet<number> | null {
+  /**
+   * Whether this disk has nothing to lose to the cluster of this vote, like one that has stored the ID of a first leader which then
+   * failed. A server that serves, or has a later epoch, keeps its ID even without transactions: it would otherwise lead the other
+   * server and replace its data, as when two new servers have started before a standalone one.
+   */
+  private mayGiveUpIdFor({ peerEpoch }: Vote): boolean {
+    const { selfVote } = this.server.election()
+    const hasData = this.server.hasTransactions() || selfVote.zxid === VoteZxidSentinel.incomplete
+    return !hasData && this.servingEpoch === 0 && selfVote.peerEpoch <= peerEpoch
+  }
+
+  /** Whether a quorum of the other voters has said that it serves under this leader, at about the time at which the leader said so. */
+  private isConfirmed({ leader, peerEpoch }: Vote): boolean {
+    const sinceMs = (this.reports.get(leader)?.atMs ?? 0) - ANSWER_LIFETIME_MS
     const voters = new Set<number>()
     for (const [id, report] of this.reports)
-      if (id !== this.server.serverId && report.leader === leader && report.epoch === epoch && counts(report)) voters.add(id)
-    return this.server.election().electorate.committed.containsQuorum(voters) ? voters : null
+      if (id !== this.server.serverId && report.leader === leader && report.epoch === peerEpoch && report.atMs >= sinceMs)
+        voters.add(id)
+    return this.server.election().electorate.committed.containsQuorum(voters)
   }
 
   /**
@@ -223,10 +218,19 @@ export class NeighbourGuard {
     return 2 * count > (nowMs - this.firstAnswerMs < OTHER_ANSWERS_MS ? others.length : answers.length)
   }
 
+  /** The voters with which this server cannot agree on a list, because only the empty one of the two has the newer version. */
+  get listDisputes(): number[] {
+    const { electorate } = this.server.election()
+    const isDisputed = ({ identity, config }: ElectionNotification): boolean =>
+      this.isEmpty
+        ? identity?.isEmpty === false && electorate.isOlder(config)
+        : identity?.isEmpty === true && this.server.hasTransactions() && electorate.newerIn(config) !== null
+    return [...this.lastWords].flatMap(([id, word]) => (isDisputed(word) ? id : [])).toSorted((one, other) => one - other)
+  }
+
   /** Why a leader or an observer master must close the link of this learner before it changes anything, or null. */
-  whyLearnerRefused(learner: ClusterIdentity | undefined, isServing: boolean): string | null {
-    const relation = this.relationTo(learner)
-    if (relation === 'same' || relation === 'unknown' || (relation === 'guest' && isServing)) return null
+  whyLearnerRefused(learner: ClusterIdentity | undefined): string | null {
+    if (this.relationTo(learner) !== 'foreign') return null
     return `it belongs to another ensemble, with the cluster ID ${learner?.clusterId}`
   }
 
@@ -241,22 +245,21 @@ export class NeighbourGuard {
   ): string | null {
     const { server } = this
     const relation = this.relationTo(leader?.identity)
-    if (relation === 'same' || relation === 'host') return null
-    if (relation !== 'unknown')
+    if (relation === 'same') return null
+    if (relation === 'foreign')
       return `the leader belongs to another ensemble, with the cluster ID ${leader?.identity?.clusterId}`
     if (!server.hasTransactions() || (server.clusterId() !== 0 && leader?.historyId === server.clusterId())) return null
     // A stale name can lead elsewhere than the link that the winner has opened. An observer's master is another server anyway.
     if (server.election().electorate.role === 'participant' && this.identifiedIds.has(elected?.leader ?? -1))
       return `the quorum port of server ${elected?.leader} does not have the cluster ID of its votes, so it may belong to another ensemble`
-    // A quorum of the other voters must confirm a leader with another `historyId`, and one that already serves with entirely
-    // other addresses. A missing ID alone is no such sign: during an upgrade or a migration, this server may have to complete the quorum.
+    // Rule `quorum-before-join`: a quorum of the other voters must confirm a leader with another `historyId`, and one that already serves
+    // with entirely other addresses. A missing ID alone is no such sign: during an upgrade or a migration, this server may have to
+    // complete the quorum.
     const hasOtherId = server.clusterId() !== 0 && (leader?.historyId ?? 0) !== 0
     if (elected === null) return hasOtherId ? 'the designated leader has another cluster ID' : null
     if (!hasOtherId && (epoch > elected.peerEpoch || elected.leader === server.election().partner())) return null
-    const report = this.reports.get(elected.leader)
-    if (!hasOtherId && report?.isListDisjoint === false) return null
-    const sinceMs = (report?.atMs ?? 0) - ANSWER_LIFETIME_MS
-    if (this.quorumUnder(elected.leader, elected.peerEpoch, ({ atMs }) => atMs >= sinceMs) !== null) return null
+    if (!hasOtherId && this.reports.get(elected.leader)?.isListDisjoint === false) return null
+    if (this.isConfirmed(elected)) return null
     if (hasOtherId) this.refusedEpochs.set(elected.leader, epoch)
     return `no quorum of the other voters serves under server ${elected.leader}, so it may belong to another ensemble`
   }

@@ -27,6 +27,7 @@ export interface LeaderShell<Link extends object>
   serve(zxid: number): void
   /** For metrics: the role ends next, because voters look for another leader. */
   abandonedByVoters(): void
+  newClusterId(): number
 }
 
 export class LeaderController<Link extends object> {
@@ -36,6 +37,8 @@ export class LeaderController<Link extends object> {
   private readonly shell: LeaderShell<Link>
   /** Set from the binding of the quorum port until a quorum has this server's history, or the role ends. */
   private lookingVoters: LookingVoterTracker | null = null
+  /** The cluster ID that this leader has chosen for a new ensemble, or 0. */
+  private foundingId = 0
 
   constructor(context: RoleContext, replacements: MemberReplacements, shell: LeaderShell<Link>) {
     const { serverId, config, member, neighbours } = context
@@ -75,6 +78,22 @@ export class LeaderController<Link extends object> {
 
   private get nowMs(): number {
     return this.shell.runtime.clock.monotonicMs()
+  }
+
+  /**
+   * The cluster ID for LEADERINFO, or 0. The leader of a new ensemble chooses it now, so that a quorum stores it before the first
+   * transaction. Otherwise a successor could choose another, and this server would stay out with transactions that only it has logged.
+   */
+  announcedClusterId(): number {
+    const { id } = this.shell.localHistory
+    if (id !== 0 || this.context.member.info.replica.lastTransactionZxid > 0) return id
+    this.foundingId ||= this.shell.newClusterId()
+    return this.foundingId
+  }
+
+  /** The cluster ID under which this leader serves. With data from Apache's server, a learner may have one already. */
+  servingClusterId(): number {
+    return this.announcedClusterId() || this.leader.learnersClusterId || this.shell.newClusterId()
   }
 
   // --- inputs ----------------------------------------------------------------------------------

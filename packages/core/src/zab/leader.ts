@@ -78,8 +78,6 @@ export class Leader<Link extends object> {
   /** The confirmation round of the last heartbeat or `pingAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
-  /** The empty voters that were refused for their configuration. */
-  private readonly newerListSids = new Set<number>()
   private greetingCount = 0
   /** The voters with empty disks that should connect before the leader decides its epoch. */
   private expected: readonly number[] = []
@@ -152,12 +150,6 @@ export class Leader<Link extends object> {
     }
     const fenced = this.sidsIn('fenced')
     const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
-    if (this.newerListSids.size > 0)
-      return (
-        `${missing}, but refuses ${serverNames(this.newerListSids)} for an empty disk with a newer member list. Start absent members that have data, and rule out a reused address. ` +
-        'If that does not help, do not create the file initialize. To go on, and risk losing writes that only other servers have, ' +
-        'copy the dynamic configuration file that it uses here with its name, set dynamicConfigFile to it, and restart'
-      )
     if (fenced.length > 0)
       return (
         `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only when a quorum serves or all other voters have connected after it. ` +
@@ -487,13 +479,10 @@ export class Leader<Link extends object> {
       return
     }
     const info = readLearnerInfoData(data)
-    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, this.state === 'leading') ?? null
+    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity) ?? null
     if (refusal !== null) return this.close(link, refusal)
     // This includes the proposed version. Once synchronised, a learner with a wrong file would announce it as committed, and be believed.
     if (info.configVersion > this.configs.committed.version) {
-      const isEmpty = info.identity?.isEmpty === true
-      if (isEmpty && info.serverId !== null && this.configs.lastSeen.voters.has(info.serverId))
-        this.newerListSids.add(info.serverId)
       this.close(
         link,
         `its configuration version ${bareHexText(info.configVersion)} is newer than this server's version ${bareHexText(this.configs.committed.version)}`,
@@ -501,7 +490,6 @@ export class Leader<Link extends object> {
       return
     }
     const sid = info.serverId ?? --this.anonymousSid
-    this.newerListSids.delete(sid)
     if (sid === this.options.sid) {
       // The leader would mistake this learner's acknowledgements for those of its own log.
       this.close(link, `it has the id of this server, ${sid}: one of the two servers has a wrong myid file`)

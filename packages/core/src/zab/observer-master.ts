@@ -152,7 +152,7 @@ export class ObserverMaster<Link extends object> {
       return
     }
     const info = readLearnerInfoData(packetReaderOf(bytes, start, end))
-    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity, true) ?? null
+    const refusal = this.options.neighbours?.whyLearnerRefused(info.identity) ?? null
     if (refusal !== null) return this.close(link, refusal)
     const { version } = this.options.configs.committed
     if (info.configVersion > version) {

@@ -1,5 +1,6 @@
 import { type ClusterIdentity, type ElectionNotification, PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { VoteZxidSentinel } from '../../src/election/disk-status.ts'
 import { Electorate } from '../../src/election/electorate.ts'
 import { FastLeaderElection } from '../../src/election/fast-leader-election.ts'
 import { NeighbourGuard } from '../../src/election/neighbour-guard.ts'
@@ -9,6 +10,8 @@ import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 const [OURS, THEIRS] = [11, 22]
 /** Server 3 leads epoch 5. */
 const ELECTED = { leader: 3, zxid: 0, peerEpoch: 5 }
+
+const SELF_VOTE = { leader: 1, zxid: 0, peerEpoch: 1 }
 
 const listOf = (...hosts: string[]) => hosts.map((host, index) => `server.${index + 1}=${host}:2888:3888:participant`).join('\n')
 const OUR_LIST = listOf('0.0.0.0', 'x2', 'x3')
@@ -22,7 +25,6 @@ function identityOf(serverId: number, fields: Partial<ClusterIdentity> = {}): Cl
     serverId,
     recipientId: 1,
     servingEpoch: 5,
-    joinedId: 0,
     isEmpty: false,
     relatedIds: [],
     marks: [],
@@ -36,13 +38,13 @@ function voteOf(serverId: number, config = OUR_LIST): ElectionNotification {
 }
 
 /** The guard of server 1. `hear` with null for the fields stands for Apache's server or an earlier release. */
-function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIST) {
+function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIST, selfVote = SELF_VOTE) {
   const electorate = new Electorate(configurationOf(list), false)
   const guard = new NeighbourGuard({
     serverId: 1,
     clusterId: () => disk.clusterId,
     hasTransactions: () => disk.hasTransactions,
-    election: () => ({ electorate, partner: () => (electorate.voters.size === 2 ? 2 : null) }),
+    election: () => ({ electorate, selfVote, partner: () => (electorate.voters.size === 2 ? 2 : null) }),
   })
   const hear = (
     serverId: number,
@@ -57,68 +59,56 @@ function setUp(disk = { clusterId: OURS, hasTransactions: true }, list = OUR_LIS
   return { guard, hear, disk }
 }
 
-test('quorum-before-join: a member joins another cluster only when a quorum of its other voters serves it', () => {
+test('other-id-stays-out: a member with transactions stays out of a cluster that serves at all other addresses', () => {
   const { guard, hear } = setUp()
-  expect(hear(3)).toBe('foreign')
+  expect([hear(3), hear(2), hear(3)]).toEqual(['foreign', 'foreign', 'foreign'])
   expect(guard.whyLeaderRefused({ identity: identityOf(3) }, 5, ELECTED)).toContain('another ensemble')
-  expect(hear(2)).toBe('host')
-  expect(guard.whyLeaderRefused({ identity: identityOf(3) }, 5, ELECTED)).toBeNull()
-  expect(guard.identity).toMatchObject({ clusterId: OURS, joinedId: THEIRS })
+  expect(guard.identity.clusterId).toBe(OURS)
 })
 
-test('only-dialled-count: a whole ensemble that calls a member stays foreign', () => {
-  const { hear } = setUp()
-  expect([hear(2, {}, { isDialled: false }), hear(3, {}, { isDialled: false }), hear(3)]).toEqual(Array(3).fill('foreign'))
+test.each([3, 2])('a disk without transactions goes without its ID until it serves, among %i voters', (count) => {
+  const { guard, hear } = setUp({ clusterId: OURS, hasTransactions: false }, listOf(...['x1', 'x2', 'x3'].slice(0, count)))
+  expect(hear(2, {}, { isDialled: false })).toBe('foreign')
+  expect(hear(2, { servingEpoch: 0 })).toBe('unknown')
+  expect(guard.identity).toMatchObject({ clusterId: 0, isEmpty: true })
+  expect(guard.whyLeaderRefused({ historyId: THEIRS, identity: identityOf(2) }, 5, ELECTED)).toBeNull()
+  guard.synchronised(5)
+  expect([hear(2), guard.identity.clusterId]).toEqual(['foreign', OURS])
 })
 
-test('votes-prove-nothing: a voter that has only decided for a stranger is no witness', () => {
+test.each([
+  ['has a later epoch', { peerEpoch: 6 }],
+  ['has lost its transactions', { zxid: VoteZxidSentinel.incomplete }],
+])('a disk without transactions keeps its ID if it %s', (_, vote) => {
+  const { hear } = setUp({ clusterId: OURS, hasTransactions: false }, OUR_LIST, { ...SELF_VOTE, ...vote })
+  expect([hear(2), hear(3)]).toEqual(['foreign', 'foreign'])
+})
+
+test('votes-prove-nothing: a voter that has only decided for a stranger confirms no leader', () => {
   const { guard, hear } = setUp()
   hear(2, { clusterId: 0, servingEpoch: 0 })
-  expect(hear(3)).toBe('foreign')
   hear(3, null)
   expect(guard.whyLeaderRefused({ historyId: THEIRS }, 5, ELECTED)).toContain('no quorum of the other voters')
 })
 
 test.each([
-  ['of a third cluster', { clusterId: 33 }, 0],
-  ['of our own cluster', { clusterId: OURS }, 0],
-  ['in another epoch', { servingEpoch: 4 }, 0],
-  ['with another id', { serverId: 3 }, 0],
-  ['that was heard long ago', {}, -3001],
-])('a server %s is no witness', (_, fields, nowMs) => {
-  const { hear } = setUp()
-  hear(2, fields, { nowMs })
-  expect(hear(3)).toBe('foreign')
-})
-
-test('the vote of a server that sends no identity is a witness', () => {
-  const { hear } = setUp()
-  hear(2, null)
-  expect(hear(3)).toBe('host')
-})
-
-test('one of two voters keeps its data', () => {
-  expect(setUp(undefined, listOf('x1', 'x2')).hear(2)).toBe('foreign')
-})
-
-test('a guest takes its word back when a real member returns to the address of a witness', () => {
-  const { hear } = setUp()
-  expect([hear(2), hear(3), hear(2, { clusterId: OURS }), hear(3)]).toEqual(['foreign', 'host', 'same', 'foreign'])
-})
-
-test("a guest that keeps its ID under Apache's leader gets its vote back when it serves", () => {
+  ['of our own cluster', { clusterId: OURS }, 0, true],
+  ['that sends no identity', null, 0, true],
+  ['of another cluster', {}, 0, false],
+  ['in another epoch', { clusterId: OURS, servingEpoch: 4 }, 0, false],
+  ['with another id', { clusterId: OURS, serverId: 3 }, 0, false],
+  ['that was heard long ago', { clusterId: OURS }, -3001, false],
+])('whether a voter %s confirms a leader without an identity', (_, fields, nowMs, isConfirmed) => {
   const { guard, hear } = setUp()
-  hear(3, null)
-  hear(2)
-  guard.synchronised(5)
-  expect(guard.identity).toMatchObject({ joinedId: 0, relatedIds: [THEIRS], servingEpoch: 5 })
+  hear(2, fields, { nowMs })
+  hear(3, null, { config: OTHER_LIST })
+  expect(guard.whyLeaderRefused(null, 5, ELECTED) === null).toBe(isConfirmed)
 })
 
-test('a leader refuses a stranger, and takes a guest only while it serves', () => {
+test('a leader refuses a learner with another ID', () => {
   const { guard } = setUp()
-  const learners = [identityOf(2), identityOf(2, { joinedId: OURS }), identityOf(2, { clusterId: 0 }), undefined]
-  expect(learners.map((learner) => guard.whyLearnerRefused(learner, true) === null)).toEqual([false, true, true, true])
-  expect(learners.map((learner) => guard.whyLearnerRefused(learner, false) === null)).toEqual([false, false, true, true])
+  const learners = [identityOf(2), identityOf(2, { clusterId: OURS }), identityOf(2, { clusterId: 0 }), undefined]
+  expect(learners.map((learner) => guard.whyLearnerRefused(learner) === null)).toEqual([false, true, true, true])
 })
 
 test('a common transaction counts for both sides, until the disk gets another history', () => {
@@ -145,7 +135,7 @@ test.each([false, true])(
   },
 )
 
-test('a leader without an identity needs a quorum of the others if it has another ID, or serves with other addresses', () => {
+test('quorum-before-join: a leader without an identity needs a quorum of the others if it has another ID, or serves with other addresses', () => {
   const { guard, hear } = setUp()
   hear(3, null, { config: OTHER_LIST })
   expect(guard.whyLeaderRefused(null, 5, ELECTED)).not.toBeNull()
@@ -184,8 +174,18 @@ test('a member takes no list from an empty server', () => {
   expect([true, false].map((isEmpty) => guard.trustsListOf(identityOf(2, { clusterId: 0, isEmpty }), 0))).toEqual([false, true])
 })
 
-test('one of two voters joins its partner if it has no transaction to lose', () => {
-  expect(setUp({ clusterId: OURS, hasTransactions: false }, listOf('x1', 'x2')).hear(2)).toBe('host')
+test('both sides notice that only the empty one has the newer list, until the peer has it too', () => {
+  const newer = `${OUR_LIST}\nversion=500000000`
+  const member = setUp()
+  member.hear(2, { clusterId: 0, isEmpty: true }, { config: newer })
+  member.hear(3, { clusterId: 0, isEmpty: true })
+  expect(member.guard.listDisputes).toEqual([2])
+  const empty = setUp({ clusterId: 0, hasTransactions: false }, newer)
+  empty.hear(2, { clusterId: 0, isEmpty: true }, { config: OUR_LIST })
+  empty.hear(3, {}, { config: OUR_LIST })
+  expect(empty.guard.listDisputes).toEqual([3])
+  empty.hear(3)
+  expect(empty.guard.listDisputes).toEqual([])
 })
 
 test('beside a foreign partner, an oracle lets only a server lead that has served since its start', () => {
@@ -237,7 +237,6 @@ test.each([
   ['same', OTHER_LIST, ['adopts']],
   ['unknown', OTHER_LIST, []],
   ['unknown', listOf('y1', 'X2', 'y3'), ['adopts']],
-  ['guest', OUR_LIST, []],
 ] as const)('a newer list needs an equal ID or a common address (%s, %#)', (relation, list, expected) => {
   const events: string[] = []
   electionWith(events).notification(3, voteOf(3, `${list}\nversion=500000000`), 0, relation)

@@ -342,7 +342,7 @@ test('a learner that knows a newer configuration is refused', () => {
 /** The winner holds version 5 as a proposal, and server 2 has committed `configVersion`. */
 function greetedWith(configVersion: number, isEmpty: boolean): Bench {
   const bench = new Bench({ lastSeen: makeConfig([1, 2, 3], { observers: [4], version: 5 }), isReconfigEnabled: true })
-  const identity = { clusterId: 0, serverId: 2, recipientId: 1, servingEpoch: 0, joinedId: 0, isEmpty, relatedIds: [], marks: [] }
+  const identity = { clusterId: 0, serverId: 2, recipientId: 1, servingEpoch: 0, isEmpty, relatedIds: [], marks: [] }
   const out = new ByteWriter(128)
   writeLearnerInfo(out, { serverId: 2, protocolVersion: 0x10000, configVersion })
   writeExtension(out, { readableBytes: 1 << 20, lastTransaction: null, hasLeases: true, identity })
@@ -352,17 +352,6 @@ function greetedWith(configVersion: number, isEmpty: boolean): Bench {
 
 test.each([true, false])('a learner that has committed the proposed configuration is refused (empty: %s)', (isEmpty) => {
   expect(greetedWith(5, isEmpty).take()).toEqual(["s2 closed: its configuration version 5 is newer than this server's version 0"])
-})
-
-test('a winner tells the operator about an empty voter with an unknown configuration, until that voter is accepted', () => {
-  const bench = greetedWith(6, true)
-  expect(bench.leader.waitReason).toMatch(
-    /refuses server 2 for an empty disk with a newer member list.*do not create the file initialize.*risk losing writes/,
-  )
-
-  bench.greet(2, 0)
-
-  expect(bench.leader.waitReason).not.toMatch(/refuses/)
 })
 
 test('the leader resigns if a voter has accepted a later epoch, so that a new epoch begins', () => {

@@ -1,11 +1,12 @@
 // Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are diverged data, another cluster's
-// data, a new or incomplete disk in an established ensemble, or a port that cannot be bound.
+// data, a new or incomplete disk in an established ensemble, a member list that only empty members have, or a port
+// that cannot be bound.
 
 import { type DataConflict, type DiskDataLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { formatAcceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../runtime/runtime.ts'
-import { foreignServerText } from '../status/server-view.ts'
+import { type ForeignServer, foreignServerText, NEWER_LIST_ADVICE } from '../status/server-view.ts'
 import type { ElectionService } from './election/election-service.ts'
 import type { QuorumPortBindMonitor } from './leader/quorum-port-bind-monitor.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
@@ -20,7 +21,8 @@ const CONTRADICTION =
 export interface JoinStatusReporterDeps {
   readonly timers: Timers
   readonly logger: Logger
-  readonly dataDir: string
+  /** See `diskChoicesText`. */
+  readonly diskChoices: () => string
   readonly permission: Pick<NewDiskPermission, 'isGranted' | 'path'>
   readonly port: QuorumPortBindMonitor
   readonly election: () => ElectionService
@@ -38,11 +40,11 @@ export class JoinStatusReporter {
   }
 
   reportConflict(data: DataConflict): void {
-    const { logger, dataDir } = this.deps
+    const { logger, diskChoices } = this.deps
     if (data.kind === 'outside') {
       logger.warn(
         `This server stays outside the ensemble: its data are of another history than that of the quorum in epoch ${data.leaderEpoch}. Nothing was changed. ` +
-          `To join with a copy of the ensemble's data, stop this server, move ${dataDir}/version-2 away and start it. If this server has the correct data, restore the ensemble from it instead`,
+          diskChoices(),
       )
     } else if (data.kind === 'contradicted') {
       logger.warn(CONTRADICTION)
@@ -61,6 +63,9 @@ export class JoinStatusReporter {
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   startPolling(): void {
     const { member, permission } = this.deps
+    // With a refused member list, every election may end before the first poll.
+    const listText = this.listText()
+    if (listText !== null) this.logWaitReason(listText)
     // Check at once if an operator has already approved the data loss. The approval takes effect only during an election, and every
     // election may end before the first poll, with a winner that cannot lead without this disk.
     this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
@@ -83,7 +88,9 @@ export class JoinStatusReporter {
     if (!member.pollApproval()) {
       const { disk } = member
       const { awaitedVoters } = election().machine
-      if (disk.kind === 'incomplete') this.logWaitReason(this.lossText(disk))
+      const operatorText = this.strandedText() ?? this.listText()
+      if (operatorText !== null) this.logWaitReason(operatorText)
+      else if (disk.kind === 'incomplete') this.logWaitReason(this.lossText(disk))
       else if (awaitedVoters !== null) this.logWaitReason(this.newDiskText(awaitedVoters))
       else if (this.foreignText() !== '') this.logWaitReason(`a quorum${this.foreignText()}`)
     }
@@ -101,10 +108,15 @@ export class JoinStatusReporter {
     if (backoff.outsideOf !== null) {
       return (
         `an operator: its data are of another history than those of the quorum that serves in epoch ${backoff.outsideOf}. ` +
-        'To let it join with a copy of the data of the ensemble, stop it, move its version-2 directory away and start it'
+        this.deps.diskChoices()
       )
     }
+    const isAdmitted = role !== null && role.leadership === null && role.progress !== 'discovery'
+    const listText = isAdmitted ? null : this.listText()
+    if (listText !== null) return listText
     if (role !== null) return role.obstacle
+    const strandedText = this.strandedText()
+    if (strandedText !== null) return strandedText
     if (disk.kind === 'incomplete') return this.lossText(disk)
     if (!mayVote(disk)) {
       return (
@@ -126,14 +138,46 @@ export class JoinStatusReporter {
     return `${serverNames(silent)}, from which no message has arrived${others}${portProblem}${this.foreignText()}`
   }
 
+  private get foreignVoters(): ForeignServer[] {
+    return this.deps.election().screening.foreignServers.filter(({ isDialled }) => isDialled)
+  }
+
+  /**
+   * Null if the voters that have no other cluster ID are a quorum. This server's data may then be the ensemble's, so its operator gets no
+   * command that moves it away.
+   */
+  private strandedText(): string | null {
+    const found = this.foreignVoters
+    const { committed } = this.deps.election().machine.electorate
+    const rest = [...committed.voters].filter((id) => !found.some(({ serverId }) => serverId === id))
+    if (found.length === 0 || this.deps.election().screening.guard.identity.isEmpty || committed.containsQuorum(new Set(rest)))
+      return null
+    return (
+      `an operator: its data belongs to another cluster than that of ${serverNames(found.map(({ serverId }) => serverId))}. ` +
+      `${found.map(foreignServerText).join('. ')}. This server keeps its data. If an address was reused, start the absent member or correct DNS. ` +
+      this.deps.diskChoices()
+    )
+  }
+
   /** Empty unless other ensembles answer at members' addresses. */
   private foreignText(): string {
-    const found = this.deps.election().screening.foreignServers.filter(({ isDialled }) => isDialled)
+    const found = this.foreignVoters
     if (found.length === 0) return ''
     return (
-      `. ${found.map(foreignServerText).join('. ')}. This server keeps its data. If the address was reused, start the absent member or correct DNS. ` +
-      "If a member has another cluster's disk, stop that member, move its version-2 directory away and start it"
+      `. ${found.map(foreignServerText).join('. ')}. This server keeps its data. Start the absent members, or correct DNS. ` +
+      "A member with another cluster's disk then names the commands for it"
     )
+  }
+
+  /** Null unless the members with data lack a list that empty ones have. The file `initialize` would not help, and could lose writes later. */
+  private listText(): string | null {
+    const { guard } = this.deps.election().screening
+    if (guard.listDisputes.length === 0) return null
+    const others = serverNames(guard.listDisputes)
+    const problem = guard.identity.isEmpty
+      ? `its own disk is new, and its member list is newer than that of ${others}`
+      : `it takes no newer member list from the empty disk of ${others}`
+    return `a member with both the data and the newest member list: ${problem}. Start absent members that have data. ${NEWER_LIST_ADVICE}`
   }
 
   private lossText(loss: DiskDataLoss): string {

@@ -26,6 +26,7 @@ import type { ServerDeps } from '../serving/running-server.ts'
 import { logEntryReadLimitBytes } from '../writes/transaction-limits.ts'
 import { ArchiveMemberPolicy, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive-member-policy.ts'
 import { ClientFrontend } from './client-frontend.ts'
+import { diskChoicesText } from './disk-choices.ts'
 import { DiskProbe } from './disk-probe.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { QuorumOracleFile } from './election/oracle.ts'
@@ -157,7 +158,7 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     this.joinState = new JoinStatusReporter({
       timers: runtime.timers,
       logger,
-      dataDir: directories.dataDir,
+      diskChoices: () => diskChoicesText({ config, directories, supervisor: runtime.supervisor }, this.localHistory.id),
       permission: this.newDiskPermission,
       port: this.leadingPort,
       election: () => this.election,

@@ -45,6 +45,16 @@ export interface Runtime {
   readonly fanOut?: FanOut
   /** In a Kubernetes pod: whether the process is about to stop. The other pods read it at `/health/member`. */
   readonly intent?: () => string
+  /** What starts and stops this process, unless `zkServer.sh` does. Advice to operators names its commands. */
+  readonly supervisor?: Supervisor | undefined
+}
+
+export type Supervisor = { readonly kind: 'systemd' } | { readonly kind: 'pod'; readonly choices: DiskChoices }
+
+/** Shell commands for a member whose data belongs to another cluster than the other members' data. */
+export interface DiskChoices {
+  readonly takeOthers: string
+  readonly keepOwn: string
 }
 
 /** The number of open file descriptors of the process, and its limit. */

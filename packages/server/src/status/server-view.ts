@@ -147,6 +147,10 @@ export function foreignServerText({ serverId, address, clusterId, isDialled }: F
     : `Server ${serverId} of another ensemble (cluster ID ${clusterId}) calls from ${address}`
 }
 
+/** The way out if only empty members have the newest member list. Every member names it in its reason, and `doctor` looks for it there. */
+export const NEWER_LIST_ADVICE =
+  'Do not create the file initialize. Follow "Only empty members have the new member list" in docs/operating/recovery.md'
+
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
 export interface SyncedLearners {
   readonly epoch: number

@@ -77,7 +77,7 @@ function drawQuorum({ servers, ledger, quorums, random, settings: { features } }
     quorums.every((quorum) => ledger.isQuorum(quorum, new Set(some.map(({ id }) => id))))
   const mayApprove = features.has('disaster') && !features.has('foreign-disk')
   let chosen = servers.filter(({ id }) => mayApprove || !ledger.doubtful.has(id))
-  if (ledger.isVoid || ledger.hasRivalIds || !isQuorum(chosen)) return null
+  if (ledger.isVoid || !isQuorum(chosen)) return null
   for (const _ of servers) {
     const spared = random.pick(chosen)
     const fewer = chosen.filter((server) => server !== spared)
@@ -100,7 +100,6 @@ export function healAllServers(ensemble: ConsensusEnsemble, faultPhase: FaultPha
       )
     )
   }
-  ledger.isVoid ||= ledger.hasRivalIds
   for (let limitMs = 1000; limitMs < LIVENESS_TIMEOUT_MS; limitMs *= 2) {
     if (runWithWrites(ensemble, limitMs, isEverywhere)) return
     if (isLossFinal(ensemble)) acceptLosses(ensemble)
@@ -183,7 +182,7 @@ function releaseObservers({ leader, servers }: ConsensusEnsemble): void {
 
 /**
  * Does what the manual asks of an operator: empties the disks with diverged logs or another cluster's data, and accepts the loss if no data
- * is left.
+ * is left. If the kept disk has an older member list than the emptied ones, its server gets their list.
  */
 function keepOneHistory(ensemble: ConsensusEnsemble): void {
   const { servers, ledger, random } = ensemble
@@ -207,6 +206,14 @@ function keepOneHistory(ensemble: ConsensusEnsemble): void {
     }
     if (candidates.length === 0) server.disk.isApproved = true
   }
+  const keeper = servers.find(({ disk }) => disk === kept)
+  const hasList = ({ disk, committed: own }: ConsensusServer): boolean => disk.last.zxid > 0 && own.version === committed.version
+  if (keeper === undefined || ensemble.leader !== null || servers.some(hasList)) return
+  ensemble.trace?.(`OPERATOR copies the newest member list to ${keeper.id}`)
+  keeper.crash()
+  keeper.committed = committed
+  if (keeper.lastSeen.version < committed.version) keeper.lastSeen = committed
+  keeper.start()
 }
 
 /** Runs the ensemble and proposes one write on each leader, until `isDone` is true for one of the writes or `limitMs` has passed. */

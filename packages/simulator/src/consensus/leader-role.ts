@@ -198,6 +198,7 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
   sendLeaderInfo(wire: SimulatedLink, zxid: number): void {
     wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY_HISTORY.bytes, {
       lastMark: this.host.replica.latestMarks()[0],
+      historyId: this.controller.announcedClusterId(),
       hasRunStandalone: this.controller.hasRunStandalone,
       identity: this.host.election.screening.guard.identity,
     })
@@ -205,6 +206,10 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
 
   synchronise(wire: SimulatedLink, learner: LearnerHistory): void {
     new SimulatedLearnerSync(this.host, this.leader, wire, learner).start()
+  }
+
+  newClusterId(): number {
+    return 1 + this.host.shared.random.next32()
   }
 
   proposeNoOp(): void {
@@ -248,11 +253,10 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
   }
 
   serve(zxid: number): void {
-    const { disk, replica, shared } = this.host
+    const { disk, replica } = this.host
     for (const transaction of replica.unapplied) replica.apply(transaction)
     replica.epochZxid = zxid
-    disk.clusterId ||= this.leader.learnersClusterId || 1 + shared.random.next32()
-    shared.ledger.clusterIds.add(disk.clusterId)
+    disk.clusterId = this.controller.servingClusterId()
     this.areWritesOpen = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
     this.host.recordEvent('establishes')

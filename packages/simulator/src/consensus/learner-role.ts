@@ -153,6 +153,7 @@ export class SimulatedLearnerRole implements LearnerShell, SimulatedLinkHost {
   persistCurrentEpoch(epoch: number): void {
     const { disk, shared } = this.host
     check(disk.durable === this.leadersHistory, 'I9', "a learner must adopt an epoch with exactly its leader's history on disk")
+    disk.clusterId = this.wire?.greeting?.enclosure.historyId || disk.clusterId
     this.host.afterEpoch(() => {
       shared.ledger.adopt(disk, epoch)
       this.host.recordEvent('adopts')

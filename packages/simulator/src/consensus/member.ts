@@ -104,7 +104,7 @@ export class SimulatedMemberProcess implements RoleHost, MemberRuntimeState, Mem
     this.joinState = new JoinStatusReporter({
       timers: runtime.timers,
       logger,
-      dataDir: this.config.dataDir,
+      diskChoices: () => 'Move its data away',
       permission: { path: 'initialize', isGranted: () => disk.isApproved },
       port: this.port,
       election: () => this.election,

@@ -22,20 +22,9 @@ export class SafetyChecker {
   readonly doubtful: Set<number> = new Set()
   /** The history with which each established epoch began. */
   readonly epochs: Map<number, Transaction> = new Map()
-  /** The cluster IDs under which leaders have served. */
-  readonly clusterIds: Set<number> = new Set()
   /** The disks that each server has had, because an acknowledgement may outlive its disk. */
   private readonly disks: [number, ModelDisk][] = []
   private readonly promisedEpochs = new Set<number>()
-
-  /**
-   * Whether leaders have used different cluster IDs, which exempts a schedule from the liveness checks. The ID is sent with UPTODATE. If
-   * the first leader fails before sending it, the next generates another ID. With no transaction in common, the two then form no quorum
-   * together.
-   */
-  get hasRivalIds(): boolean {
-    return this.clusterIds.size > 1
-  }
 
   mounted(id: number, disk: ModelDisk): void {
     this.disks.push([id, disk])

@@ -9,6 +9,7 @@ export interface PacketExtras {
   readonly hasClients?: boolean
   readonly hasRunStandalone?: boolean
   readonly identity?: ClusterIdentity
+  readonly historyId?: number
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */
   readonly history?: Transaction

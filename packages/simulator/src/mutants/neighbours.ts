@@ -28,23 +28,12 @@ export const NEIGHBOUR_MUTANTS: readonly Mutant[] = [
     plant: () => trustStrangers(({ recipientId }) => recipientId >= 0),
   },
   methodMutant(
-    'one-stranger-is-a-quorum',
-    'a member gives up its history when one voter serves under another cluster ID',
+    'gives-up-id-with-data',
+    'a member with transactions gives up its cluster ID when a stranger answers at the address of a voter',
     ['ensembles stay apart'],
     NeighbourGuard,
-    'quorumUnder',
-    () => () => new Set(),
-  ),
-  methodMutant(
-    'callers-are-witnesses',
-    'a member joins the ensemble whose servers call it at an inherited address',
-    ['ensembles stay apart'],
-    NeighbourGuard,
-    'record',
-    (original) =>
-      function (this: NeighbourGuard, origin: object, ...rest: unknown[]) {
-        return original.call(this, { ...origin, isDialled: true }, ...rest)
-      },
+    'mayGiveUpIdFor',
+    () => () => true,
   ),
   methodMutant(
     'empty-member-passes-list',

@@ -20,8 +20,7 @@ import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
   'follows-a-stranger': [1617, 'reused-address'],
   'takes-a-strangers-list': [2612, 'reused-address'],
-  'one-stranger-is-a-quorum': [1617, 'reused-address'],
-  'callers-are-witnesses': [1087, 'neighbour'],
+  'gives-up-id-with-data': [1617, 'reused-address'],
   'one-server-ends-session': [193, 'reused-address'],
   'one-server-shows-restore': [1010, 'reused-address'],
   'any-name-is-accepted': [63, 'neighbour'],

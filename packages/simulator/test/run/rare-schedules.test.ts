@@ -20,11 +20,6 @@ const ACCEPTED: Record<string, { cause: string; invariant: string; manual: strin
     invariant: 'clients are served',
     manual: 'A leader whose links slow down gradually stays while heartbeats keep arriving in both directions',
   },
-  '120300001-second-leader-chooses-another-cluster-id.json': {
-    cause: 'followers learn the cluster ID only with UPTODATE, and two servers without a common transaction compare their IDs',
-    invariant: 'a healthy quorum serves',
-    manual: "If an ensemble's first leader fails just before its followers serve, its disk counts as another cluster's",
-  },
 }
 
 function stored(name: string): Scenario {

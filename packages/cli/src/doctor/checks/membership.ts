@@ -1,4 +1,4 @@
-import { parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
+import { NEWER_LIST_ADVICE, parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
 import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import { otherEnsembleWarnings } from '../../survey/other-ensembles.ts'
 import type { Finding } from '../finding.ts'
@@ -24,7 +24,7 @@ export function checkOtherEnsembles({ members }: EnsembleInfo): readonly Finding
     problem,
     meaning: "An address was reused, or a member has another cluster's disk. The two ensembles ignore each other's votes.",
     remedy:
-      'Start the absent member, or correct DNS. For a wrong disk, see "Diverged log or wrong cluster" in docs/operating/recovery.md.',
+      'Start the absent members, or correct DNS. A member with a wrong disk then names the commands that keep its data or take the ensemble\'s. See "Diverged log or wrong cluster" in docs/operating/recovery.md.',
   }))
 }
 
@@ -34,6 +34,7 @@ export function checkMembership(info: EnsembleInfo): readonly Finding[] {
     diagnosis.membership === null ? [] : [{ name, membership: parseMembershipText(diagnosis.membership, true) }],
   )
   if (first === undefined) return []
+  const isKnownOnlyToEmpty = info.members.some(({ diagnosis }) => diagnosis?.reason?.includes(NEWER_LIST_ADVICE))
   return others.flatMap((other): Finding[] => {
     const differences = membershipDifferences(first, other)
     if (differences.length === 0) return []
@@ -42,8 +43,9 @@ export function checkMembership(info: EnsembleInfo): readonly Finding[] {
         severity: 'error',
         problem: `${capitalize(first.name)} and ${other.name} have different lists of members:\n${differences.join('\n')}`,
         meaning: 'They may fail to connect to each other, or disagree on what a majority is.',
-        remedy:
-          'Give all members the same server.N lines and restart them one after the other. After a reconfiguration the list is in the file that dynamicConfigFile names.',
+        remedy: isKnownOnlyToEmpty
+          ? `${NEWER_LIST_ADVICE}.`
+          : 'Give all members the same server.N lines and restart them one after the other. After a reconfiguration the list is in the file that dynamicConfigFile names.',
       },
     ]
   })

@@ -358,7 +358,7 @@ export class ElectionService {
     const relation = this.screening.guard.relationToSender(serverId, notification?.identity)
     if (notification === null || relation === 'foreign') return
     if (this.heardIds.size < HEARD_IDS_MAX) this.heardIds.add(serverId)
-    if (notification.isLeaderMissed && (relation === 'same' || relation === 'unknown')) this.leaderMissed(serverId, notification)
+    if (notification.isLeaderMissed && relation !== 'suspect') this.leaderMissed(serverId, notification)
     this.machine.notification(serverId, notification, this.nowMs(), relation)
   }
 

@@ -320,7 +320,7 @@ export class LeaderRole implements Role, LeaderShell<QuorumLink> {
     const aclInherit = this.deps.config.inheritingPaths.join()
     // An archive gets the cluster ID only once this server serves. A voter needs it earlier, to store it with the history that it adopts.
     const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
-    const clusterId = isVoter || this.phase.name === 'serving' ? this.localHistory.id : 0
+    const clusterId = isVoter || this.phase.name === 'serving' ? this.controller.announcedClusterId() : 0
     writeLeaderInfo(link.out, zxid, {
       readableBytes: MEMBER_PACKET_LENGTH_MAX,
       lastTransaction,
@@ -340,6 +340,10 @@ export class LeaderRole implements Role, LeaderShell<QuorumLink> {
       )
     }
     beginLearnerSync(this.deps, this.leader, link, learner, !this.links.isObserver(link))
+  }
+
+  newClusterId(): number {
+    return newClusterId(this.deps.runtime.random)
   }
 
   proposeNoOp(): void {
@@ -409,13 +413,7 @@ export class LeaderRole implements Role, LeaderShell<QuorumLink> {
     )
     replica.database.lastZxid = zxid
     const sinceMs = runtime.clock.monotonicMs()
-    if (
-      localHistory.id === 0 &&
-      !storeOrFailServer(this.deps, () =>
-        localHistory.adoptClusterId(this.leader.learnersClusterId || newClusterId(runtime.random)),
-      )
-    )
-      return
+    if (!storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.controller.servingClusterId()))) return
     const serving = new ActiveLeader(
       this.deps,
       this.leader,

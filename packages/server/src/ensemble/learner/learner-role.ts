@@ -320,12 +320,8 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerShell, Learn
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
     const { localHistory, clients } = this.deps
-    // Adopt the leader's cluster ID now. UPTODATE also carries it, but may never arrive, leaving the old ID with the leader's data.
-    if (
-      localHistory.id !== 0 &&
-      this.leaderClusterId !== 0 &&
-      !storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.leaderClusterId))
-    )
+    // Adopt the leader's cluster ID now. UPTODATE also carries it, but may never arrive, leaving the leader's data with another ID or none.
+    if (this.leaderClusterId !== 0 && !storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.leaderClusterId)))
       return
     storeEpoch(this.deps, 'currentEpoch', epoch, () => {
       clients.retained.adopt(this.upstream.termOf(epoch))
