@@ -205,7 +205,7 @@ export class ShellSession {
     const target = { servers: named, options: this.options.client }
     const { servers, options: client } = (await this.options.settle?.(target)) ?? target
     try {
-      const { logger, runtime } = reportServerFailures(onFailure, client.runtime)
+      const { logger, runtime } = reportServerFailures(onFailure, serverCount(servers) === 1, client.runtime)
       return new ZooKeeper(servers, {
         ...client,
         auth: [...(client.auth ?? []), ...added],
