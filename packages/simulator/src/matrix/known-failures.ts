@@ -37,12 +37,22 @@ export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
           `blocked-port@${role}+cut-peers@${role}`,
         ]),
         'blocked-port@leader+empty-disk@follower',
+        'blocked-port@leader+blocked-port@follower',
       ),
     invariants: ['a healthy quorum serves'],
     outageMs: 23_000,
     apache: 'over 40 s, against our 19.6 s',
     manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
     example: { cell: 'blocked-port@leader+kill@follower', seed: 8 },
+  },
+  {
+    cause: 'a suspect client believes a neighbour that calls its session expired, while its own ensemble has no quorum',
+    cells: ['reused-address@follower+outgrown-disk@other'],
+    invariants: [LOST_SESSION_INVARIANT],
+    outageMs: 1000,
+    apache: 'not measured',
+    manual: 'gives up its session if a server of another ensemble calls it expired',
+    example: { cell: 'reused-address@follower+outgrown-disk@other', seed: 770_413 },
   },
 ]
 
