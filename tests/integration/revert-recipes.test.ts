@@ -286,6 +286,93 @@ test.each(['/app/jobs', '/app/jobs/entries'])(
   },
 )
 
+/** A producer and a worker of one kind of queue at /app/jobs. `finish` returns the payload of a job that it has run. */
+const LIBRARIES: Readonly<
+  Record<string, (zk: ZooKeeper) => { put(job: string): Promise<unknown>; finish(): Promise<string | null> }>
+> = {
+  ours: (zk) => ({
+    put: (job) => new FifoQueue(zk, '/app/jobs').put(job, { deduplicationKey: job }),
+    async finish() {
+      const entry = await new FifoQueue(zk, '/app/jobs').poll()
+      await entry?.acknowledge()
+      return entry && Buffer.from(entry.data).toString()
+    },
+  }),
+  kazoo: (zk) => ({
+    put: (job) => zk.create('/app/jobs/entry-100-', job, { mode: 'persistent-sequential', withParents: true }),
+    async finish() {
+      const [name] = (await zk.children('/app/jobs')).sort()
+      if (name === undefined) return null
+      const job = (await zk.get(`/app/jobs/${name}`)).text()
+      await zk.delete(`/app/jobs/${name}`)
+      return job
+    },
+  }),
+}
+
+test.each(Object.keys(LIBRARIES).flatMap((library) => ['at once', 'node by node'].map((way) => [library, way] as const)))(
+  "each job of a queue of %s that is deleted %s runs once, if one follows the plan's advice and repeats the reverts",
+  async (library, way) => {
+    for (const finishedCount of [0, 1, 4]) {
+      await using stage = await start()
+      await using worker = await connect(stage.address)
+      const queue = (LIBRARIES[library] as (typeof LIBRARIES)[string])(worker)
+      const ran: string[] = []
+      const work = async (count = Number.POSITIVE_INFINITY): Promise<void> => {
+        for (let left = count, job: string | null; left > 0 && (job = await queue.finish()) !== null; left--) ran.push(job)
+      }
+      for (const job of 'abc') await queue.put(job)
+      const to = await stage.mistake()
+      await queue.put('n')
+      await work(finishedCount)
+      if (way === 'at once') await stage.run(['shell', 'deleteall', '/app/jobs'])
+      else await stage.zk.delete('/app/jobs', { recursive: true })
+      const advised = async (): Promise<string | undefined> =>
+        /revert with --to (\w+)/.exec((await stage.run(stage.argsOf('/app', to))).out)?.[1]
+      const later = await advised()
+      expect(later === undefined).toBe(finishedCount === 4)
+      for (const moment of [later ?? to, to, later ?? to]) {
+        await work()
+        await stage.run(stage.argsOf('/app', moment))
+      }
+      await work()
+      expect([ran.sort().join(''), await advised()]).toEqual(['abcn', undefined])
+    }
+  },
+)
+
+test.each([
+  ['waits', false, ['a', 'b']],
+  ['has finished', true, ['b']],
+])('a deleted job does not return if one with its key %s', async (_, isFinished, jobs) => {
+  await using stage = await start()
+  const queue = new FifoQueue(stage.zk, '/app/mails')
+  for (const job of 'ab') await queue.put(job, { deduplicationKey: job })
+  const to = await stage.mistake()
+  await stage.zk.delete('/app/mails', { recursive: true })
+  await queue.put('a', { deduplicationKey: 'a' })
+  await new FifoQueue(stage.zk, '/app/other').put('b', { deduplicationKey: 'b' })
+  if (isFinished) await (await queue.take()).acknowledge()
+  expect((await stage.run(stage.argsOf('/app', to))).out).toContain('with their keys do not return to: /app/mails\n')
+  expect(await payloadsOf(stage.zk, '/app/mails')).toEqual(jobs)
+})
+
+test('the jobs of a moved queue do not return, but those with an earlier copy do', async () => {
+  await using stage = await start()
+  {
+    await using producer = await connect(stage.address)
+    for (const job of 'ab') for (const name of ['moved', 'lost']) await new FifoQueue(producer, `/app/${name}`).put(job)
+  }
+  await stage.run(['shell', 'cp', '-r', '-c', '/app/lost', '/app/copy'])
+  const to = await stage.mistake()
+  expect((await stage.run(['shell', 'mv', '/app/moved', '/app/new'])).code).toBe(0)
+  await (await new FifoQueue(stage.zk, '/app/new').take()).acknowledge()
+  await stage.zk.delete('/app/lost', { recursive: true })
+  const { out, effects } = await stage.run(stage.argsOf('/app', to))
+  expect(out).toContain('do not return to: /app/moved\n')
+  expect([effects, await payloadsOf(stage.zk, '/app/new')]).toEqual([['brings back 2 deleted jobs of /app/lost'], ['b']])
+})
+
 test.each(['entry-100-', 'queue-', 'qn-'])("another library's new job called %s stays", async (prefix) => {
   await using stage = await start()
   const to = await stage.mistake()

@@ -7,12 +7,20 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import { CommandError } from '../command/command-error.ts'
 import { queryHistory } from '../history/query-history.ts'
-import { claimOf, jobNodeAt, type RevertedTrees, stateNumberOf, WRITER_MARKER } from './recipe-nodes.ts'
+import { claimOf, type JobNode, jobNodeAt, type RevertedTrees, stateNumberOf, WRITER_MARKER } from './recipe-nodes.ts'
 import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 
+/** The longest pause between two steps of a recursive delete. */
+const DELETE_PAUSE_MS_MAX = 2000
+
 export class RecipeHistory {
-  /** How each job's last node was removed, by the job's identity. A job is missing if the history does not tell. */
-  readonly endings: Map<string, 'finished' | 'deleted'> = new Map()
+  /**
+   * How each job's last node was removed, by the job's identity. A job is missing if the history does not tell. A queue without
+   * claims does not show why a job left it, so that job was `removed`, which counts as finished, unless it went with its queue.
+   */
+  readonly endings: Map<string, 'finished' | 'deleted' | 'removed'> = new Map()
+  /** The jobs that got a node, by their identities. */
+  readonly created: Map<string, JobNode> = new Map()
   /** The past nodes that the servers removed because they were empty. */
   readonly drained: Set<string> = new Set()
   /** The zxid at which a client last deleted each node. */
@@ -21,6 +29,8 @@ export class RecipeHistory {
   readonly marked: Set<string> = new Set()
   /** The data with the highest value or time that each counter or record has had. */
   readonly highest: Map<string, { readonly number: bigint; readonly data: Uint8Array | null }> = new Map()
+  /** For each node that a client deleted, the earliest step so far of the recursive delete that this may have ended. */
+  private readonly recursiveDeletes = new Map<string, Pick<Change, 'sessionId' | 'timeMs'>>()
   private readonly trees: RevertedTrees
 
   constructor(trees: RevertedTrees) {
@@ -47,26 +57,42 @@ export class RecipeHistory {
   }
 
   /** Transactions arrive newest first. */
-  private add(changes: readonly Change[]): void {
+  add(changes: readonly Change[]): void {
     const deleted = new Set(changes.filter(({ deed }) => deed.type === 'deleted').map(({ path }) => path))
     // A worker deletes a job together with its claim. So does a recursive delete, but that also takes their directories.
     const isRecursive = [...deleted].some((path) => [CLAIMS_DIRECTORY, ENTRIES_DIRECTORY].includes(baseName(path)))
-    for (const { path, deed, zxid } of changes) {
+    for (const { path, deed, sessionId, timeMs } of changes) {
+      if (deed.type === 'created') this.recursiveDeletes.delete(path)
+      else if (deed.type === 'deleted' && deed.by === 'request' && jobNodeAt(path, this.trees) === null)
+        this.recursiveDeletes.set(path, { sessionId, timeMs })
+    }
+    for (const change of changes) {
+      const { path, deed, zxid } = change
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))
       if ('data' in deed) this.raise(path, deed.data)
       const [job, past] = [jobNodeAt(path, this.trees), this.trees.past.get(path)]
       // A queue that was created again can give a name twice. What became of the later job says nothing about the earlier one.
       if (job !== null && deed.type === 'created' && past !== undefined && !isSameNodeData(past.data, deed.data))
         this.endings.delete(job.identity)
+      if (job !== null && deed.type === 'created') this.created.set(job.identity, job)
       if (deed.type !== 'deleted') continue
       if (deed.by === 'servers' && past !== undefined) this.drained.add(path)
       else this.drained.delete(path)
       if (deed.by !== 'servers' && deed.by !== 'session' && !this.deletions.has(path)) this.deletions.set(path, zxid)
+      const goesWithQueue = job?.entry === null && this.extendRecursiveDelete(job.queue, change)
       if (job === null || this.endings.has(job.identity)) continue
-      if (job.entry !== null && this.trees.includes(claimOf(path)))
+      if (job.entry === null) this.endings.set(job.identity, goesWithQueue ? 'deleted' : 'removed')
+      else if (this.trees.includes(claimOf(path)))
         this.endings.set(job.identity, deleted.has(claimOf(path)) && !isRecursive ? 'finished' : 'deleted')
-      else if (job.entry === null && deleted.has(job.queue)) this.endings.set(job.identity, 'deleted')
     }
+  }
+
+  /** Whether the session went on to delete `queue` without a pause. kazoo and Curator delete a subtree node by node. */
+  private extendRecursiveDelete(queue: string, { sessionId, timeMs }: Change): boolean {
+    const next = this.recursiveDeletes.get(queue)
+    if (next?.sessionId !== sessionId || next.timeMs - timeMs > DELETE_PAUSE_MS_MAX) return false
+    this.recursiveDeletes.set(queue, { sessionId, timeMs })
+    return true
   }
 
   private raise(path: string, data: Uint8Array | null): void {

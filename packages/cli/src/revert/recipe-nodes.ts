@@ -100,6 +100,14 @@ export function jobNodeAt(path: string, trees: RevertedTrees): JobNode | null {
   return { queue, identity: childPath(queue, layouts.withRank(formerName ?? entry.firstName, 0)), isFailed, entry }
 }
 
+/** What a job shares with one that stands for it: its id, which a copy or a move keeps, and its deduplication key. */
+export function aliasesOf({ queue, entry }: JobNode): string[] {
+  if (entry === null) return []
+  const [id, key] = [layouts.jobIdOf(entry.name), layouts.keyPrefixOf(entry.name)]
+  // The names of kazoo's jobs repeat in every queue.
+  return [...(id === entry.name ? [] : [id]), ...(key === null ? [] : [childPath(queue, key)])]
+}
+
 /** The node that a worker has while it runs the entry at `path`. */
 export function claimOf(path: string): string {
   return childPath(parentPath(parentPath(path)), `${CLAIMS_DIRECTORY}/${baseName(path)}`)

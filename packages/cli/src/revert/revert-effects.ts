@@ -50,7 +50,7 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
 /** Says what a revert leaves out, cannot bring back or cannot recognise. Options are relative to `chroot`, which is `/` if there is none. */
 export function adviceText(
   steps: readonly RevertStep[],
-  { leftOut, displaced, laterLosses, recipes }: SparedRecipes,
+  { leftOut, displaced, replaced, laterLosses, recipes }: SparedRecipes,
   scope: RevertScope,
   chroot: string,
 ): string {
@@ -73,6 +73,10 @@ export function adviceText(
   list(
     'Deleted jobs that do not return, since new jobs have their names (read them with get --at)',
     displaced.map((path) => ({ path })),
+  )
+  list(
+    'Deleted jobs that were moved or put again with their keys do not return to',
+    replaced.map((path) => recipes.get(path) ?? { path }),
   )
   list('Jobs, counters or schedules created after that moment were deleted, and do not return', laterLosses)
   if (laterLosses[0] !== undefined)
@@ -113,7 +117,7 @@ function jobsText(queue: string, jobs: JobSteps, { history }: SparedRecipes): st
   const count = (phrase: string): void => void counts.set(phrase, (counts.get(phrase) ?? 0) + 1)
   for (const { identity, state } of jobs.create) {
     const [present, ending] = [presentStates.get(identity), history.endings.get(identity)]
-    if (present === undefined && ending === undefined) count('brings back # @ that may have run or been deleted')
+    if (present === undefined && (ending ?? 'removed') === 'removed') count('brings back # @ that may have run or been deleted')
     else if (present === undefined && ending === 'deleted') count('brings back # deleted @')
     else if (present === undefined)
       count(`brings back # ${state === 'failed' ? 'failed @ that had been discarded or rerun' : 'finished or cancelled @'}`)

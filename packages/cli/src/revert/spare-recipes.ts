@@ -11,7 +11,15 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { RecipeHistory } from './recipe-history.ts'
-import { findRecipeNodes, jobNodeAt, type Recipe, type RevertedTrees, stateNumberOf } from './recipe-nodes.ts'
+import {
+  aliasesOf,
+  findRecipeNodes,
+  type JobNode,
+  jobNodeAt,
+  type Recipe,
+  type RevertedTrees,
+  stateNumberOf,
+} from './recipe-nodes.ts'
 import { isAtOrBelow } from './revert-scope.ts'
 import type { RevertRequest, RevertSource } from './revert-source.ts'
 
@@ -32,6 +40,8 @@ export interface SparedRecipes {
   readonly leftOut: readonly Recipe[]
   /** The deleted jobs that cannot come back, because newer jobs have their names. */
   readonly displaced: readonly string[]
+  /** The deleted jobs that do not come back, because newer jobs stand for them. */
+  readonly replaced: readonly string[]
   /** Sorted by zxid. */
   readonly laterLosses: readonly LaterLoss[]
   readonly trees: RevertedTrees
@@ -50,7 +60,8 @@ export async function spareRecipes(
   await history.read(source, request)
   const recipes = findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
   const isProtected = (path: string, recipe: Recipe): boolean => !isAtOrBelow(scope.root, recipe.path) && !scope.isIncluded(path)
-  const { returning, displaced } = findDeletedJobs(trees, history)
+  const isReplaced = findReplacements(trees, history)
+  const { returning, displaced, replaced } = findDeletedJobs(trees, history, isReplaced)
   const target = new Map(source.nodes)
   const [spared, staying] = [new Set<string>(), new Set<string>()]
   for (const [path, recipe] of recipes) {
@@ -58,7 +69,8 @@ export async function spareRecipes(
     const [past, live] = [source.nodes.get(path), now.get(path)]
     if (recipe.kind === 'queue') {
       if (live === undefined && returning.has(path)) continue
-      if (now.has(recipe.path) || spared.has(parentPath(path)) || hasEnded(path, trees, history)) spared.add(path)
+      if (now.has(recipe.path) || spared.has(parentPath(path)) || replaced.has(path) || hasEnded(path, trees, history))
+        spared.add(path)
     } else if (past === undefined || past.stat.czxid === live?.stat.czxid) spared.add(path)
     else target.set(path, { ...past, data: highestData(recipe, [past, live, history.highest.get(path)]) })
   }
@@ -82,7 +94,8 @@ export async function spareRecipes(
     staying,
     leftOut: [...leftOut.keys()].sort().flatMap((key) => leftOut.get(key) ?? []),
     displaced: displaced.filter((path) => spared.has(path)),
-    laterLosses: findLaterLosses(trees, history, isProtected),
+    replaced: [...replaced].filter((path) => spared.has(path)),
+    laterLosses: findLaterLosses(trees, history, isProtected, isReplaced),
     trees,
     recipes,
     history,
@@ -93,32 +106,48 @@ function jobIdentities(nodes: ReadonlyMap<string, unknown>, trees: RevertedTrees
   return new Set([...nodes.keys()].flatMap((path) => jobNodeAt(path, trees)?.identity ?? []))
 }
 
+/** Returns a test of whether a job was put again with its key, or moved to another queue, and exists or has finished there. */
+function findReplacements(trees: RevertedTrees, { created, endings }: RecipeHistory): (job: JobNode) => boolean {
+  const past = jobIdentities(trees.past, trees)
+  const newer = [...created.values(), ...[...trees.now.keys()].flatMap((path) => jobNodeAt(path, trees) ?? [])]
+  const present = jobIdentities(trees.now, trees)
+  const isLost = (identity: string): boolean => !present.has(identity) && endings.get(identity) === 'deleted'
+  const aliases = new Set(newer.filter(({ identity }) => !past.has(identity) && !isLost(identity)).flatMap(aliasesOf))
+  return (job) => aliasesOf(job).some((alias) => aliases.has(alias))
+}
+
 /** Finds the past jobs that were deleted before they had finished. `returning` includes their ancestors. */
 function findDeletedJobs(
   trees: RevertedTrees,
-  { endings, deletions }: RecipeHistory,
-): { returning: Set<string>; displaced: string[] } {
-  const [returning, displaced, present] = [new Set<string>(), [] as string[], jobIdentities(trees.now, trees)]
+  { endings }: RecipeHistory,
+  isReplaced: (job: JobNode) => boolean,
+): { returning: Set<string>; displaced: string[]; replaced: Set<string> } {
+  const [returning, replaced, displaced] = [new Set<string>(), new Set<string>(), [] as string[]]
+  const present = jobIdentities(trees.now, trees)
   for (const path of trees.past.keys()) {
     const job = jobNodeAt(path, trees)
-    // Without claims, any job of a deleted queue may be unfinished.
-    if (job === null || !(job.entry === null ? deletions.has(job.queue) : endings.get(job.identity) === 'deleted')) continue
-    if (!present.has(job.identity)) for (let above = path; !returning.has(above); above = parentPath(above)) returning.add(above)
-    else if (trees.now.has(path) && differs(path, trees)) displaced.push(path)
+    if (job === null || endings.get(job.identity) !== 'deleted') continue
+    if (present.has(job.identity)) {
+      if (trees.now.has(path) && differs(path, trees)) displaced.push(path)
+    } else if (isReplaced(job)) replaced.add(path)
+    else for (let above = path; !returning.has(above); above = parentPath(above)) returning.add(above)
   }
-  return { returning, displaced }
+  return { returning, displaced, replaced }
 }
 
 function findLaterLosses(
   trees: RevertedTrees,
   { deletions, endings, highest, marked }: RecipeHistory,
   isProtected: (path: string, recipe: Recipe) => boolean,
+  isReplaced: (job: JobNode) => boolean,
 ): LaterLoss[] {
   const known = new Set([...jobIdentities(trees.past, trees), ...jobIdentities(trees.now, trees)])
   const loserOf = (path: string): Recipe | null => {
     const job = jobNodeAt(path, trees)
     if (job !== null)
-      return endings.get(job.identity) === 'deleted' && !known.has(job.identity) ? { kind: 'queue', path: job.queue } : null
+      return endings.get(job.identity) === 'deleted' && !known.has(job.identity) && !isReplaced(job)
+        ? { kind: 'queue', path: job.queue }
+        : null
     const [most, live] = [highest.get(path), trees.now.get(path)]
     const kind = marked.has(path) ? 'counter' : 'schedule'
     if (most === undefined || stateNumberOf(kind, most.data) === null || trees.past.has(path)) return null
@@ -145,7 +174,7 @@ function differs(path: string, { past, now }: RevertedTrees): boolean {
 /** Whether a node of a queue that is gone had vanished in the ordinary course of work. */
 function hasEnded(path: string, trees: RevertedTrees, { drained, endings }: RecipeHistory): boolean {
   const job = jobNodeAt(path, trees)
-  if (job !== null) return endings.get(job.identity) === 'finished' || (job.entry === null && drained.has(job.queue))
+  if (job !== null) return (endings.get(job.identity) ?? 'deleted') !== 'deleted'
   // The servers also remove a directory that was emptied by mistake.
   const hasDeletedJob = ({ children }: PastNode, directory: string): boolean =>
     children.some((name) => {
