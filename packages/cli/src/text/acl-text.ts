@@ -11,6 +11,8 @@ export interface ParsedAcl {
   readonly complaints: readonly string[]
 }
 
+const ACL_REMEDY = 'Write each entry as scheme:id:perms, with perms from the small letters cdrwa, such as world:anyone:r'
+
 /** Reads `scheme:id:perms,...`. */
 export function parseAclArgument(text: string): ParsedAcl {
   const acl: Acl[] = []
@@ -26,6 +28,8 @@ export function parseAclArgument(text: string): ParsedAcl {
     for (const letter of unknownLetters) complaints.push(`Unknown perm type: ${letter}`)
     acl.push(entry)
   }
+  // A lone malformed entry is refused in the words of Apache's shell, which already name the form.
+  if (complaints.length > 0 && acl.length > 0) complaints.push(ACL_REMEDY)
   return { acl: complaints.length === 0 ? acl : [], complaints }
 }
 

@@ -20,7 +20,7 @@ test.each([
   ['foo,world:anyone:r', 'foo does not have the form scheme:id:perm'],
   ['world:anyone:r,ip:192.0.2.1:rx', 'Unknown perm type: x'],
 ])('one mistake voids the whole ACL %s', (text, complaint) => {
-  expect(parseAclArgument(text)).toEqual({ acl: [], complaints: [complaint] })
+  expect(parseAclArgument(text)).toEqual({ acl: [], complaints: [complaint, expect.stringContaining('small letters cdrwa')] })
 })
 
 test('a trailing comma is ignored', () => {
