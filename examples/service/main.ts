@@ -49,8 +49,9 @@ const work: Work = {
     logger.info('planned', { id })
     return [{ id, to: 'customer@example.com' }]
   },
-  async send({ id, to }, { sender }, { signal, attempt }) {
-    logger.info('sending', { id, to, sender, attempt })
+  async send({ id, to }, { sender }, { id: job, signal, attempt }) {
+    // `tskeeper queue /mailer/mails --job` takes the job's id.
+    logger.info('sending', { id, job, to, sender, attempt })
     await sleep(env.WORK_MS, undefined, { signal })
     logger.info('sent', { id })
   },

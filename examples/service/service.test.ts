@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { connect, READ_ACL, silentLogger } from 'tskeeper/client'
+import { FifoQueue, GiveBackError } from 'tskeeper/recipes'
 import { startServer } from 'tskeeper/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Mail, type Options, Service, type Work } from './service.ts'
@@ -66,6 +67,27 @@ test("instances share the inboxes, keep the operator's settings, and take over f
   order('two')
   await eventually(readers).toEqual([8002, 8002])
   await eventually(() => sent).toEqual(['one from operator', 'two from operator'])
+})
+
+test("the first instance limits the rate of mails, and later ones keep the operator's rate", async () => {
+  const { operator, start } = await startSite()
+  const [mails, rate] = [new FifoQueue(operator, '/mailer/mails'), { count: 7, windowMs: 60_000 }]
+  await eventually(start(8001).problems).toEqual([])
+  expect((await mails.limits()).rate).toEqual({ count: 100, windowMs: 1_000 })
+  await mails.setLimits({ rate })
+  await eventually(start(8002).problems).toEqual([])
+  expect((await mails.limits()).rate).toEqual(rate)
+})
+
+test('a mail that the provider wants later keeps its attempt, and an operator can send it now', async () => {
+  const { operator, start, order } = await startSite()
+  const mails = new FifoQueue(operator, '/mailer/mails')
+  const send = vi.fn<Work['send']>().mockRejectedValueOnce(new GiveBackError({ delayMs: 3_600_000 }))
+  start(8001, { send })
+  order('one')
+  await eventually(() => mails.jobCounts()).toMatchObject({ delayed: 1 })
+  await mails.runNow(send.mock.calls[0]?.[2].id ?? null)
+  await eventually(() => send.mock.calls.map(([, , { attempt }]) => attempt)).toEqual([1, 1])
 })
 
 test("the leader's node names its instance", async () => {

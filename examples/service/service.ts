@@ -24,6 +24,8 @@ export type Settings = z.infer<typeof Settings>
 export type Mail = z.infer<typeof Mail>
 
 const FIRST_SETTINGS: Settings = { sender: 'shop@example.com', planEveryMs: 1_000 }
+/** What the mail provider accepts from all instances together. `tskeeper queue /mailer/mails --rate` changes it. */
+const FIRST_RATE = { count: 100, windowMs: 1_000 }
 /** How long each of the two cleanups of a shutdown waits for the servers. */
 const CLEANUP_MS = 1_000
 /** How long a call such as `put` waits during an outage. */
@@ -32,7 +34,7 @@ const CALL_MS = 5_000
 export interface Work {
   /** Returns the mails that are due. Only the leader calls it. */
   readonly plan: (signal: AbortSignal) => Promise<readonly Mail[]>
-  /** May run twice for one mail. */
+  /** May run twice for one mail. If the provider asks to try later, throw `new GiveBackError({ delayMs })`, which costs no attempt. */
   readonly send: (mail: Mail, settings: Settings, context: JobContext) => Promise<void>
   readonly readInbox: ShardWork
 }
@@ -56,6 +58,7 @@ export class Service {
   readonly #zk: ZooKeeper
   readonly #configuration: Configuration<Settings>
   readonly #subscription: ConfigurationSubscription<Settings>
+  readonly #mails: FifoQueue<Mail>
   #registration: Registration<null> | null = null
 
   constructor(options: Options, work: Work) {
@@ -72,6 +75,7 @@ export class Service {
     })
     this.#configuration = new Configuration(this.#zk, '/mailer/settings', schemaCodec(Settings))
     this.#subscription = this.#configuration.subscribe()
+    this.#mails = new FifoQueue(this.#zk, '/mailer/mails', { codec: schemaCodec(Mail), attemptsMax: 5 })
   }
 
   /** The health check: empty if all is well. It sends no request, so it also answers during an outage. */
@@ -92,7 +96,10 @@ export class Service {
     let parts: Promise<void>[] = []
     try {
       // An instance that starts during an outage waits for the servers, instead of crashing in a loop.
-      await this.#configuration.publishIfAbsent(FIRST_SETTINGS, { signal, deadlineMs: Number.POSITIVE_INFINITY })
+      const patiently = { signal, deadlineMs: Number.POSITIVE_INFINITY }
+      await this.#configuration.publishIfAbsent(FIRST_SETTINGS, patiently)
+      // A restart must not undo the operator's rate.
+      if ((await this.#mails.limits(patiently)).rate === null) await this.#mails.setLimits({ rate: FIRST_RATE }, patiently)
       await this.#subscription.ready({ signal })
       const registry = new ServiceRegistry(this.#zk, '/services')
       this.#registration = await registry.register('mailer', { address, port, payload: null }, { signal })
@@ -111,10 +118,9 @@ export class Service {
   }
 
   #startParts(signal: AbortSignal): Promise<void>[] {
-    const zk = this.#zk
+    const [zk, mails] = [this.#zk, this.#mails]
     const { plan, send, readInbox } = this.#work
     const { inboxes, logger } = this.#options
-    const mails = new FifoQueue(zk, '/mailer/mails', { codec: schemaCodec(Mail), attemptsMax: 5 })
     const lead = async (term: AbortSignal): Promise<void> => {
       while (!term.aborted) {
         try {

@@ -173,6 +173,7 @@ test.for<[string, unknown[]]>([
       'shard',
       'mail to ann@example.com',
       '1',
+      'waiting',
       'sales true',
       [
         'queue_jobs{queue="/rebuilds",state="waiting"} 0',
@@ -181,6 +182,7 @@ test.for<[string, unknown[]]>([
         'queue_jobs{queue="/rebuilds",state="failed"} 0',
         'queue_oldest_waiting_seconds{queue="/rebuilds"} 0',
       ].join('\n'),
+      '100',
       'true',
       'step',
       '8',

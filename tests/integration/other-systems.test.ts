@@ -77,7 +77,7 @@ testSection('BullMQ', async (run, zk) => {
 
   await run('queue.add', { queue, data: 'plain' })
   for (const data of ['keyed', 'duplicate']) await run('deduplication', { queue, data, deduplicationKey: 'key' })
-  const path = await run('delay', { queue, data: 'later', delayMs: 3_600_000 })
+  const path = await run<string>('delay', { queue, data: 'later', delayMs: 3_600_000 })
   expect(await counts()).toMatchObject({ waiting: 2, delayed: 1 })
   const listed: recipes.ListedJob<string>[] = []
   for await (const job of await run<AsyncIterable<recipes.ListedJob<string>>>('getWaiting', {
@@ -90,7 +90,20 @@ testSection('BullMQ', async (run, zk) => {
   await run('queue.pause', { queue })
   expect([await run('queue.isPaused', { queue }), await queue.poll()]).toEqual([true, null])
   await run('queue.resume', { queue })
-  expect(await run('job.remove', { queue, path })).toBe(true)
+  const id = recipes.jobIdOf(path)
+  expect([await run('job.promote', { queue, id }), await run('getJob(', { queue, id })]).toMatchObject([
+    true,
+    { state: 'waiting' },
+  ])
+  expect(await run('job.remove', { queue, id })).toBe(true)
+  await run('setGlobalConcurrency', { queue, runningMax: 1 })
+  await run('setGlobalRateLimit', { queue, count: 100, windowMs: 1_000 })
+  expect(await queue.limits()).toEqual({ runningMax: 1, rate: { count: 100, windowMs: 1_000 } })
+  const later = new recipes.FifoQueue(zk, '/later', { attemptsMax: 1 })
+  await later.put('job')
+  const [stop, refusal] = [new AbortController(), await run('DelayedError', { delayMs: 3_600_000 })]
+  const isDelayed = until(async () => (await later.jobCounts()).delayed === 1).finally(() => stop.abort())
+  await Promise.all([later.process(() => Promise.reject(refusal), { signal: stop.signal }), isDelayed])
 
   const failing = vi.fn(() => Promise.reject(new Error('no luck')))
   await workUntil('attempts', { attemptsMax: 2, backoff: 1, handler: failing }, async () => (await counts()).failed === 2)

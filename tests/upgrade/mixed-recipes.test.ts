@@ -73,6 +73,18 @@ test.each(FIRST)('the keys, claims, attempts, failures and pause in a queue of %
   expect((await queue.failures()).map(({ reason }) => reason)).toEqual(['out of stock'])
 })
 
+test.each(FIRST)('a job of %s has one taker in a limited queue, where all claims count toward the maximum', async (first) => {
+  const sides = await connectBoth(first)
+  const queues = sides.map(({ zk, FifoQueue }) => new FifoQueue(zk, '/jobs'))
+  const [current, previous] = queues.toSorted((left, right) => Number('setLimits' in right) - Number('setLimits' in left))
+  for (const job of 'ab') await queues[0]?.put(job)
+  await current?.setLimits({ runningMax: 1 })
+  const claimed = await previous?.take()
+  expect(await current?.poll()).toBeNull()
+  await claimed?.acknowledge()
+  expect([(await current?.take())?.attempt, await previous?.poll()]).toEqual([1, null])
+})
+
 test.each(FIRST)('the other continues a counter, a configuration and a barrier of %s', async (first) => {
   const sides = await connectBoth(first)
   const [one, other] = sides

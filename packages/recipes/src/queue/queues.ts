@@ -85,7 +85,16 @@ const OPTIONS = rules.options<QueueOptions>(
     ...ACL_OPTION_RULES,
   },
   // The keys `encode` and `decode` show a codec in place of the options.
-  { instead: { ...rules.sameAdviceFor(ATTEMPTS_KEYS, 'attemptsMax'), ...rules.sameAdviceFor('encode decode', 'codec') } },
+  {
+    instead: {
+      ...rules.sameAdviceFor(ATTEMPTS_KEYS, 'attemptsMax'),
+      ...rules.sameAdviceFor('encode decode', 'codec'),
+      ...rules.sameAdviceFor(
+        'limiter rate rateLimit runningMax',
+        rules.errorWhenSet('call queue.setLimits({ runningMax, rate })'),
+      ),
+    },
+  },
 )
 
 const ATTEMPTS_OF_CONSTRUCTOR = limitOfConstructor('attemptsMax', ATTEMPTS_KEYS, ATTEMPTS_ADVICE)

@@ -4,7 +4,7 @@ import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, textCodec } from '../../
 import { World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
-const LATER = { delayMs: 3_600_000, priority: 0 }
+const LATER = { delayMs: 3_600_000 }
 const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
 
 test('the id finds a job in each state, and cancels it only while it waits', async () => {
@@ -16,7 +16,7 @@ test('the id finds a job in each state, and cancels it only while it waits', asy
   const entry = await queue.take()
   expect([await queue.cancel(id), await queue.runNow(id)]).toEqual([false, false])
   expect(await queue.job(id)).toMatchObject({ state: 'running', worker: { name: 'mailer' } })
-  await entry.retry({ delayMs: LATER.delayMs })
+  await entry.retry(LATER)
   expect(await queue.job(path)).toMatchObject({ id, state: 'delayed', attempts: 1 })
   await queue.runNow(id)
   await (await queue.take()).fail({ reason: 'gone' })
@@ -40,7 +40,8 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])(
     await using world = await World.start()
     const zk = await world.client(OWNER)
     const queue = new Queue(zk, PATH)
-    const put = () => queue.put('job', { ...LATER, deduplicationKey: 'key' })
+    const put = () =>
+      queue.put('job', { ...LATER, ...(Queue === PriorityQueue && { priority: 3 }), deduplicationKey: 'key' } as never)
     const path = await put()
     await zk.setAcl(path ?? '', CREATOR_ALL_ACL)
     const { acl } = await zk.getAcl(path ?? '')
@@ -49,7 +50,7 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])(
       const entry = await queue.take()
       expect([entry.attempt, entry.path, (await zk.getAcl(entry.path)).acl]).toEqual([attempt, await put(), acl])
       expect(new TextDecoder().decode(entry.data)).toBe('job')
-      await entry.retry({ delayMs: LATER.delayMs })
+      await entry.retry(LATER)
     }
     expect([await queue.cancel(path), await queue.size()]).toEqual([true, 0])
   },
@@ -59,7 +60,7 @@ test('runNow opens no job whose ACL it cannot copy', async () => {
   await using world = await World.start()
   const zk = await world.client(OWNER)
   const acl = [{ perms: Perm.all & ~Perm.admin, scheme: 'auth', id: '' }]
-  const path = await new FifoQueue(zk, PATH, { acl }).put('job', { delayMs: LATER.delayMs })
+  const path = await new FifoQueue(zk, PATH, { acl }).put('job', LATER)
   await expect(new FifoQueue(zk, PATH).runNow(path)).rejects.toMatchObject({ code: 'NO_AUTH' })
   expect(await new FifoQueue(zk, PATH, { acl }).runNow(path)).toBe(true)
 })

@@ -60,6 +60,26 @@ export class JobCluster {
     this.network.crashed(machine)
   }
 
+  /** Kills, pauses or disconnects the machine, or kills or pauses the leader, for `durationMs`. `kind` is 0 to 5. */
+  async disturb(machine: Machine, kind: number, durationMs: number, reboot: () => void): Promise<void> {
+    const leader = this.leaders.at(-1)
+    const servers = this.nodes.map(({ id }) => serverAddress(id))
+    const cut = (): void => {
+      for (const server of servers) this.network.cut(server, machine.address)
+    }
+    const faults: readonly (readonly [begin: () => unknown, end: () => unknown])[] = [
+      [() => this.kill(machine), reboot],
+      [() => machine.pause(), () => machine.resume()],
+      [cut, () => this.network.mendAll()],
+      [() => leader?.killProcess(), () => leader?.start()],
+      [() => leader?.machine.pause(), () => leader?.machine.resume()],
+      [cut, () => [...servers.map((server) => this.network.reset(server, machine.address)), this.network.mendAll()]],
+    ]
+    faults[kind]?.[0]()
+    await this.pass(durationMs)
+    faults[kind]?.[1]()
+  }
+
   async pass(durationMs: number): Promise<void> {
     await this.world.runUntil(this.world.nowMs + durationMs)
   }

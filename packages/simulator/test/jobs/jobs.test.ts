@@ -7,7 +7,6 @@ import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@ts
 import { expect, test } from 'vitest'
 import { patchMethod } from '../../src/probe/patch-method.ts'
 import type { Machine } from '../../src/world/machine.ts'
-import { serverAddress } from '../../src/world/server-node.ts'
 import { JobCluster, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
@@ -61,23 +60,7 @@ class Trial {
   }
 
   private async disturb(machine: Machine, kind: number): Promise<void> {
-    const { site } = this
-    const leader = site.leaders.at(-1)
-    const servers = site.nodes.map(({ id }) => serverAddress(id))
-    const cut = (): void => {
-      for (const server of servers) site.network.cut(server, machine.address)
-    }
-    const faults: readonly (readonly [begin: () => unknown, end: () => unknown])[] = [
-      [() => site.kill(machine), () => this.boot(machine)],
-      [() => machine.pause(), () => machine.resume()],
-      [cut, () => site.network.mendAll()],
-      [() => leader?.killProcess(), () => leader?.start()],
-      [() => leader?.machine.pause(), () => leader?.machine.resume()],
-      [cut, () => [...servers.map((server) => site.network.reset(server, machine.address)), site.network.mendAll()]],
-    ]
-    faults[kind]?.[0]()
-    await site.pass(this.upTo(2.5 * SESSION_MS))
-    faults[kind]?.[1]()
+    await this.site.disturb(machine, kind, this.upTo(2.5 * SESSION_MS), () => this.boot(machine))
   }
 
   private boot(machine: Machine): void {

@@ -1,0 +1,197 @@
+import { CREATOR_ALL_ACL, Perm, READ_ACL, silentLogger } from '@tskeeper/client'
+import { expect, test, vi } from 'vitest'
+import { DelayQueue, FifoQueue, PriorityQueue, textCodec } from '../../src/index.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
+
+const PATH = '/app/jobs'
+const [LIMITS, ADMISSIONS] = [`${PATH}/_tskeeper_limits`, `${PATH}/_tskeeper_admissions`]
+const OWNER = { auth: [{ scheme: 'digest', auth: 'app:secret' }] }
+const HOUR_MS = 3_600_000
+
+function fill(queue: FifoQueue, count: number): Promise<unknown> {
+  return Promise.all(Array.from({ length: count }, (_, index) => queue.put(`job ${index}`)))
+}
+
+test.each([FifoQueue, PriorityQueue, DelayQueue])('the maximum holds for all clients, and can change: %o', async (Queue) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [one, other] = [new Queue(zk, PATH), new Queue(await world.client(), PATH)]
+  await fill(new FifoQueue(zk, PATH), 6)
+  const first = await other.take()
+  await one.setLimits({ runningMax: 2 })
+  await other.limits()
+  const polled = await Promise.all([one, other, one, other].map((queue) => queue.poll()))
+  expect(polled.filter((entry) => entry !== null)).toHaveLength(1)
+  for (const makeRoom of [
+    () => first.acknowledge(),
+    () => one.setLimits({ runningMax: 3 }),
+    () => one.setLimits({ runningMax: null }),
+  ]) {
+    const taking = other.take()
+    await until(async () => (await zk.exists(`${PATH}/waiting`))?.numChildren === 1)
+    await makeRoom()
+    expect((await taking).attempt).toBe(1)
+  }
+  expect([await zk.exists(LIMITS), await zk.exists(ADMISSIONS)]).toEqual([null, null])
+})
+
+test("a dead worker's claims count until its session expires", async () => {
+  await using world = await World.start()
+  const [dead, queue] = [await world.proxied({ logger: silentLogger }), new FifoQueue(await world.client(), PATH)]
+  await fill(queue, 2)
+  await queue.setLimits({ runningMax: 1 })
+  const { path } = await new FifoQueue(dead, PATH).take()
+  world.proxy.block()
+  expect(await queue.poll()).toBeNull()
+  await world.expireUnreachable(dead)
+  expect((await queue.take()).path).toBe(path)
+})
+
+test('a rate counts finished jobs and retries, outlasts an empty queue, and keeps its count when the limits change', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.setLimits({ rate: { count: 2, windowMs: HOUR_MS } })
+  await queue.put('first')
+  await (await queue.take()).retry({ delayMs: 0 })
+  await (await queue.take()).acknowledge()
+  await fill(queue, 3)
+  await queue.setLimits({ runningMax: 5 })
+  expect([await queue.poll(), await queue.limits()]).toEqual([null, { runningMax: 5, rate: { count: 2, windowMs: HOUR_MS } }])
+  await queue.setLimits({ rate: { count: 3, windowMs: HOUR_MS } })
+  expect([await queue.poll(), await queue.poll()]).toEqual([expect.anything(), null])
+})
+
+test("workers run every job once and in order, and no window of the servers' clock has too many", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [queue, rate] = [new FifoQueue(zk, PATH), { count: 4, windowMs: 150 }]
+  await queue.setLimits({ rate })
+  await fill(queue, 18)
+  const [stop, starts] = [new AbortController(), [] as { job: string; token: bigint; timeMs: number }[]]
+  const work = async (): Promise<void> =>
+    new FifoQueue(await world.client(), PATH, { codec: textCodec, attemptsMax: 1 }).process(
+      async (job, { path, fencingToken }) =>
+        starts.push({ job, token: fencingToken, timeMs: (await zk.get(path.replace('entries', 'taken'))).stat.ctime }),
+      { concurrency: 3, signal: stop.signal },
+    )
+  await Promise.all([work(), work(), work(), until(async () => (await queue.size()) === 0).finally(() => stop.abort())])
+  const numberOf = (job: string): number => Number(job.slice(4))
+  starts.sort((left, right) => Number(left.token - right.token) || numberOf(left.job) - numberOf(right.job))
+  expect(starts.map(({ job }) => numberOf(job))).toEqual([...Array(18).keys()])
+  expect(starts.filter(({ timeMs }, index) => timeMs - (starts[index - rate.count]?.timeMs ?? 0) < rate.windowMs)).toEqual([])
+})
+
+test.each(['loseRequest', 'loseReplyTo'] as const)('a claim counts once after %s', async (loss) => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const queue = new FifoQueue(zk, PATH)
+  await fill(queue, 3)
+  await zk.create(`${PATH}/taken`)
+  await queue.setLimits({ rate: { count: 2, windowMs: HOUR_MS } })
+  const [, entry] = await Promise.all([world.proxy[loss](Opcode.multi), queue.take()])
+  expect([entry.attempt, await queue.poll(), await queue.poll()]).toEqual([1, expect.anything(), null])
+})
+
+test('limits do not hold back an operator', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.setLimits({ rate: { count: 1, windowMs: HOUR_MS } })
+  await queue.put('job')
+  await (await queue.take()).fail()
+  const [failed] = await queue.failures()
+  expect([await failed?.requeue(), await queue.poll(), await queue.cancel(failed?.id ?? '')]).toEqual([true, null, true])
+})
+
+test.each(['countHardLimit=25', 'byteHardLimit=1500'])('a limited queue can be drained at %s', async (quota) => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client({ logger: silentLogger })
+  await zk.create('/app')
+  await zk.create('/zookeeper/quota/app/zookeeper_limits', `count=-1,bytes=-1=;${quota}`, { withParents: true })
+  await zk.create('/zookeeper/quota/app/zookeeper_stats', 'count=1,bytes=0')
+  const [queue, limits] = [new FifoQueue(zk, PATH), { runningMax: 2, rate: { count: 40, windowMs: 100 } }]
+  // At a count quota, the limits can also come last.
+  if (quota.startsWith('byte')) await queue.setLimits(limits)
+  const putAll = (job: string): Promise<unknown> => queue.put(job).then(() => putAll(job))
+  for (const job of ['x'.repeat(50), 'x']) await expect(putAll(job)).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  await queue.setLimits(limits)
+  const stop = new AbortController()
+  await Promise.all([
+    queue.process(() => {}, { concurrency: 4, signal: stop.signal }),
+    until(async () => (await queue.size()) === 0).finally(() => stop.abort()),
+  ])
+  expect((await zk.get(ADMISSIONS)).stat.version).toBeGreaterThan(5)
+})
+
+test.each([Perm.all, Perm.all & ~Perm.admin])(
+  'strangers cannot change the limits of a queue with the permissions %i',
+  async (perms) => {
+    await using world = await World.start()
+    const [zk, stranger] = [await world.client(OWNER), await world.client()]
+    const [worker, operator] = [new FifoQueue(zk, PATH, { acl: [{ perms, scheme: 'auth', id: '' }] }), new FifoQueue(zk, PATH)]
+    await fill(worker, 3)
+    for (const runningMax of [1, 2]) {
+      await operator.setLimits({ runningMax })
+      expect([await worker.poll(), await worker.poll()]).toEqual([expect.anything(), null])
+    }
+    const refusal = { code: 'NO_AUTH' }
+    for (const runningMax of [9, null])
+      await expect(new FifoQueue(stranger, PATH).setLimits({ runningMax })).rejects.toMatchObject(refusal)
+    for (const path of [LIMITS, ADMISSIONS]) await expect(stranger.set(path, '')).rejects.toMatchObject(refusal)
+    await operator.setLimits({ runningMax: null })
+    expect(await worker.poll()).not.toBeNull()
+  },
+)
+
+test('workers need no permission write on the queue', async () => {
+  await using world = await World.start()
+  const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client(), PATH)]
+  await fill(new FifoQueue(zk, PATH), 2)
+  await zk.setAcl(PATH, [...CREATOR_ALL_ACL, { perms: Perm.read | Perm.create | Perm.delete, scheme: 'world', id: 'anyone' }])
+  await new FifoQueue(zk, PATH).setLimits({ runningMax: 1 })
+  expect([await worker.poll(), await worker.poll()]).toEqual([expect.anything(), null])
+  await zk.setAcl(ADMISSIONS, READ_ACL)
+  await new FifoQueue(zk, PATH).setLimits({ runningMax: 2 })
+  await worker.limits()
+  await expect(worker.poll()).rejects.toMatchObject({ code: 'NO_AUTH', path: ADMISSIONS })
+})
+
+test.each(['unreadable', 'invalid'])('a worker warns of %s limits, and goes on', async (problem) => {
+  await using world = await World.start()
+  const warn = vi.fn()
+  const [zk, worker] = [await world.client(OWNER), new FifoQueue(await world.client({ logger: { ...silentLogger, warn } }), PATH)]
+  await fill(worker, 2)
+  await new FifoQueue(zk, PATH).setLimits({ runningMax: 1 })
+  await (problem === 'invalid' ? zk.set(LIMITS, '{"runningMax":"one"}') : zk.setAcl(LIMITS, CREATOR_ALL_ACL))
+  expect([await worker.poll(), await worker.poll()]).toEqual([expect.anything(), expect.anything()])
+  expect(warn.mock.calls.join()).toContain(LIMITS)
+})
+
+test('workers replace deleted admissions', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await fill(queue, 2)
+  await queue.setLimits({ runningMax: 1 })
+  await zk.delete(ADMISSIONS)
+  expect([await queue.poll(), await queue.poll()]).toEqual([expect.anything(), null])
+})
+
+test.each([
+  [5, 'an object such as { runningMax: 5'],
+  [{ concurrency: 5 }, 'concurrency'],
+  [{ runningMax: 0 }, 'runningMax'],
+  [{ runningMax: 1.5 }, 'runningMax'],
+  [{ rate: 100 }, '{ count: 100, windowMs: 60_000 }'],
+  [{ rate: { max: 100, duration: 1_000 } }, 'count'],
+  [{ rate: { count: 100, windowMs: Number.POSITIVE_INFINITY } }, 'windowMs'],
+])('setLimits refuses %j', async (limits, text) => {
+  await using world = await World.start()
+  const setting = new FifoQueue(await world.client(), PATH).setLimits(limits as object)
+  await expect(setting).rejects.toMatchObject({ code: 'BAD_ARGUMENTS', message: expect.stringContaining(text) })
+})
+
+test("a limit in the constructor's options is refused", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  expect(() => new FifoQueue(zk, PATH, { runningMax: 5 } as object)).toThrow('call queue.setLimits')
+})
