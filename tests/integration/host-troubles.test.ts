@@ -77,11 +77,11 @@ function crowd(port: number, count: number) {
   return { sockets, openCount: () => sockets.filter((socket) => !socket.destroyed).length }
 }
 
-function script(lines: string) {
+function script(lines: string, before = ':') {
   const path = join(folder(), 'script.mjs')
   const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { NonBlockingStdio } from '${RUNTIME}non-blocking-stdio.js'`
   writeFileSync(path, `${imports}\n${lines}`)
-  return launch(process.execPath, [path])
+  return launch('sh', ['-c', `${before}; exec "$@"`, 'sh', process.execPath, path])
 }
 
 function namedPipe() {
@@ -152,6 +152,53 @@ test.runIf(process.platform === 'linux')(
   },
   TIMEOUT_MS,
 )
+
+test.runIf(process.platform === 'linux')(
+  'connection floods on the ports for members leave enough descriptors for logs and snapshots',
+  async () => {
+    const [quorum, election] = [await freePort(), await freePort()]
+    const dataDir = folder()
+    writeFileSync(join(dataDir, 'myid'), '1')
+    const member = { dataDir, standaloneEnabled: false, initLimit: 10, syncLimit: 5, 'server.1': `${HOST}:${quorum}:${election}` }
+    const running = await server({ ...member, snapCount: 10, tickTime: TIMEOUT_MS }, 'ulimit -n 220')
+    running.read()
+
+    const callers = crowd(election, 250)
+    await until(() => callers.openCount() <= 16, 'the surplus of the election port is closed')
+    const zk = await client(running.port)
+    const learners = crowd(quorum, 250)
+    await until(() => learners.openCount() < 220 - 32, 'the surplus of the quorum port is closed')
+    for (let index = 0; index < 40; index++) await zk.create(`/n${index}`)
+    expect(running.output).not.toContain('EMFILE')
+  },
+  TIMEOUT_MS,
+)
+
+test.runIf(process.platform === 'linux')('file calls use the spare descriptors in each shortage', async () => {
+  const running = script(
+    `import { closeSync, openSync, readdirSync } from 'node:fs'
+    import { setTimeout } from 'node:timers/promises'
+    import { keepSpareDescriptors } from '${RUNTIME}node-runtime.js'
+    const count = () => readdirSync('/proc/self/fd').length
+    const sync = () => new Promise((resolve) => new NodeDisk().syncDirectoryLater('${folder()}', resolve))
+    keepSpareDescriptors()
+    const errors = []
+    for (const round of [1, 2]) {
+      const taken = []
+      try {
+        for (;;) taken.push(openSync('/dev/null', 'r'))
+      } catch {}
+      errors.push(...(await Promise.all([sync(), sync()])))
+      for (const descriptor of taken) closeSync(descriptor)
+      for (const before = count(); count() < before + 16; ) await setTimeout(10)
+    }
+    console.log(JSON.stringify(errors))`,
+    'ulimit -n 220',
+  )
+  running.read()
+  await once(running.child, 'close')
+  expect(running.output).toBe('[null,null,null,null]\n')
+})
 
 test(
   'a server whose output is not read keeps serving, and exits with 0',

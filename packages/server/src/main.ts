@@ -24,7 +24,7 @@ import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
 import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
 import { defaultIoThreadCount, permissionModelProblem, supportsReusePort, tuneV8 } from './runtime/node/engine-tuning.ts'
 import { explainListenError } from './runtime/node/listen-errors.ts'
-import { nodeRuntime } from './runtime/node/node-runtime.ts'
+import { keepSpareDescriptors, nodeRuntime } from './runtime/node/node-runtime.ts'
 import { nodeClock } from './runtime/node/node-timers.ts'
 import { NonBlockingStdio } from './runtime/node/non-blocking-stdio.ts'
 import { countProcessors } from './runtime/node/system-info.ts'
@@ -120,6 +120,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
       if (reason !== null) logger.warn(`${reason} ${LOOPBACK_REMEDY}`)
     })
     tuneV8()
+    keepSpareDescriptors()
     const server = await startServer(withThreads(config), { runtime, logger })
     if (isQuickstart) greet(config, server)
     stopWaitingForHost(logger)

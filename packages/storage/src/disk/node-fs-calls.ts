@@ -4,6 +4,7 @@ import * as fs from 'node:fs'
 import { DiskError, type Done, errorCodeOf } from './disk.ts'
 import { type DiskJob, invokeMethodByName, performDiskCall, runNonBlocking } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
+import { spareDescriptors } from './node-spare-descriptors.ts'
 import { diskStallDetector } from './stall-detector.ts'
 
 type Name = { [Each in keyof typeof fs]: `${Each}Sync` extends keyof typeof fs ? Each : never }[keyof typeof fs]
@@ -35,13 +36,15 @@ export function fsCall<T = void>(name: Name, path: string, ...given: readonly un
   })
 }
 
-/** Turns the job's failure into a `DiskError`. With `full`, it first frees space and tries again. */
+/** Turns the job's failure into a `DiskError`. It first tries again with the spare descriptors, or after `full` has freed space. */
 export function* withDiskErrorHandling<T>(operation: string, path: string, job: () => DiskJob<T>, full?: FullDisk): DiskJob<T> {
   for (;;) {
     const freedCount = full?.freedCount
+    const { releaseCount } = spareDescriptors
     try {
       return yield* job()
     } catch (error) {
+      if (spareDescriptors.releaseFor(error, releaseCount)) continue
       if (full?.makeRoomFor(path, error, freedCount) !== true) throw new DiskError(operation, path, error)
     }
   }

@@ -1,6 +1,6 @@
-// Divides the process's limit of open files, so that clients cannot take the descriptors that the server needs for itself:
+// Divides the process's limit of open files, so that connections cannot take the descriptors that the server needs for itself:
 //
-//     0 | open at the start | clients | probes | ceiling | HTTP ports | members | logs, snapshots, history | limit
+//   0 | open at the start | clients | probes | ceiling | HTTP ports | members, handshakes | member ceiling | logs, snapshots, history | limit
 
 import { HTTP_CONNECTIONS_MAX } from '../../runtime/node/http-connection-limiter.ts'
 import type { OpenFiles } from '../../runtime/runtime.ts'
@@ -12,6 +12,8 @@ const PER_MEMBER = 6
 /** Reserved for the event loop and listeners of each I/O thread, which may not be open yet. */
 const PER_THREAD = 6
 const PROBES_MAX = 256
+const HANDSHAKES_MIN = 16
+const HANDSHAKES_MAX = 256
 /** Each kind of connection gets at least this many descriptors, even if the limit is too low for the reserves. */
 const SHARE_MIN = 4
 
@@ -44,6 +46,20 @@ export function descriptorBudget(
   const serverCount = FILES + PER_MEMBER * memberCount
   // The kernel assigns the lowest free descriptor, so leave space below `ceiling` for half of the server's own files and links.
   const belowCount = count + PER_THREAD * threadCount + Math.ceil(serverCount / 2) + probesMax
-  const clientsMax = Math.max(SHARE_MIN, limit - serverCount - httpPortCount * httpMax - belowCount)
+  const handshakeCount = memberCount === 0 ? 0 : electionHandshakesMax(files)
+  const clientsMax = Math.max(SHARE_MIN, limit - serverCount - handshakeCount - httpPortCount * httpMax - belowCount)
   return { ceiling: belowCount + clientsMax, clientsMax, probesMax, httpMax }
+}
+
+/** The most connections on the election port whose callers have yet to identify themselves. */
+export function electionHandshakesMax(files: OpenFiles | null): number {
+  return Math.min(HANDSHAKES_MAX, Math.max(HANDSHAKES_MIN, Math.floor((files?.limit ?? Number.POSITIVE_INFINITY) / 32)))
+}
+
+/**
+ * The lowest descriptor that the ports for members refuse. It also bounds the quorum port, and TLS and SASL handshakes. If the limit is too
+ * low for the reserves, members come first: a server without them has nothing to log.
+ */
+export function memberCeiling({ count, limit }: OpenFiles): number {
+  return Math.max(limit - FILES, count + 2 * FILES)
 }

@@ -11,6 +11,7 @@ import {
   type ElectionHandshake,
   INTRODUCTION_STATE,
 } from '@tskeeper/protocol/server'
+import { electionHandshakesMax } from '../../connections/listener/descriptor-budget.ts'
 import { type NetworkConnection, noopConnectionHandler } from '../../runtime/network.ts'
 import type { Runtime, Timers } from '../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerAuthResult } from '../../security/sasl/peer-authentication.ts'
@@ -18,8 +19,6 @@ import { ElectionHandshakeReader } from './election-handshake-reader.ts'
 import { LENGTH_SIZE } from './election-link.ts'
 import type { PeerOrigin } from './peer-screening.ts'
 
-/** The maximum number of concurrent handshakes. Further connections are refused, because anyone can connect to this port. */
-const HANDSHAKES_MAX = 256
 /** How long to wait for the introduction of a server with a larger id. Apache's servers may send nothing. */
 const INTRODUCTION_MS = 100
 /** A server with a smaller id either introduces itself or closes, so a longer wait delays nobody. */
@@ -53,19 +52,22 @@ export class ElectionHandshakes {
   private readonly leaving = new Set<NetworkConnection>()
   /** Connections whose remote side has sent its server id, but has not authenticated or introduced itself yet. */
   private readonly unproven = new Set<NetworkConnection>()
+  /** Further connections are refused, because anyone can connect to this port. */
+  private readonly countMax: number
   private isClosed = false
 
   /** `welcome` gets each accepted connection that has passed all checks. */
-  constructor(options: HandshakeOptions, runtime: Pick<Runtime, 'timers'>, logger: Logger, welcome: Welcome) {
+  constructor(options: HandshakeOptions, runtime: Pick<Runtime, 'timers' | 'openFiles'>, logger: Logger, welcome: Welcome) {
     this.options = options
     this.runtime = runtime
     this.logger = logger
     this.welcome = welcome
+    this.countMax = electionHandshakesMax(runtime.openFiles?.() ?? null)
   }
 
   /** Takes a connection that another server has opened. */
   accept(connection: NetworkConnection): void {
-    if (this.isClosed || this.handshakes.size + this.unproven.size >= HANDSHAKES_MAX) {
+    if (this.isClosed || this.handshakes.size + this.unproven.size >= this.countMax) {
       connection.destroy()
       return
     }
@@ -126,7 +128,7 @@ export class ElectionHandshakes {
 
   /** Closes an accepted connection. Tells the caller which server it has reached, unless it has hung up. */
   dismiss(connection: NetworkConnection, serverId: number, isEnded: boolean): void {
-    if (isEnded || this.options.screening === undefined || this.leaving.size >= HANDSHAKES_MAX) return connection.destroy()
+    if (isEnded || this.options.screening === undefined || this.leaving.size >= this.countMax) return connection.destroy()
     this.introduce(connection, serverId)
     this.closeGracefully(connection)
   }

@@ -110,7 +110,11 @@ export class ElectionLinks {
   private nextAnonymousId = -1
   private isClosed = false
 
-  constructor(options: ElectionLinksOptions, runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>, logger: Logger) {
+  constructor(
+    options: ElectionLinksOptions,
+    runtime: Pick<Runtime, 'network' | 'timers' | 'clock' | 'openFiles'>,
+    logger: Logger,
+  ) {
     this.options = options
     this.runtime = runtime
     this.logger = logger

@@ -7,10 +7,12 @@
 // server hangs. Names that no connection needs yet are looked up one after the other, so that absent members cannot take all threads.
 
 import type { Logger } from '@tskeeper/protocol/basics'
+import { memberCeiling } from '../../connections/listener/descriptor-budget.ts'
 import type {
   ConnectionAttempt,
   ConnectionHandler,
   ConnectOptions,
+  DescriptorCeiling,
   Listener,
   ListenOptions,
   LookUp,
@@ -30,7 +32,7 @@ const NAMES_MAX = 1024
 type LookupCallback = Parameters<LookUp>[1]
 
 /** `lookUp` is passed separately, because `network` may be a wrapper around the network that provides it. */
-type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & {
+type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock' | 'openFiles'> & {
   readonly lookUp: LookUp | undefined
   /** Applies to all listeners: see `ListenOptions`. */
   readonly isIpv4Only?: boolean
@@ -55,6 +57,8 @@ export class DnsCachingNetwork implements Network {
   private readonly isForeign: (address: string) => boolean
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
+  /** Applies to all listeners. */
+  private readonly ceiling: DescriptorCeiling | undefined
   private readonly names = new Map<string, Name>()
   /** The names that wait for a background lookup, in order. */
   private readonly queued = new Map<string, Name>()
@@ -73,6 +77,8 @@ export class DnsCachingNetwork implements Network {
     this.isForeign = isForeign
     this.runtime = runtime
     this.logger = logger
+    const files = runtime.openFiles?.() ?? null
+    this.ceiling = files === null ? undefined : { descriptor: memberCeiling(files), refused: new Int32Array(1) }
   }
 
   /**
@@ -106,13 +112,14 @@ export class DnsCachingNetwork implements Network {
     ready: (error: Error | null, port: number) => void,
   ): Listener {
     const { network, timers } = this.runtime
+    const { members, ceiling } = this
     let listener: Listener | null = null
     let isClosed = false
     let cancel = (): void => {}
     const open = (isIpv4Only: boolean | undefined): void => {
       if (isClosed) return
       cancel = this.resolve(options.host, (error, addresses) => {
-        if (error === null) listener = network.listen({ ...options, addresses, isIpv4Only, members: this.members }, accept, ready)
+        if (error === null) listener = network.listen({ ...options, addresses, isIpv4Only, members, ceiling }, accept, ready)
         else ready(error, 0)
       })
     }

@@ -1,5 +1,6 @@
 import { nativeCrc32 } from '@tskeeper/storage/disk/native-crc32'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { spareDescriptors } from '@tskeeper/storage/disk/node-spare-descriptors'
 import type { HttpNetwork } from '../http.ts'
 import { processMemoryMeter } from '../process-memory.ts'
 import type { OpenFiles, Random, Runtime } from '../runtime.ts'
@@ -31,6 +32,15 @@ export function nodeRuntime(): Runtime {
     fanOut: new NodeFanOutWriter(socketDescriptorOf),
     clientThreads: async (program) => (await import('./io-thread-launcher.ts')).threadLauncher(program),
   }
+}
+
+/** Lets the server's files survive a shortage of descriptors, on systems that report their limit. */
+export function keepSpareDescriptors(): void {
+  if (openFiles() === null) return
+  spareDescriptors.keep(() => {
+    const files = openFiles()
+    return files === null ? 0 : files.limit - files.count
+  })
 }
 
 function openFiles(): OpenFiles | null {
