@@ -197,11 +197,13 @@ export class DoubleBarrier {
     using cancellation = new Cancellation(this.#zk, `waiting to leave ${this.path}`, wait)
     const { signal } = cancellation
     try {
-      const mates = new Set(await this.#membersOfRound(roundZxid, await this.#members(signal), signal))
-      for (;;) {
-        const left = (await this.#members(signal)).filter((name) => mates.has(name)).sort()
-        if (left.length === 0) break
-        await this.#leaveStep(me, left, roundZxid, signal)
+      // The members of the round are among those that are listed first. Later names belong to the next round.
+      let left = (await this.#members(signal)).sort()
+      while (left.length > 0) {
+        const isMate = await this.#leaveStep(me, left, roundZxid, signal)
+        // Reading every member's Stat would cost a round the square of its size, so it waits until a latecomer is in the way.
+        const present = new Set(await (isMate ? this.#members(signal) : this.#membersOfRound(roundZxid, left, signal)))
+        left = left.filter((name) => present.has(name))
       }
       await this.#removeReady(roundZxid, signal)
     } catch (error) {
@@ -214,20 +216,26 @@ export class DoubleBarrier {
    * The member with the lowest name leaves last and watches the highest remaining member. All others delete their nodes and watch the
    * lowest. So each member watches one node. The last member deletes the `ready` node and its own in one transaction, because a member node
    * that outlives `ready` would count towards the next round.
+   *
+   * Returns false instead of waiting for a member that joined after the round began. Such a name in `left` can make the lowest member
+   * leave early, which is as harmless as its death.
    */
-  async #leaveStep(me: Member, left: readonly string[], roundZxid: bigint, signal: AbortSignal): Promise<void> {
+  async #leaveStep(me: Member, left: readonly string[], roundZxid: bigint, signal: AbortSignal): Promise<boolean> {
     const lowest = left[0] ?? me.name
     const highest = left.at(-1) ?? me.name
-    if (lowest === me.name && highest === me.name) {
-      await this.#removeReady(roundZxid, signal, me)
+    const isLast = lowest === me.name && highest === me.name
+    if (isLast) await this.#removeReady(roundZxid, signal, me)
+    if (isLast || (lowest !== me.name && left.includes(me.name))) {
       await deleteGuaranteed(this.#zk, me.path, signal)
-      return
+      return true
     }
-    if (lowest !== me.name && left.includes(me.name)) return deleteGuaranteed(this.#zk, me.path, signal)
     const awaited = lowest === me.name ? highest : lowest
-    await retryAcrossSessions(this.#zk, signal, async () => {
+    return await retryAcrossSessions(this.#zk, signal, async () => {
       const watched = await watchNode(this.#zk, childPath(this.path, awaited), signal)
-      if (watched !== null) await unlessAborted(signal, watched.changed)
+      if (watched === null) return true
+      if (watched.value.stat.czxid > roundZxid) return false
+      await unlessAborted(signal, watched.changed)
+      return true
     })
   }
 

@@ -85,6 +85,24 @@ test('a participant that dies during a round does not block the others from leav
   expect(await members(zk)).toEqual([])
 })
 
+test.each(['!lowest', '~highest'])('a latecomer named %s neither blocks a round nor ends it early', async (name) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const barrier = new DoubleBarrier(zk, PATH, { participants: 4 })
+  for (const slowIndex of [0, 1, 2, 3]) {
+    const rounds = await Promise.all([0, 1, 2, 3].map(() => barrier.enter()))
+    await zk.create(`${PATH}/${name}`)
+    let leftCount = 0
+    const leaving = rounds.filter((_, index) => index !== slowIndex).map((round) => round.leave().then(() => leftCount++))
+    await until(async () => (await members(zk)).length <= 4)
+    for (let trip = 0; trip < 10; trip++) await zk.sync()
+    expect(leftCount).toBe(0)
+    await Promise.all([...leaving, rounds[slowIndex]?.leave()])
+    expect(await members(zk)).toEqual([name])
+    await zk.delete(`${PATH}/${name}`)
+  }
+})
+
 test('nodes left by a dead round do not start the next round', async () => {
   await using world = await World.start()
   const [zk, other, observer] = [await world.client(), await world.client(), await world.client()]
