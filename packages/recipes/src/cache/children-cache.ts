@@ -1,4 +1,4 @@
-import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
+import type { NodeValue, ZooKeeper } from '@tskeeper/client'
 import {
   BLOCKING_METHOD_SIGNATURE,
   CLEANUP_METHOD_SIGNATURE,
@@ -9,24 +9,24 @@ import {
 } from '../argument-rules.ts'
 import { validateRecipePath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { createTreeObservationSource } from './observation-sources.ts'
-import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
+import { ChildrenMirror, type ChildrenState, printingGetters } from './children-mirror.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from './watched-cache.ts'
 
 /** The children of a node at one moment. */
 export interface ChildrenView {
-  /** The children's values by name. Each view has its own map, which never changes. */
+  /** The children's values by name. Each view has its own map, which never changes. It is built when it is first read. */
   readonly children: ReadonlyMap<string, NodeValue>
   /** Whether states may have been skipped since the previous view. */
   readonly gap: boolean
 }
-
-const NO_CHILDREN: ReadonlyMap<string, NodeValue> = new Map()
 
 /**
  * The children of a node with their data, kept in memory.
  *
  * **Guarantees and failure modes** are those of `TreeCache`. It also reads, and then discards, the children's descendants, so use
  * it for flat directories. The node may be deleted and created again. While it is missing, the cache is empty.
+ *
+ * A change and `get` take constant time. The first read of `children` after a change copies all children.
  *
  * ```ts
  * await using cache = new ChildrenCache(zk, '/workers')
@@ -35,7 +35,7 @@ const NO_CHILDREN: ReadonlyMap<string, NodeValue> = new Map()
  */
 export class ChildrenCache implements AsyncDisposable {
   readonly path: string
-  readonly #follower: WatchedCache<TreeObservation, ChildrenView>
+  readonly #mirror: ChildrenMirror
 
   static {
     checks.checkMethods(
@@ -47,40 +47,40 @@ export class ChildrenCache implements AsyncDisposable {
         changes: CACHE_ITERATOR_SIGNATURE,
         close: CLEANUP_METHOD_SIGNATURE,
       },
-      (self) => self.#follower.zk,
+      (self) => self.#mirror.cache.zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments(this, 'ChildrenCache', {}, [zk, path])
     this.path = validateRecipePath(path)
-    this.#follower = new WatchedCache(zk, path, createTreeObservationSource(), (tree) => viewOf(path, tree))
+    this.#mirror = new ChildrenMirror(zk, path)
   }
 
   get children(): ReadonlyMap<string, NodeValue> {
-    return this.#follower.current?.children ?? NO_CHILDREN
+    return this.#mirror.snapshot.children
   }
 
   /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
   get failure(): unknown {
-    return this.#follower.failure
+    return this.#mirror.cache.failure
   }
 
   get(name: string): NodeValue | null {
-    return this.children.get(name) ?? null
+    return this.#mirror.get(name) ?? null
   }
 
   /** Waits until all children have been read once. */
-  ready(options?: WaitOptions): Promise<ChildrenView> {
-    return this.#follower.ready(options)
+  async ready(options?: WaitOptions): Promise<ChildrenView> {
+    return viewOf(await this.#mirror.cache.ready(options))
   }
 
-  changes(options?: AbortSignal | FollowOptions): AsyncIterable<ChildrenView> {
-    return this.#follower.states(options)
+  async *changes(options?: AbortSignal | FollowOptions): AsyncIterable<ChildrenView> {
+    for await (const state of this.#mirror.cache.states(options)) yield viewOf(state)
   }
 
   close(options?: CleanupOptions): Promise<void> {
-    return this.#follower.close(options)
+    return this.#mirror.cache.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -88,12 +88,11 @@ export class ChildrenCache implements AsyncDisposable {
   }
 }
 
-function viewOf(path: string, { nodes, gap }: TreeObservation): ChildrenView {
-  const prefix = `${path}/`
-  const children = checks.withJson(new Map<string, NodeValue>())
-  for (const [nodePath, value] of nodes) {
-    const isChild = nodePath.startsWith(prefix) && !nodePath.includes('/', prefix.length)
-    if (isChild) children.set(nodePath.slice(prefix.length), value)
-  }
-  return { children, gap }
+function viewOf({ snapshot, gap }: ChildrenState): ChildrenView {
+  return printingGetters({
+    get children() {
+      return snapshot.children
+    },
+    gap,
+  })
 }

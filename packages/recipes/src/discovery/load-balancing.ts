@@ -47,9 +47,12 @@ export const balancers: {
   sticky: (next = balancers.random()) => {
     checks.checkArguments('balancers.sticky', { next: balancerRule }, [next])
     let id: string | null = null
+    /** Where that instance was in the previous list. */
+    let index = -1
     return {
       choose: (instances, view) => {
-        const chosen = instances.find((instance) => instance.id === id) ?? next.choose(instances, view)
+        if (instances[index]?.id !== id) index = instances.findIndex((instance) => instance.id === id)
+        const chosen = instances[index] ?? next.choose(instances, view)
         id = chosen?.id ?? null
         return chosen
       },

@@ -1,4 +1,4 @@
-import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   BLOCKING_METHOD_SIGNATURE,
   BLOCKING_OPTIONS_RULE,
@@ -8,11 +8,13 @@ import {
   type Rule,
   rules,
 } from '../argument-rules.ts'
-import { ChildrenCache } from '../cache/children-cache.ts'
+import { ChildrenMirror } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
+import { validateRecipePath } from '../nodes/directory.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
+import { InstanceList } from './instance-list.ts'
 import { balancerRule, balancers, type LoadBalancer } from './load-balancing.ts'
-import { decodeInstance, type ServiceInstance } from './service-instance.ts'
+import type { ServiceInstance } from './service-instance.ts'
 
 /** How long `markDown` skips an instance by default. */
 const DOWN_MS = 30_000
@@ -38,15 +40,18 @@ const MARK_DOWN = rules.options({
 export class ServiceProvider<P> implements AsyncDisposable {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #cache: ChildrenCache
+  readonly #mirror: ChildrenMirror
   readonly #balancer: LoadBalancer
-  readonly #payloadOf: (payload: unknown) => P
+  readonly #list: InstanceList<P>
   readonly #calls = new Map<string, number>()
   /** When instances that are marked as down may be called again, by the monotonic clock. */
   readonly #downUntilMs = new Map<string, number>()
-  /** The children from which `#instances` was decoded, so that `choose` does not decode them again. */
-  #decoded: ReadonlyMap<string, NodeValue> | null = null
-  #instances: readonly ServiceInstance<P>[] = []
+  /** The instances among which the balancer chooses. They are valid for the list `all`, until the first mark expires. */
+  #candidates: {
+    readonly all: readonly ServiceInstance<P>[]
+    readonly instances: readonly ServiceInstance<P>[]
+    readonly untilMs: number
+  } | null = null
 
   static {
     checks.checkMethods(
@@ -70,21 +75,21 @@ export class ServiceProvider<P> implements AsyncDisposable {
     options: { readonly balancer?: LoadBalancer; readonly payload: (payload: unknown) => P },
   ) {
     ;[options] = checkRecipeArguments(this, 'ServiceProvider', { options: PROVIDER_OPTIONS_RULE }, [zk, path, options])
-    this.path = path
+    this.path = validateRecipePath(path)
     this.#zk = zk
     this.#balancer = options.balancer ?? balancers.roundRobin()
-    this.#payloadOf = options.payload
-    this.#cache = new ChildrenCache(zk, path)
+    this.#list = new InstanceList(options.payload)
+    this.#mirror = new ChildrenMirror(zk, path)
   }
 
   /** All enabled instances that are known now, sorted by id. */
   get instances(): readonly ServiceInstance<P>[] {
-    return this.#instancesOf(this.#cache.children)
+    return this.#list.at(this.#mirror.snapshot)
   }
 
   /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
   get failure(): unknown {
-    return this.#cache.failure
+    return this.#mirror.cache.failure
   }
 
   /**
@@ -97,13 +102,12 @@ export class ServiceProvider<P> implements AsyncDisposable {
     // Drop expired marks, so that the map does not grow as instances come and go.
     for (const [id, untilMs] of this.#downUntilMs) if (untilMs <= nowMs) this.#downUntilMs.delete(id)
     this.#downUntilMs.set(instance.id, nowMs + durationMs)
+    this.#candidates = null
   }
 
   /** The instance to call now; null if none is known. */
   choose(): ServiceInstance<P> | null {
-    const nowMs = this.#zk.runtime.clock.monotonicMs()
-    const up = this.instances.filter(({ id }) => (this.#downUntilMs.get(id) ?? 0) <= nowMs)
-    const instances = up.length === 0 ? this.instances : up
+    const instances = this.#currentCandidates()
     const view = { random: this.#zk.runtime.random, callsOf: (instance: ServiceInstance) => this.#calls.get(instance.id) ?? 0 }
     return instances.length === 0 ? null : (this.#balancer.choose(instances, view) ?? null)
   }
@@ -117,7 +121,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
   async #untilChosen(load: number, options: WaitOptions | undefined): Promise<ServiceInstance<P>> {
     using cancellation = new Cancellation(this.#zk, `waiting for an instance at ${this.path}`, options)
     const { signal } = cancellation
-    for await (const _ of this.#cache.changes(signal)) {
+    for await (const _ of this.#mirror.cache.states(signal)) {
       const chosen = this.choose()
       if (chosen === null) continue
       this.#count(chosen.id, load)
@@ -139,24 +143,25 @@ export class ServiceProvider<P> implements AsyncDisposable {
 
   /** Yields the current instances, and again after each change. */
   async *changes(options?: AbortSignal | FollowOptions): AsyncGenerator<readonly ServiceInstance<P>[], void, undefined> {
-    for await (const { children } of this.#cache.changes(options)) yield this.#instancesOf(children)
+    for await (const _ of this.#mirror.cache.states(options)) yield this.instances
   }
 
   close(options?: CleanupOptions): Promise<void> {
-    return this.#cache.close(options)
+    return this.#mirror.cache.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #instancesOf(children: ReadonlyMap<string, NodeValue>): readonly ServiceInstance<P>[] {
-    if (children === this.#decoded) return this.#instances
-    const instances = [...children.values()].map((value) => decodeInstance(value.data, this.#payloadOf))
-    const enabled = instances.filter((instance) => instance !== null).filter(({ isEnabled }) => isEnabled)
-    this.#decoded = children
-    this.#instances = enabled.sort((left, right) => (left.id < right.id ? -1 : 1))
-    return this.#instances
+  #currentCandidates(): readonly ServiceInstance<P>[] {
+    const [all, nowMs] = [this.instances, this.#zk.runtime.clock.monotonicMs()]
+    if (this.#candidates?.all === all && nowMs < this.#candidates.untilMs) return this.#candidates.instances
+    const down = new Map([...this.#downUntilMs].filter(([, untilMs]) => untilMs > nowMs))
+    const up = down.size === 0 ? all.slice() : all.filter(({ id }) => !down.has(id))
+    const untilMs = [...down.values()].reduce((first, other) => Math.min(first, other), Number.POSITIVE_INFINITY)
+    this.#candidates = { all, instances: up.length === 0 ? all : up, untilMs }
+    return this.#candidates.instances
   }
 
   #count(id: string, difference: number): void {

@@ -1,4 +1,4 @@
-import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
+import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
   ACL_OPTIONS_RULE,
   BLOCKING_OPTIONS_RULE,
@@ -8,7 +8,7 @@ import {
   NON_BLOCKING_METHOD_SIGNATURE,
   rules,
 } from '../argument-rules.ts'
-import { ChildrenCache } from '../cache/children-cache.ts'
+import { ChildrenMirror, ChildrenSnapshot, printingGetters } from '../cache/children-mirror.ts'
 import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
 import { type AccessOptions, aclFromOptions } from '../nodes/acl-options.ts'
 import { childPath, listDirectory, validateRecipePath } from '../nodes/directory.ts'
@@ -17,7 +17,7 @@ import { MaintainedNode, untilNodeCreated } from './maintained-node.ts'
 
 /** The members of a group, and the changes since the previous view. */
 export interface GroupView {
-  /** Each member's data, by id. */
+  /** Each member's data, by id. The map is built when it is first read. */
   readonly members: ReadonlyMap<string, Uint8Array>
   readonly joined: readonly string[]
   readonly left: readonly string[]
@@ -83,21 +83,28 @@ export class Group {
 
   /** Yields the current group, with all members in `joined`, and again after each change. Ends when the signal is aborted. */
   async *changes(options: FollowOptions = {}): AsyncGenerator<GroupView, void, undefined> {
-    await using cache = new ChildrenCache(this.#zk, this.path)
-    let before: ReadonlyMap<string, NodeValue> = new Map()
-    for await (const { children, gap } of cache.changes(options)) {
-      yield compare(before, children, gap)
-      before = children
+    const { cache } = new ChildrenMirror(this.#zk, this.path)
+    try {
+      let before = ChildrenSnapshot.EMPTY
+      for await (const { snapshot, gap } of cache.states(options)) {
+        yield compare(before, snapshot, gap)
+        before = snapshot
+      }
+    } finally {
+      await cache.close()
     }
   }
 }
 
-function compare(before: ReadonlyMap<string, NodeValue>, now: ReadonlyMap<string, NodeValue>, gap: boolean): GroupView {
-  const members = checks.withJson(new Map([...now].map(([id, value]) => [id, value.data])))
-  return { members, joined: missingIn(before, now), left: missingIn(now, before), gap }
-}
-
-/** Returns the ids in `one` that are missing from `other`, or that have a different node there. */
-function missingIn(other: ReadonlyMap<string, NodeValue>, one: ReadonlyMap<string, NodeValue>): string[] {
-  return [...one].filter(([id, value]) => other.get(id)?.stat.czxid !== value.stat.czxid).map(([id]) => id)
+function compare(earlier: ChildrenSnapshot, now: ChildrenSnapshot, gap: boolean): GroupView {
+  const replaced = now.changesSince(earlier).filter(({ before, after }) => before?.stat.czxid !== after?.stat.czxid)
+  let members: GroupView['members'] | undefined
+  return printingGetters({
+    get members() {
+      return (members ??= checks.withJson(new Map([...now.children].map(([id, value]) => [id, value.data]))))
+    },
+    joined: replaced.filter(({ after }) => after !== undefined).map(({ name }) => name),
+    left: replaced.filter(({ before }) => before !== undefined).map(({ name }) => name),
+    gap,
+  })
 }

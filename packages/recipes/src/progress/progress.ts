@@ -181,10 +181,14 @@ function encode({ done = 0, total = null, message = '' }: Partial<Progress> = {}
   return encodeJson({ done, total, message })
 }
 
+/** A node keeps its value until it changes, so a new view decodes only the new reports. */
+const decoded = new WeakMap<NodeValue, WorkerProgress | null>()
+
 function decodeAll(children: ReadonlyMap<string, NodeValue>): ReadonlyMap<string, WorkerProgress> {
   const workers = checks.withJson(new Map<string, WorkerProgress>())
   for (const [name, value] of children) {
-    const progress = decode(value)
+    const progress = decoded.get(value) ?? decode(value)
+    decoded.set(value, progress)
     if (progress !== null) workers.set(name, progress)
   }
   return workers

@@ -111,6 +111,23 @@ function onOne<R>(make: (zk: ZooKeeper) => R, call: (recipe: R, index: number) =
   }
 }
 
+/** Follows `size` children with a view. Each call replaces one, and waits until the view has seen that. */
+const onView =
+  (open: (zk: ZooKeeper) => AsyncIterable<unknown>) =>
+  async ({ zk, all }: Bulk) => {
+    const instance = (id: string): string => JSON.stringify({ name: 'bulk', id, address: 'host', port: 1 })
+    await all((index) => zk.create(`${PATH}/${index}`, instance(`${index}`), { withParents: true }))
+    const views = open(zk)[Symbol.asyncIterator]()
+    let last: Promise<unknown> = Promise.resolve(await views.next())
+    return (index: number) =>
+      (last = last.then(() => Promise.all([zk.set(`${PATH}/${index}`, instance(`new-${index}`)), views.next()])))
+  }
+
+async function* choices(zk: ZooKeeper): AsyncGenerator {
+  const provider = new recipes.ServiceRegistry(zk, TOP).provider('bulk', { payload: () => null })
+  for await (const _ of provider.changes()) yield await provider.use(() => provider.choose())
+}
+
 const USES: readonly Use[] = [
   ['put', 0.1, onEmpty(({ queue }) => queue.put('job'))],
   ['put with new and known keys', 0.1, onBacklog(({ queue }, index) => queue.put('job', key(4 * index)))],
@@ -198,6 +215,9 @@ const USES: readonly Use[] = [
     ),
   ],
   ['join and leave', 4, onEmpty(async ({ zk }, index) => (await new recipes.Group(zk, PATH).join(`m${index}`)).close())],
+  ['a change below a ChildrenCache', 1, onView((zk) => new recipes.ChildrenCache(zk, PATH).changes())],
+  ['a change of a group', 1, onView((zk) => new recipes.Group(zk, PATH).changes())],
+  ['a change of a service, and a call', 1, onView(choices)],
   ['resolve of missing names', 0, onEmpty(({ zk }, index) => new recipes.NameRegistry(zk, PATH).resolve(`n${index}`))],
   [
     'report and flush',
