@@ -20,7 +20,7 @@ import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
   'follows-a-stranger': [1617, 'reused-address'],
   'takes-a-strangers-list': [2612, 'reused-address'],
-  'gives-up-id-with-data': [1617, 'reused-address'],
+  'gives-up-id-with-data': [4873, 'reused-address'],
   'one-server-ends-session': [193, 'reused-address'],
   'one-server-shows-restore': [1010, 'reused-address'],
   'any-name-is-accepted': [63, 'neighbour'],
@@ -75,7 +75,6 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'acks-both-syncs': [31, 'slow-disk'],
   'new-disk-counts': [25, 'empty-disk'],
   'any-disk-is-own': [929, 'copied-disk'],
-  'later-epoch-wins': [352, 'foreign-disk'],
   'histories-not-compared': [78, 'foreign-disk'],
   'restore-keeps-zxid': [39, 'restore'],
   'floor-is-ignored': [35, 'damage'],

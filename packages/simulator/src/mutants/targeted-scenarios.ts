@@ -27,6 +27,7 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
   'reply-confirms-later-ping': holderOnFailingLink,
   'gives-up-own-name': lateNames,
   'new-disk-never-forgets': foreignBesideNewDisk,
+  'later-epoch-wins': laterDiskWithoutId,
   'truncates-by-name': strandedWriter,
   'old-connection-stays': lateHandshakes,
   'sync-without-quorum': replacedLeader,
@@ -134,6 +135,12 @@ function foreignBesideNewDisk(seed: number): Scenario {
     { kind: 'foreign-disk', server: 1, epochsAhead: 3, atMs: 1400, durationMs: 150 },
   ]
   return threeVoterScenario(seed, faults, { hierarchy: { groups: [[2], [1, 3]], weights: [1, 1, 2] } })
+}
+
+/** A disk with another cluster ID never reaches the leader, so only one without an ID shows what the leader makes of its later epoch. */
+function laterDiskWithoutId(seed: number): Scenario {
+  const fault: Fault = { kind: 'foreign-disk', server: 1, epochsAhead: 3, hasNoId: true, atMs: 1400, durationMs: 150 }
+  return { ...threeVoterScenario(seed, [fault]), calmMs: 4000 }
 }
 
 /** Isolates a leader with uncommitted writes. It gets TRUNC, not a snapshot, only if the next leader logs nothing, not even an expiry. */

@@ -156,7 +156,9 @@ export class DiskFaultInjector {
     switch (fault.kind) {
       case 'foreign-disk': {
         const epoch = Math.max(0, Math.min(invariants.history.lastEpoch + fault.epochsAhead, foreign.length - 1))
-        return [{ node, origin: 'foreign', disk: (foreign[epoch] as MemoryDisk).clone() }]
+        const disk = (foreign[epoch] as MemoryDisk).clone()
+        if (fault.hasNoId === true) for (const name of ['historyId', 'diskRecord']) disk.remove(`/data/version-2/${name}`)
+        return [{ node, origin: 'foreign', disk }]
       }
       case 'copied-disk': {
         const source = ensemble.node(fault.source)

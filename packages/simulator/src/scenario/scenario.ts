@@ -233,8 +233,8 @@ export type Fault = Timing &
     | { readonly kind: 'empty-disk'; readonly server: number }
     /** At the start an operator copies the server's volume; at the end the copy replaces the volume. */
     | { readonly kind: 'older-disk'; readonly server: number }
-    /** The server starts with the volume of another installation, which is this number of epochs ahead. */
-    | { readonly kind: 'foreign-disk'; readonly server: number; readonly epochsAhead: number }
+    /** The server starts with the volume of another installation, which is this number of epochs ahead. Apache's has no cluster ID. */
+    | { readonly kind: 'foreign-disk'; readonly server: number; readonly epochsAhead: number; readonly hasNoId?: boolean }
     /** The server leaves the ensemble, serves a client in standalone mode for a while, and rejoins with the resulting data. */
     | { readonly kind: 'strayed-disk'; readonly server: number }
     /**
