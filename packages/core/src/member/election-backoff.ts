@@ -92,11 +92,6 @@ export class ElectionBackoff {
     this.givenUp.set(leaderId, (this.givenUp.get(leaderId) ?? 0) + 1)
   }
 
-  forgetFailuresOf(leaderId: number): void {
-    this.attempts.delete(leaderId)
-    this.givenUp.delete(leaderId)
-  }
-
   /**
    * True if earlier attempts to follow this leader show that it cannot lead. One failed attempt is not enough, because that also
    * happens in normal elections.

@@ -243,13 +243,11 @@ export class LearnerController {
   /**
    * Passing over a winner is safe because every quorum has each acknowledged write. That is false for the writes of a standalone server.
    * Such a winner is also silent for long, because it waits for more voters than a quorum. So once it has answered, this server holds
-   * nothing against it until it serves. If it hangs meanwhile, `initLimit` ends the wait.
+   * neither silence nor a closed link against it. If it hangs meanwhile, `initLimit` ends the wait.
    */
   private keepLeader(): void {
-    const { member, leaderId } = this.context
     this.keepsLeader = true
     this.stopWatching()
-    member.backoff.forgetFailuresOf(leaderId)
   }
 
   private joinFailed(): void {

@@ -1,3 +1,4 @@
+import { epochStart } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
@@ -64,4 +65,17 @@ test('a follower abandons a silent winner with a quorum, in a later turn than th
   wait(1)
   expect(calls).toContain('server 3 was elected, but a quorum has not heard from it for 1800 ms')
   expect(member.backoff.hasFailed(3)).toBe(true)
+})
+
+test.each([
+  [true, [], false],
+  [false, ['report'], true],
+])('a follower holds nothing against a winner that has answered and has run standalone: %s', (hasRunStandalone, reports, hasFailed) => {
+  const { controller, member, calls, wait } = makeFollower()
+  controller.leaderGreeted(epochStart(2), { hasRunStandalone })
+  wait(18)
+  expect(calls).toEqual(reports)
+  controller.linkClosed()
+  controller.linkClosed()
+  expect(member.backoff.hasFailed(3)).toBe(hasFailed)
 })

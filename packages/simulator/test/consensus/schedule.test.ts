@@ -29,6 +29,7 @@ test('elections and Zab keep their invariants, in schedules that reach every eve
     'snap',
     'plan from log',
     'piece from log',
+    'standalone writes',
   ])
     expect(reached.filter((each) => each === name).length, name).toBeGreaterThan(5)
 })
@@ -106,6 +107,11 @@ test.each([
 ])('the schedules for replaced disks find the bug %s with %i voters', (name, voterCount) => {
   const forReplacedDisks = seeds(3000).filter((seed) => seed % 10 === 9)
   return expectFound(name, voterCount, forReplacedDisks)
+})
+
+test('the schedules that scale to one server and back find the bug standalone-winner-is-passed-over', () => {
+  const forStandalone = seeds(3000).filter((seed) => seed % 10 === 4)
+  return expectFound('standalone-winner-is-passed-over', 3, forStandalone)
 })
 
 test.each([
