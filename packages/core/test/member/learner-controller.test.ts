@@ -70,12 +70,15 @@ test('a follower abandons a silent winner with a quorum, in a later turn than th
 test.each([
   [true, [], false],
   [false, ['report'], true],
-])('a follower holds nothing against a winner that has answered and has run standalone: %s', (hasRunStandalone, reports, hasFailed) => {
-  const { controller, member, calls, wait } = makeFollower()
-  controller.leaderGreeted(epochStart(2), { hasRunStandalone })
-  wait(18)
-  expect(calls).toEqual(reports)
-  controller.linkClosed()
-  controller.linkClosed()
-  expect(member.backoff.hasFailed(3)).toBe(hasFailed)
-})
+])(
+  'a follower holds nothing against a winner that has answered and has run standalone: %s',
+  (hasRunStandalone, reports, hasFailed) => {
+    const { controller, member, calls, wait } = makeFollower()
+    controller.leaderGreeted(epochStart(2), { hasRunStandalone })
+    wait(18)
+    expect(calls).toEqual(reports)
+    controller.linkClosed()
+    controller.linkClosed()
+    expect(member.backoff.hasFailed(3)).toBe(hasFailed)
+  },
+)
