@@ -208,8 +208,9 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
     new SimulatedLearnerSync(this.host, this.leader, wire, learner).start()
   }
 
+  /** Unique without a random number, because a draw at this point would change the course of every stored schedule. */
   newClusterId(): number {
-    return 1 + this.host.shared.random.next32()
+    return 1 + this.host.shared.batches.length * 100 + this.host.id
   }
 
   proposeNoOp(): void {
@@ -253,9 +254,11 @@ export class SimulatedLeaderRole implements LeaderShell<SimulatedLink>, Simulate
   }
 
   serve(zxid: number): void {
-    const { disk, replica } = this.host
+    const { disk, replica, shared } = this.host
     for (const transaction of replica.unapplied) replica.apply(transaction)
     replica.epochZxid = zxid
+    // The stored schedules were found with one draw for each new ensemble.
+    if (disk.clusterId === 0 && this.leader.learnersClusterId === 0) shared.random.next32()
     disk.clusterId = this.controller.servingClusterId()
     this.areWritesOpen = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
