@@ -6,6 +6,10 @@ import type { ReadOnlyTreeClient } from './read-only-tree-client.ts'
 
 /** The number of concurrent requests. */
 const WINDOW = 64
+/** How many nodes a walk reads ahead. In a nested tree, only a few of the known nodes are still to be requested. */
+const READ_AHEAD = 1024
+/** To bound the memory, a node that was read ahead counts once more for each time that it holds this many bytes. */
+const NODE_BYTES = 16_384
 
 /** A visited node, with the sorted paths of its children. */
 export interface WalkedNode {
@@ -24,6 +28,21 @@ export interface WalkLimits {
 
 /** A settled result, so that a prefetch that fails early causes no unhandled rejection. */
 type Outcome<T> = { readonly value: T } | { readonly error: unknown }
+
+/** What a walk needs to know of a node. */
+interface Fetched {
+  readonly children: readonly string[]
+  readonly data?: Uint8Array | null
+}
+
+/** A node that a walk knows of, but has not yielded yet. */
+interface Visit<T> {
+  readonly path: string
+  request: Promise<Outcome<T>> | null
+  outcome: Outcome<T> | null
+  /** The children, once the node has arrived, with the first at the end. */
+  below: readonly Visit<T>[]
+}
 
 /**
  * Yields the subtree at `root` depth first, parents before children and children sorted by name. Nodes that are deleted during
@@ -53,20 +72,39 @@ export function depthBelow(root: string, path: string): number {
  * Like `walkTree`, but `fetch` reads each node. With `onDenied`, unreadable nodes below the root are reported and skipped;
  * without it, they make the walk fail.
  */
-export async function* walkTreeWithFetcher<T extends { readonly children: readonly string[] }>(
+export async function* walkTreeWithFetcher<T extends Fetched>(
   root: string,
   fetch: (path: string) => Promise<T>,
   onDenied?: (path: string) => void,
 ): AsyncGenerator<T> {
+  const visitOf = (path: string): Visit<T> => ({ path, request: null, outcome: null, below: [] })
   /** The nodes still to visit, with the next one at the end. */
-  const stack: { readonly path: string; outcome: Promise<Outcome<T>> | null }[] = [{ path: root, outcome: null }]
-  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
-    next.outcome ??= settle(fetch(next.path))
-    for (let ahead = stack.length - 1; ahead >= 0 && ahead >= stack.length - WINDOW; ahead--) {
-      const entry = stack[ahead]
-      if (entry !== undefined) entry.outcome ??= settle(fetch(entry.path))
+  const stack = [visitOf(root)]
+  let inFlight = 0
+  const request = async (visit: Visit<T>): Promise<Outcome<T>> => {
+    inFlight++
+    visit.outcome = await settle(fetch(visit.path))
+    inFlight--
+    if ('value' in visit.outcome) visit.below = visit.outcome.value.children.map(visitOf).reverse()
+    return visit.outcome
+  }
+  /** Requests nodes in the order of the walk, also below those that have arrived. Returns what is left of `allowance`. */
+  const readAhead = (visits: readonly Visit<T>[], allowance: number): number => {
+    let left = allowance
+    for (let index = visits.length - 1; index >= 0 && left > 0 && inFlight < WINDOW; index--) {
+      const visit = visits[index] as Visit<T>
+      visit.request ??= request(visit)
+      const bytes = visit.outcome !== null && 'value' in visit.outcome ? (visit.outcome.value.data?.length ?? 0) : 0
+      left = readAhead(visit.below, left - 1 - Math.floor(bytes / NODE_BYTES))
     }
-    const outcome = await next.outcome
+    return left
+  }
+  for (let next = stack.at(-1), count = 0; next !== undefined; next = stack.at(-1), count++) {
+    next.request ??= request(next)
+    // A search ahead passes all nodes that have arrived, which is too much work for each step.
+    if (next.outcome === null || count % (WINDOW / 2) === 0) readAhead(stack, READ_AHEAD)
+    stack.pop()
+    const outcome = await next.request
     if ('error' in outcome) {
       const isBelow = next.path !== root
       if (isBelow && isZooKeeperError(outcome.error, 'NO_NODE')) continue
@@ -75,8 +113,7 @@ export async function* walkTreeWithFetcher<T extends { readonly children: readon
       continue
     }
     yield outcome.value
-    for (let index = outcome.value.children.length - 1; index >= 0; index--)
-      stack.push({ path: outcome.value.children[index] ?? '', outcome: null })
+    for (const child of next.below) stack.push(child)
   }
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { forEachConcurrently, walkTreeWithFetcher } from '../../src/subtree/tree-walk.ts'
@@ -45,6 +46,41 @@ test('a concurrent walk yields the same nodes in the same order as a sequential 
       expect(seen).toEqual(order)
     }),
   )
+})
+
+/** Walks a tree whose replies arrive together, one round trip after the requests. */
+async function measureWalk(childrenOf: (path: string) => number, data: Uint8Array | null = null) {
+  const counts = { trips: 0, nodes: 0, held: 0, heldMax: 0 }
+  let trip: Promise<void> | null = null
+  const fetch = async (path: string) => {
+    counts.heldMax = Math.max(counts.heldMax, ++counts.held)
+    await (trip ??= setImmediate().then(() => {
+      trip = null
+      counts.trips++
+    }))
+    return { data, children: Array.from({ length: childrenOf(path) }, (_, index) => `${path}/${index}`) }
+  }
+  for await (const _ of walkTreeWithFetcher('', fetch)) {
+    counts.held--
+    counts.nodes++
+  }
+  return counts
+}
+
+test.each([
+  ['long chains', [200, ...Array.from({ length: 25 }, () => 1)]],
+  ['a binary tree', Array.from({ length: 14 }, () => 2)],
+  ['wide nodes below a wide one', [150, 150]],
+  ['small subtrees', [2000, 1, 3, 1]],
+])('a walk of %s fills its round trips, and holds a bounded number of nodes', async (_, widths) => {
+  const { trips, nodes, heldMax } = await measureWalk((path) => widths[path.split('/').length - 1] ?? 0)
+  expect(trips).toBeLessThan((2 * nodes) / 64)
+  expect(heldMax).toBeLessThan(2048)
+})
+
+test('a walk holds few nodes if they are large', async () => {
+  const { heldMax } = await measureWalk((path) => [200, 1, 3][path.split('/').length - 1] ?? 0, new Uint8Array(1_000_000))
+  expect(heldMax).toBeLessThan(200)
 })
 
 test('an error at the root is thrown', async () => {
