@@ -11,10 +11,12 @@ import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { ADMIN } from './admin-properties.ts'
 import { ServerFixture } from './server-fixture.ts'
 
-async function start(properties = {}) {
-  const server = await ServerFixture.start(properties)
+/** A server sends the jobs of the past only on demand, while a data directory has them all. */
+async function start(properties = {}, source: '--admin' | '--data' = '--admin') {
+  const server = await ServerFixture.start({ ...ADMIN, ...properties })
   const address = `127.0.0.1:${server.port}`
   const zk = await connect(address, { auth: [{ scheme: 'digest', auth: 'app:secret' }] })
   await zk.create('/app/config', 'good', { withParents: true })
@@ -33,7 +35,16 @@ async function start(properties = {}) {
     /** Returns the present moment, and then spoils the setting. */
     mistake: async (): Promise<string> => hexText((await zk.set('/app/config', 'bad')).mzxid - 1n),
     argsOf: (path: string, to: string, ...more: string[]) => {
-      return ['revert', path, '--to', to, '--data', join(server.directory, 'data'), '--yes', ...more]
+      return [
+        'revert',
+        path,
+        '--to',
+        to,
+        source,
+        source === '--admin' ? server.adminUrl : join(server.directory, 'data'),
+        '--yes',
+        ...more,
+      ]
     },
     async [Symbol.asyncDispose]() {
       await zk.close()
@@ -314,7 +325,7 @@ test.each(Object.keys(LIBRARIES).flatMap((library) => ['at once', 'node by node'
   "each job of a queue of %s that is deleted %s runs once, if one follows the plan's advice and repeats the reverts",
   async (library, way) => {
     for (const finishedCount of [0, 1, 4]) {
-      await using stage = await start()
+      await using stage = await start({}, finishedCount === 1 ? '--data' : '--admin')
       await using worker = await connect(stage.address)
       const queue = (LIBRARIES[library] as (typeof LIBRARIES)[string])(worker)
       const ran: string[] = []
@@ -380,6 +391,26 @@ test.each(['entry-100-', 'queue-', 'qn-'])("another library's new job called %s 
   expect((await stage.run(stage.argsOf('/app', to))).out).toMatch(/^Queues not rolled back.*: \/app\/jobs$/m)
   expect(await stage.zk.children('/app/jobs')).toEqual([`${prefix}0000000000`])
 })
+
+test.each(['--admin', '--data'] as const)(
+  "with %s, a job's wrong ACL is reverted, and a node with a job's name may hold settings",
+  async (source) => {
+    await using stage = await start({}, source)
+    const { zk } = stage
+    const job = (await new FifoQueue(zk, '/app/mails').put('job')) ?? ''
+    await zk.create('/app/queue-0000000001/limit', 'good', { withParents: true })
+    const to = await stage.mistake()
+    await zk.setAcl(job, [{ scheme: 'world', id: 'anyone', perms: 19 }])
+    await zk.set('/app/queue-0000000001/limit', 'bad')
+    await zk.create('/app/queue-0000000002/limit', 'new', { withParents: true })
+    expect((await stage.run(stage.argsOf('/app', to))).code).toBe(0)
+    expect([(await zk.getAcl(job)).acl, (await zk.get(job)).text()]).toMatchObject([[{ perms: 31 }], 'job'])
+    expect([(await zk.get('/app/queue-0000000001/limit')).text(), await zk.exists('/app/queue-0000000002')]).toEqual([
+      'good',
+      null,
+    ])
+  },
+)
 
 test('the plan names the --except that spares plain sequential nodes', async () => {
   await using stage = await start()

@@ -1,5 +1,6 @@
 // The types of history queries and their answers. They are the same for a directory and for a running server.
 
+import type { AnswerFilter } from './answer-filter.ts'
 import type { ChangePage, ChangePageRequest } from './change-page.ts'
 import type { EnsemblePast } from './ensemble-events.ts'
 import type { ServerEntry } from './journal-reader.ts'
@@ -17,17 +18,17 @@ import type { NodeDifference } from './tree-difference.ts'
 
 export type HistoryQuery =
   /** All changes to a node or subtree. A null limit means no limit. */
-  | {
+  | ({
       readonly ask: 'changes'
       readonly path: string
       readonly isRecursive: boolean
       readonly since: Moment | null
       readonly until: Moment | null
       readonly countMax: number | null
-    }
+    } & AnswerFilter)
   | { readonly ask: 'story'; readonly path: string; readonly until: Moment | null }
   /** A node at a past moment; with `isDeep`, its whole subtree. */
-  | { readonly ask: 'tree'; readonly path: string; readonly isDeep: boolean; readonly at: Moment | null }
+  | ({ readonly ask: 'tree'; readonly path: string; readonly isDeep: boolean; readonly at: Moment | null } & AnswerFilter)
   /**
    * The server's journal: its own events and those of the given sessions (hexadecimal ids). `countMax` keeps only the newest
    * entries of each type. A restricted reader gets only sessions that made a readable change at or below `path`, which defaults

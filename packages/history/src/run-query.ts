@@ -3,6 +3,7 @@
 import { maskAcl } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { childPath } from '@tskeeper/protocol/server'
+import { childrenWithoutJobs, filterChange } from './answer-filter.ts'
 import { ChangeAccessFilter, lastZxidWithUnknownAcls, type Reader } from './change-access-filter.ts'
 import { readChangePage } from './change-page.ts'
 import { readEnsembleEvents } from './ensemble-events.ts'
@@ -96,7 +97,8 @@ async function* queryChanges(
   let count = 0
   try {
     for (const each of history.changes()) {
-      const change = await readable.visible(each)
+      const visible = await readable.visible(each)
+      const change = visible && filterChange(visible, query)
       if (change === null) continue
       if (++count >= wantedCount) history.stop()
       yield { item: 'change', change }
@@ -188,7 +190,7 @@ async function* queryExplanation(
 
 async function* queryTree(
   source: HistorySource,
-  { path, isDeep, at }: QueryOf<'tree'>,
+  { path, isDeep, at, pruned = [], jobs }: QueryOf<'tree'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const tree = await PastTree.open(source, at)
@@ -205,8 +207,12 @@ async function* queryTree(
         yield { item: 'denied', path: each }
         continue
       }
-      yield { item: 'node', path: each, node: { ...node, acl: await readable.visibleAcl(each, tree.zxid, node.acl) } }
-      if (isDeep) for (const name of node.children) waiting.push(childPath(each, name))
+      const isPruned = pruned.includes(each)
+      const below = isPruned ? [] : jobs === undefined ? node.children : childrenWithoutJobs(tree, each, node)
+      const children = jobs === 'names' && !isPruned ? node.children : below
+      const acl = await readable.visibleAcl(each, tree.zxid, node.acl)
+      yield { item: 'node', path: each, node: { ...node, data: isPruned ? null : node.data, children, acl } }
+      if (isDeep) for (const name of below) waiting.push(childPath(each, name))
     }
     if (isAnyDenied && readable.isUncertainAfter(tree.zxid)) yield { item: 'unknown-acls', zxid: tree.zxid }
   } finally {

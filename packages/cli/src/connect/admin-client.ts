@@ -1,7 +1,7 @@
 // HTTP client for the admin server. Only connecting has a timeout, because the duration of an upload and its restore depends on
 // the size of the data. Callers can set their own limit with a signal.
 
-import { type ClientRequest, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
+import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { asError } from '@tskeeper/protocol/basics'
 import { awaitLookup, connectForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
@@ -112,6 +112,8 @@ export async function openAdminRequest(
     }))
   try {
     const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url) }
+    // An import would slow down every command's start, because it also loads Node's `fetch`.
+    const { request: httpRequest } = process.getBuiltinModule('node:http')
     const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection: () => socket })
     if (secure !== null) request.on('error', (error) => Object.assign(error, { advice: secure.refusalAdvice() }))
     return request.on('response', ({ statusCode }) => {

@@ -4,20 +4,12 @@ import { existsSync, readFileSync } from 'node:fs'
 import { addressText, silentLogger } from '@tskeeper/protocol/basics'
 import { loadConfig, parseLaunchArguments, parseProperties, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import { parseLoginFile, readLoginText } from '@tskeeper/server/internal/security/sasl/logins'
-import {
-  EXPORTER_MISSING,
-  EXPORTER_PACKAGE,
-  findPackage,
-  isAnyAddress,
-  type Membership,
-  sharedLimits,
-} from '@tskeeper/server/internal/tools'
+import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, type Membership, sharedLimits } from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
-import { parseAdminUrl } from './admin-client.ts'
-import type { Endpoint, HostPort } from './member-endpoints.ts'
+import { type Endpoint, localAddress, localEndpoint } from './member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS } from './options.ts'
 
 /** The zoo.cfg that the launcher scripts would use; null if it does not exist. */
@@ -72,22 +64,6 @@ export function readLocalConfig(
   }
 }
 
-export function localEndpoint(config: ServerConfig): Endpoint {
-  const { clientPort, secureClientPort, admin } = config
-  const scheme = admin.tls?.isPlainAccepted === false ? 'https' : 'http'
-  return {
-    id: config.isDistributed && config.membership !== null ? config.myId : null,
-    client: clientPort === null ? null : localAddress(config.clientPortAddress, clientPort),
-    ...(secureClientPort !== null && {
-      secure: { ...localAddress(config.secureClientPortAddress, secureClientPort), isSecure: true },
-    }),
-    admin: admin.isEnabled
-      ? parseAdminUrl(`${scheme}://${addressText(localAddress(admin.address, admin.port))}`, 'admin.serverPort')
-      : null,
-    isAdminConfigured: true,
-  }
-}
-
 /** This machine's zoo.cfg, which names the server of every command that is given none. Without it, that is localhost. */
 export function defaultLocalConfig(environment: Environment): LocalConfig | null {
   const path = defaultConfigPath(environment)
@@ -121,10 +97,6 @@ function statedPorts(path: string): Pick<Endpoint, 'client' | 'secure'> {
   } catch {
     return { client: null }
   }
-}
-
-function localAddress(host: string, port: number): HostPort {
-  return { host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''), port }
 }
 
 function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfig): readonly string[] {

@@ -2,11 +2,12 @@
 // not list admin ports, and only servers of this release announce theirs.
 
 import { addressText } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '@tskeeper/server/internal/config/index'
 import { lookUpForCommand } from '@tskeeper/server/internal/runtime/node/command-dns'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { withoutSecrets } from '../command/redact-secrets.ts'
-import { ADMIN_COMMANDS_PATH } from './admin-client.ts'
+import { ADMIN_COMMANDS_PATH, parseAdminUrl } from './admin-client.ts'
 import { withoutChroot } from './options.ts'
 
 const CLIENT_PORT = 2181
@@ -182,4 +183,25 @@ export function reportsSameClientPort(
   return [client, secure].some(
     (each) => each != null && [diagnosis.client_port, diagnosis.secure_client_port].includes(each.port),
   )
+}
+
+/** The ports of the server that runs on this machine with `config`. */
+export function localEndpoint(config: ServerConfig): Endpoint {
+  const { clientPort, secureClientPort, admin } = config
+  const scheme = admin.tls?.isPlainAccepted === false ? 'https' : 'http'
+  return {
+    id: config.isDistributed && config.membership !== null ? config.myId : null,
+    client: clientPort === null ? null : localAddress(config.clientPortAddress, clientPort),
+    ...(secureClientPort !== null && {
+      secure: { ...localAddress(config.secureClientPortAddress, secureClientPort), isSecure: true },
+    }),
+    admin: admin.isEnabled
+      ? parseAdminUrl(`${scheme}://${addressText(localAddress(admin.address, admin.port))}`, 'admin.serverPort')
+      : null,
+    isAdminConfigured: true,
+  }
+}
+
+export function localAddress(host: string, port: number): HostPort {
+  return { host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''), port }
 }

@@ -1,24 +1,12 @@
 // Selects the source of a history query: a data directory, or running servers.
 
-import { accessSync, constants } from 'node:fs'
-import { resolve } from 'node:path'
-import { HistoryError, type HistorySource, openHistory } from '@tskeeper/history/history-source'
-import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import type { HistoryPoint } from '@tskeeper/history/point-in-time'
 import { validatePath } from '@tskeeper/protocol'
-import { hexText } from '@tskeeper/protocol/basics'
-import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
-import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { CommandError } from '../command/command-error.ts'
 import { type CommandSyntax, helpText } from '../command/command-line.ts'
-import { configuredDirectory } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { readLaunchSettings } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { AUTH_AND_TLS_OPTIONS, type AuthAndTlsOptionValues, explicitConnectString, pathOnServer } from '../connect/options.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { timeText } from '../text/time-arguments.ts'
 
 const SOURCE_OPTIONS = {
   data: {
@@ -83,18 +71,11 @@ export async function serversToQuery(
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
   const isLocal =
-    !isPresent && explicitConnectString(location, environment) === undefined && hasReadableLocalDataDirectory(environment)
+    !isPresent &&
+    explicitConnectString(location, environment) === undefined &&
+    // Imported on demand, because it loads the server's table of settings.
+    (await import('./local-data.ts')).hasReadableLocalDataDirectory(environment)
   return isLocal ? null : new ConnectSettings(location, environment).servers()
-}
-
-/** Whether this machine's zoo.cfg names a data directory that the user may read. */
-export function hasReadableLocalDataDirectory(environment: Environment): boolean {
-  try {
-    accessSync(resolve(environment.workingDirectory, configuredLocation(environment).dataDir), constants.R_OK | constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
 }
 
 /** Replaces a client address by the members' admin ports. The history has absolute paths, so a chroot goes in front of `path`. */
@@ -134,39 +115,3 @@ export async function openHistoryConnector(location: HistoryLocation, environmen
 }
 
 export const HISTORY_SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'
-
-/** Throws a `CommandError` if there is no history. */
-export function openHistoryLocation({ data, logs, journal = [] }: HistoryLocation, environment: Environment): HistorySource {
-  const { workingDirectory } = environment
-  const named = data === undefined ? configuredLocation(environment) : { dataDir: data, dataLogDir: null }
-  const dataLogDir = logs ?? named.dataLogDir
-  try {
-    const source = openHistory(
-      new NodeDisk(),
-      resolve(workingDirectory, named.dataDir),
-      dataLogDir === null ? null : resolve(workingDirectory, dataLogDir),
-      journal.map((path) => resolve(workingDirectory, path)),
-    )
-    return { ...source, clock: { nowMs: Date.now, sleep: (timeMs) => environment.sleep(timeMs) } }
-  } catch (error) {
-    throw toCommandError(error)
-  }
-}
-
-/** Converts errors in the data files to a `CommandError`, and returns other errors unchanged. */
-export function toCommandError(error: unknown): unknown {
-  if (error instanceof OutOfReachError && error.begin !== null) return new CommandError(beforeHistoryStartText(error.begin))
-  const isOfFiles = error instanceof HistoryError || error instanceof CorruptLogError || error instanceof CorruptSnapshotError
-  return isOfFiles ? new CommandError(error.message) : error
-}
-
-export function beforeHistoryStartText(begin: HistoryPoint): string {
-  return `That time is no longer known: the logs go back to ${timeText(begin.timeMs)} (${hexText(begin.zxid)})`
-}
-
-function configuredLocation(environment: Environment): { readonly dataDir: string; readonly dataLogDir: string | null } {
-  const settings = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
-  const dataDir = configuredDirectory(settings, 'dataDir')
-  if (dataDir !== null) return { dataDir, dataLogDir: configuredDirectory(settings, 'dataLogDir') }
-  throw new CommandError(`${settings.configPath} has no dataDir. Name a data directory with --data`)
-}

@@ -38,7 +38,7 @@ import { toShellError } from '../text/error-text.ts'
 import { POINT_IN_TIME_HELP, parsePointInTime } from '../text/time-arguments.ts'
 import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
 import { discoverHistoryServers, HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, serversToQuery } from './history-location.ts'
-import { loadPastTree, type PastTreeView } from './query-history.ts'
+import type { PastTreeView } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
 
@@ -90,6 +90,8 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     }
     const location = servers === null ? given.values : await discoverHistoryServers(servers, given.values, environment)
     const placed = (each: string): string => pathOnServer(servers ?? '', each)
+    // Imported on demand, because a read of the present needs none of the code for data files.
+    const { loadPastTree } = await import('./query-history.ts')
     const tree = await loadPastTree(location, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
     if (!tree.isExact) environment.error(INEXACT_TREE_WARNING)
     return await run(new PastTreeClient({ ...tree, node: (each) => tree.node(placed(each)) }))

@@ -1,22 +1,25 @@
 // Runs a history query against a data directory or a running server. Both give answers in the same format.
 
+import { resolve } from 'node:path'
+import { type AnswerFilter, childrenWithoutJobs } from '@tskeeper/history/answer-filter'
+import { HistoryError, type HistorySource, openHistory } from '@tskeeper/history/history-source'
 import type { HistoryResult } from '@tskeeper/history/merge-member-results'
 import { isIncomplete } from '@tskeeper/history/node-explanation'
+import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
-import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
+import type { HistoryPoint, Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
 import type { AnswerItem, HistoryQuery } from '@tskeeper/history/query'
 import { answer } from '@tskeeper/history/run-query'
-import { shownText } from '@tskeeper/protocol/basics'
+import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
+import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
+import { timeText } from '../text/time-arguments.ts'
 import { reportResolvedMoment } from './gap-warnings.ts'
-import {
-  beforeHistoryStartText,
-  type HistoryLocation,
-  openHistoryConnector,
-  openHistoryLocation,
-  toCommandError,
-} from './history-location.ts'
+import { type HistoryLocation, openHistoryConnector } from './history-location.ts'
+import { configuredLocation } from './local-data.ts'
 import { type QueryServerFn, queryMembersForHistory } from './query-members.ts'
 
 const READING = 'Reading the history'
@@ -88,15 +91,20 @@ export function truncatedResponseError(path: string): CommandError {
 /** Loads the node at `path` at the moment `at`, with its subtree if `isDeep`. From a directory, the whole tree is loaded. */
 export async function loadPastTree(
   location: HistoryLocation,
-  { path, isDeep, at }: { readonly path: string; readonly isDeep: boolean; readonly at: Moment | null },
+  query: { readonly path: string; readonly isDeep: boolean; readonly at: Moment | null } & AnswerFilter,
   environment: Environment,
 ): Promise<PastTreeView> {
+  const { path, at } = query
   if (location.admin === undefined) {
     environment.progress?.(READING)
     try {
       const { tree, moment } = await PastTree.at(openHistoryLocation(location, environment), at)
       if (moment !== null) reportResolvedMoment('at', moment, environment)
-      return { zxid: tree.zxid, isExact: tree.isExact, moment, node: (each) => tree.node(each) }
+      const node = (each: string): PastNode | null => {
+        const found = tree.node(each)
+        return found === null || query.jobs !== 'none' ? found : { ...found, children: childrenWithoutJobs(tree, each, found) }
+      }
+      return { zxid: tree.zxid, isExact: tree.isExact, moment, node }
     } catch (error) {
       throw toCommandError(error)
     }
@@ -105,7 +113,7 @@ export async function loadPastTree(
   let tree = { zxid: 0, isExact: true }
   let moment: ResolvedMoment | null = null
   let isAbsent = false
-  for await (const item of queryHistory(location, { ask: 'tree', path, isDeep, at }, environment)) {
+  for await (const item of queryHistory(location, { ask: 'tree', ...query }, environment)) {
     if (item.item === 'tree') {
       tree = item
       isAbsent = item.hasNode !== true
@@ -115,4 +123,33 @@ export async function loadPastTree(
   }
   if (!isAbsent && !nodes.has(path)) throw truncatedResponseError(path)
   return { ...tree, moment, node: (each) => nodes.get(each) ?? null }
+}
+
+/** Throws a `CommandError` if there is no history. */
+function openHistoryLocation({ data, logs, journal = [] }: HistoryLocation, environment: Environment): HistorySource {
+  const { workingDirectory } = environment
+  const named = data === undefined ? configuredLocation(environment) : { dataDir: data, dataLogDir: null }
+  const dataLogDir = logs ?? named.dataLogDir
+  try {
+    const source = openHistory(
+      new NodeDisk(),
+      resolve(workingDirectory, named.dataDir),
+      dataLogDir === null ? null : resolve(workingDirectory, dataLogDir),
+      journal.map((path) => resolve(workingDirectory, path)),
+    )
+    return { ...source, clock: { nowMs: Date.now, sleep: (timeMs) => environment.sleep(timeMs) } }
+  } catch (error) {
+    throw toCommandError(error)
+  }
+}
+
+/** Converts errors in the data files to a `CommandError`, and returns other errors unchanged. */
+function toCommandError(error: unknown): unknown {
+  if (error instanceof OutOfReachError && error.begin !== null) return new CommandError(beforeHistoryStartText(error.begin))
+  const isOfFiles = error instanceof HistoryError || error instanceof CorruptLogError || error instanceof CorruptSnapshotError
+  return isOfFiles ? new CommandError(error.message) : error
+}
+
+function beforeHistoryStartText(begin: HistoryPoint): string {
+  return `That time is no longer known: the logs go back to ${timeText(begin.timeMs)} (${hexText(begin.zxid)})`
 }

@@ -1,6 +1,7 @@
 // Reads what became of jobs and counters after the target moment. The two trees cannot tell: a finished job is as absent as a
 // deleted one, a drained queue as absent as a deleted one, and a counter without connected writers looks like any number.
 
+import { hasJobName, isEntryPath } from '@tskeeper/history/answer-filter'
 import type { Change } from '@tskeeper/history/node-change'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
@@ -8,7 +9,7 @@ import { CLAIMS_DIRECTORY, ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import { CommandError } from '../command/command-error.ts'
 import { queryHistory } from '../history/query-history.ts'
 import { claimOf, type JobNode, jobNodeAt, type RevertedTrees, stateNumberOf, WRITER_MARKER } from './recipe-nodes.ts'
-import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
+import { prunedPaths, type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 
 /** The longest pause between two steps of a recursive delete. */
 const DELETE_PAUSE_MS_MAX = 2000
@@ -29,6 +30,12 @@ export class RecipeHistory {
   readonly marked: Set<string> = new Set()
   /** The data with the highest value or time that each counter or record has had. */
   readonly highest: Map<string, { readonly number: bigint; readonly data: Uint8Array | null }> = new Map()
+  /** The nodes with a job's name that may differ between the two trees, although both have them, or that may be no jobs. */
+  readonly changedJobs: Set<string> = new Set()
+  /** Whether the endings depend on the data of `changedJobs`, or on whether they are jobs. */
+  needsJobs = false
+  /** False if changes may be missing. */
+  isComplete = true
   /** For each node that a client deleted, the earliest step so far of the recursive delete that this may have ended. */
   private readonly recursiveDeletes = new Map<string, Pick<Change, 'sessionId' | 'timeMs'>>()
   private readonly trees: RevertedTrees
@@ -37,11 +44,18 @@ export class RecipeHistory {
     this.trees = trees
   }
 
-  async read({ location, zxid }: RevertSource, { path, environment }: RevertRequest): Promise<void> {
-    const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
+  async read(
+    { location, zxid, isBehind, successor }: RevertSource,
+    { path, scope, environment }: RevertRequest,
+    hasPayloads: boolean,
+  ): Promise<void> {
+    this.isComplete = !isBehind && successor === null
+    const filter = { pruned: prunedPaths(scope), jobs: hasPayloads ? undefined : 'names' } as const
+    const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null, ...filter } as const
     let transaction: Change[] = []
     try {
       for await (const item of queryHistory(location, query, withoutHistoryWarnings(environment))) {
+        if ((item.item === 'gap' && item.gap.beforeZxid > zxid) || item.item === 'unknown-acls') this.isComplete = false
         if (item.item !== 'change' || item.change.zxid <= zxid) continue
         if (item.change.zxid !== transaction[0]?.zxid) {
           this.add(transaction)
@@ -53,6 +67,7 @@ export class RecipeHistory {
     } catch (error) {
       // A corrupt later log must not prevent a revert. `requiredSequenceCounters` reads the same logs, and warns.
       if (!(error instanceof CommandError)) throw error
+      this.isComplete = false
     }
   }
 
@@ -69,6 +84,7 @@ export class RecipeHistory {
     for (const change of changes) {
       const { path, deed, zxid } = change
       if (WRITER_MARKER.test(baseName(path))) this.marked.add(parentPath(path))
+      this.noteChangedJob(change)
       if ('data' in deed) this.raise(path, deed.data)
       const [job, past] = [jobNodeAt(path, this.trees), this.trees.past.get(path)]
       // A queue that was created again can give a name twice. What became of the later job says nothing about the earlier one.
@@ -85,6 +101,18 @@ export class RecipeHistory {
       else if (this.trees.includes(claimOf(path)))
         this.endings.set(job.identity, deleted.has(claimOf(path)) && !isRecursive ? 'finished' : 'deleted')
     }
+  }
+
+  private noteChangedJob({ path, deed }: Change): void {
+    const [parent, isOld] = [parentPath(path), this.trees.past.has(path)]
+    if (deed.type === 'deleted') return
+    if (isOld && hasJobName(path)) {
+      this.changedJobs.add(path)
+      this.needsJobs ||= deed.type === 'created'
+    } else if (hasJobName(parent) && !isEntryPath(parent) && !this.trees.past.get(parent)?.stat.numChildren) {
+      this.changedJobs.add(parent)
+      this.needsJobs = true
+    } else if (deed.type === 'acl-set' && isEntryPath(parent)) this.changedJobs.add(parent)
   }
 
   /** Whether the session went on to delete `queue` without a pause. kazoo and Curator delete a subtree node by node. */

@@ -30,7 +30,7 @@ export interface JobNode {
 }
 
 const { CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY, ENTRIES_DIRECTORY, FLAT_JOB, LIMITS_NODE, PAUSE_NODE } = layouts
-const QUEUE_DIRECTORIES = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
+export const QUEUE_DIRECTORIES: readonly string[] = [ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY]
 /** The ephemeral child that an `AtomicCounter` has while a client that has written to it is connected. */
 export const WRITER_MARKER: RegExp = /^_u_[\da-f-]{36}$/
 /** Longer data is neither a schedule's record nor a counter. */

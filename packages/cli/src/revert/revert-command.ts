@@ -16,13 +16,13 @@ import {
   discoverHistoryServers,
   HISTORY_LOCATION_OPTIONS,
   type HistoryLocation,
-  hasReadableLocalDataDirectory,
   openHistoryConnector,
   serversToQuery,
   singlePathArgument,
 } from '../history/history-location.ts'
+import { hasReadableLocalDataDirectory } from '../history/local-data.ts'
 import type { PlanOutcome } from '../subtree/apply-plan.ts'
-import { absolutePathUnder, type LiveNode, readLiveSubtree } from '../subtree/node-record.ts'
+import { absolutePathUnder, type LiveNode } from '../subtree/node-record.ts'
 import {
   COUNTERS_OPTION_HELP,
   type CounterCopyPolicy,
@@ -42,6 +42,7 @@ import { adviceText, effectsText } from './revert-effects.ts'
 import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
 import { checkScopePath, RevertScope } from './revert-scope.ts'
 import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
+import { RevertedSubtree } from './reverted-subtree.ts'
 import { spareRecipes } from './spare-recipes.ts'
 
 /** The number of lines about nodes of queues, schedules and counters in a plan. Sentences summarize all of them. */
@@ -160,15 +161,17 @@ async function revert(request: RevertRequest, source: RevertSource, options: Rev
   const { counters, isAgreed } = options
   environment.progress?.('Reading the present nodes')
   await client.sync()
-  const now = await readLiveSubtree(client, path, {}, scope.exceptions)
+  const trees = new RevertedSubtree(source, request)
+  await trees.readPresent()
+  const { now } = trees
   await refuseUnknownPaths(request, source, now)
   warnOfFastClock(request, now)
-  const found = await spareRecipes(source, now, request)
+  const found = await spareRecipes(trees, source, request)
   const { target, spared, staying, leftOut } = found
   const plan = planRevert(target, now, (each) => scope.isAboveException(each) || staying.has(each))
   await checkRevertSteps(client, plan, await withParent(request, now, plan))
   const nodes = new Map([...target].filter(([each]) => !spared.has(each)))
-  const wanted = counters === 'none' ? [] : await requiredSequenceCounters({ ...source, nodes }, now, plan, request)
+  const wanted = counters === 'none' ? [] : await requiredSequenceCounters({ ...source, nodes }, now, plan, request, spared)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')

@@ -1,6 +1,7 @@
 // Computes the sequence counters that nodes need after a revert. A deleted node has lost its counter, so the numbers that it
 // issued after the target moment must be found in the later history.
 
+import type { AnswerFilter } from '@tskeeper/history/answer-filter'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { baseName, childPath, counterAfterName, counterOfChildName, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
@@ -14,8 +15,9 @@ import {
   sequenceCounterAfterChild,
   sequenceCounterOf,
 } from '../subtree/sequence-counters.ts'
+import { QUEUE_DIRECTORIES } from './recipe-nodes.ts'
 import type { RevertPlan } from './revert-plan.ts'
-import { type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
+import { prunedPaths, type RevertRequest, type RevertSource, withoutHistoryWarnings } from './revert-source.ts'
 
 /**
  * A node's history after the target moment. If its sequence counter was `n` at that moment, the highest value since then is
@@ -36,6 +38,7 @@ export async function requiredSequenceCounters(
   now: ReadonlyMap<string, LiveNode>,
   { steps }: RevertPlan,
   request: RevertRequest,
+  spared: ReadonlySet<string>,
 ): Promise<RequiredCounter[]> {
   const created = new Set(steps.filter(({ type }) => type === 'create').map(({ path }) => path))
   const lives = new Map<string, LaterNodeHistory>()
@@ -46,7 +49,9 @@ export async function requiredSequenceCounters(
     const hasSurvived = source.successor === null && now.get(path)?.stat.czxid === stat.czxid
     lives.set(path, { added: 0, floor: 0, isDeleted: false, isSequential: false, hasSurvived })
   }
-  const isComplete = await readLaterHistories(source, lives, request).catch((error: unknown) => {
+  const queueDirectories = [...spared].filter((path) => QUEUE_DIRECTORIES.includes(baseName(path)))
+  const filter = { pruned: prunedPaths(request.scope, queueDirectories), jobs: 'names' } as const
+  const isComplete = await readLaterHistories(source, lives, request, filter).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     return false
   })
@@ -135,11 +140,12 @@ async function readLaterHistories(
   { location, zxid, successor, isBehind }: RevertSource,
   lives: ReadonlyMap<string, LaterNodeHistory>,
   request: RevertRequest,
+  filter: AnswerFilter,
 ): Promise<boolean> {
   const { path, environment } = request
   let isComplete = !isBehind
   if (lives.size === 0) return isComplete
-  const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
+  const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null, ...filter } as const
   for await (const item of queryHistory(location, query, withoutHistoryWarnings(environment))) {
     if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
@@ -159,7 +165,7 @@ async function readLaterHistories(
     parent.added++
     parent.isSequential ||= counterAfterName(name) > 0
   }
-  return (successor === null || (await readHistoriesAfterRestore(successor, lives, request))) && isComplete
+  return (successor === null || (await readHistoriesAfterRestore(successor, lives, request, filter))) && isComplete
 }
 
 /**
@@ -170,9 +176,10 @@ async function readHistoriesAfterRestore(
   location: HistoryLocation,
   lives: ReadonlyMap<string, LaterNodeHistory>,
   { path, environment }: RevertRequest,
+  filter: AnswerFilter,
 ): Promise<boolean> {
   let isComplete = true
-  const query = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
+  const query = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null, ...filter } as const
   for await (const item of queryHistory(location, query, withoutHistoryWarnings(environment))) {
     if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue

@@ -3,6 +3,7 @@
 
 import { resolve } from 'node:path'
 import type { Stat, ZooKeeper } from '@tskeeper/client'
+import { hasJobName } from '@tskeeper/history/answer-filter'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import type { Moment } from '@tskeeper/history/point-in-time'
 import { baseName, childPath, parentPath, SEQUENCE_MAX } from '@tskeeper/protocol'
@@ -14,7 +15,7 @@ import type { HistoryLocation } from '../history/history-location.ts'
 import { loadPastTree, type PastTreeView } from '../history/query-history.ts'
 import { dryRun } from '../subtree/dry-run.ts'
 import { sequenceCounterAfterChild, sequenceCounterOf } from '../subtree/sequence-counters.ts'
-import { forEachConcurrently, ignoreErrorCodes, walkTree } from '../subtree/tree-walk.ts'
+import { forEachConcurrently, ignoreErrorCodes, walkTreeWithFetcher } from '../subtree/tree-walk.ts'
 import { addContainerPins, unreadableNodeError, walkPastSubtree } from './revert-plan.ts'
 import type { RevertScope } from './revert-scope.ts'
 
@@ -31,6 +32,8 @@ export interface RevertRequest {
 export interface RevertSource {
   readonly location: HistoryLocation
   readonly nodes: ReadonlyMap<string, PastNode>
+  /** The jobs among `nodes` that are only an `UNREAD_JOB`. */
+  readonly unreadJobs: ReadonlySet<string>
   /** The paths of `--except` that did not exist at the target moment. */
   readonly absentExceptions: readonly string[]
   readonly zxid: number
@@ -73,6 +76,29 @@ const CATCH_UP_MS = 1500
 /** The number of children of each ancestor that are compared. */
 const NEIGHBOURS_MAX = 100
 const REPLACED_FOLDER = /[\\/]set-aside[\\/][^\\/]+-restore([\\/]version-2)?$/
+/** A query is part of a URL, whose length servers and proxies limit. */
+const PRUNED_LENGTH_MAX = 4000
+
+/** Stands for a job of which only the name is known. */
+export const UNREAD_JOB: PastNode = {
+  data: null,
+  acl: [],
+  kind: 'persistent',
+  ttlMs: null,
+  children: [],
+  stat: {
+    ...{ czxid: 0n, mzxid: 0n, pzxid: 0n, ctime: 0, mtime: 0, ephemeralOwner: 0n },
+    ...{ version: 0, cversion: 0, aversion: 0, dataLength: 0, numChildren: 0 },
+  },
+}
+
+/** The subtrees that a query need not send: those of `--except`, then `others`, as far as they fit. */
+export function prunedPaths(scope: RevertScope, others: readonly string[] = []): string[] {
+  let length = 0
+  return [...scope.exceptions, ...others].filter(
+    (path) => (length += encodeURIComponent(`"${path}",`).length) <= PRUNED_LENGTH_MAX,
+  )
+}
 
 /** Uses the first of the named servers that passes the checks. Throws a `CommandError` if none does. */
 export async function readRevertSource(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
@@ -95,8 +121,16 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   // Compare with the servers before building the tree. If the history is up to date now, the tree that is built afterwards is
   // sure to include the target moment.
   const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
-  const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutHistoryWarnings(environment))
-  const nodes = new Map(walkPastSubtree(tree, path, scope.exceptions))
+  const query = { path, isDeep: true, at: moment, pruned: prunedPaths(scope), jobs: 'names' } as const
+  const tree = await loadPastTree(location, query, withoutHistoryWarnings(environment))
+  const unreadJobs = new Set<string>()
+  const node: PastTreeView['node'] = (each) => {
+    const found = tree.node(each)
+    if (found !== null || each === path || !hasJobName(each)) return found
+    unreadJobs.add(each)
+    return UNREAD_JOB
+  }
+  const nodes = new Map(walkPastSubtree({ node }, path, scope.exceptions))
   addContainerPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : historyPointText(tree.moment)
   const isReached = 'zxid' in moment || tree.moment?.missing === null || (end?.isLevel === true && owner === null)
@@ -115,10 +149,13 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   const parentCounter = await readParentCounter(location, tree, request)
   const reapablePaths = end === null ? null : new Set(end.reapablePaths)
   const isBehind = end?.isLevel === false
-  const absentExceptions = [...scope.exceptions].filter((each) => tree.node(each) === null)
+  const absentExceptions = [...scope.exceptions].filter(
+    (each) => scope.includes(parentPath(each)) && !nodes.get(parentPath(each))?.children.includes(baseName(each)),
+  )
   return {
     location,
     nodes,
+    unreadJobs,
     absentExceptions,
     zxid: tree.zxid,
     momentText,
@@ -190,14 +227,14 @@ async function checkEnsemble(location: HistoryLocation, request: RevertRequest):
 }
 
 /** Compares the newest tree of the history with the servers. Throws if they contradict each other. */
-async function compareEnd(location: HistoryLocation, { client, path, environment }: RevertRequest): Promise<HistoryEnd> {
+async function compareEnd(location: HistoryLocation, request: RevertRequest): Promise<HistoryEnd> {
+  const { client, path, scope, environment } = request
   const before = await nextZxid(client)
-  const end = await loadPastTree(location, { path, isDeep: true, at: null }, withoutHistoryWarnings(environment)).catch(
-    (error: unknown) => {
-      if (!(error instanceof CommandError)) throw error
-      throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HISTORY_HINT}`)
-    },
-  )
+  const query = { path, isDeep: true, at: null, pruned: prunedPaths(scope), jobs: 'none' } as const
+  const end = await loadPastTree(location, query, withoutHistoryWarnings(environment)).catch((error: unknown) => {
+    if (!(error instanceof CommandError)) throw error
+    throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HISTORY_HINT}`)
+  })
   if (end.node(path) === 'denied') throw unreadableNodeError(path)
   const after = await nextZxid(client)
   if (end.zxid > after) throw foreign(`it goes up to ${hexText(end.zxid)}, but the servers are only at ${hexText(after)}`)
@@ -207,7 +244,7 @@ async function compareEnd(location: HistoryLocation, { client, path, environment
   const reapablePaths: string[] = []
   // Nodes outside the subtree can be compared only if the history comes from a data directory. With --admin, the server sends
   // only the subtree.
-  for (const [each, stat] of await liveStats(client, path, location.admin === undefined)) {
+  for (const [each, stat] of await liveStats(request, end, location.admin === undefined)) {
     if (stat.czxid > end.zxid) continue
     const node = end.node(each)
     if (node === 'denied' || (node === null && each !== path && isHidden(end, parentPath(each)))) continue
@@ -251,14 +288,27 @@ async function nextZxid(client: ZooKeeper): Promise<number> {
 
 /**
  * Reads the Stats of the subtree, and with `hasNeighbours` those of its ancestors and some of their children. It omits
- * /zookeeper, which differs between members.
+ * exceptions, jobs, and /zookeeper, which differs between members.
  */
-async function liveStats(client: ZooKeeper, root: string, hasNeighbours: boolean): Promise<Map<string, Stat>> {
+async function liveStats(
+  { client, path: root, scope }: RevertRequest,
+  end: PastTreeView,
+  hasNeighbours: boolean,
+): Promise<Map<string, Stat>> {
   const stats = new Map<string, Stat>()
   const orNothing = ignoreErrorCodes('NO_NODE', 'NO_AUTH')
+  const fetch = async (path: string): Promise<{ path: string; stat: Stat | null; children: string[] }> => {
+    const known = end.node(path)
+    // If the history has left out jobs here, the list may be long, and the history names the other children.
+    const { children, stat } =
+      known !== null && known !== 'denied' && known.children.length < known.stat.numChildren
+        ? { children: known.children, stat: await client.exists(path) }
+        : await client.childrenWithStat(path, { withPin: true })
+    const isWanted = (child: string): boolean => !scope.exceptions.has(child) && !(hasJobName(child) && end.node(child) === null)
+    return { path, stat, children: children.map((name) => childPath(path, name)).filter(isWanted) }
+  }
   try {
-    for await (const { path, stat } of walkTree(client, root, { withPin: true }, { onDenied: () => undefined }))
-      stats.set(path, stat)
+    for await (const { path, stat } of walkTreeWithFetcher(root, fetch, () => undefined)) if (stat !== null) stats.set(path, stat)
   } catch (error) {
     orNothing(error)
   }

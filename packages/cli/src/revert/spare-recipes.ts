@@ -9,7 +9,6 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameNodeData } from '@tskeeper/history/tree-difference'
 import { baseName, parentPath } from '@tskeeper/protocol'
 import { LIMITS_NODE, PAUSE_NODE } from '@tskeeper/protocol/layouts'
-import type { LiveNode } from '../subtree/node-record.ts'
 import { RecipeHistory } from './recipe-history.ts'
 import {
   aliasesOf,
@@ -20,8 +19,9 @@ import {
   type RevertedTrees,
   stateNumberOf,
 } from './recipe-nodes.ts'
-import { isAtOrBelow } from './revert-scope.ts'
+import { isAtOrBelow, type RevertScope } from './revert-scope.ts'
 import type { RevertRequest, RevertSource } from './revert-source.ts'
+import type { RevertedSubtree } from './reverted-subtree.ts'
 
 /** A recipe that lost jobs or numbers which did not exist yet at the target moment. */
 export interface LaterLoss extends Recipe {
@@ -49,24 +49,34 @@ export interface SparedRecipes {
   readonly history: RecipeHistory
 }
 
-export async function spareRecipes(
-  source: RevertSource,
-  now: ReadonlyMap<string, LiveNode>,
-  request: RevertRequest,
-): Promise<SparedRecipes> {
-  const { scope } = request
-  const trees = { past: source.nodes, now, includes: (path: string) => scope.includes(path) }
-  const history = new RecipeHistory(trees)
-  await history.read(source, request)
+/** Also reads the jobs of `trees` that the revert may change. */
+export async function spareRecipes(trees: RevertedSubtree, source: RevertSource, request: RevertRequest): Promise<SparedRecipes> {
+  let history = new RecipeHistory(trees)
+  await history.read(source, request, false)
+  await trees.readJobs(history.isComplete ? [...history.changedJobs] : trees.unreadJobs)
+  if (history.needsJobs) {
+    history = new RecipeHistory(trees)
+    await history.read(source, request, true)
+  }
+  for (;;) {
+    const found = findSpared(trees, history, source, request.scope)
+    const needed = trees.unreadJobs.filter((path) => !found.spared.has(path))
+    if (needed.length === 0) return found
+    await trees.readJobs(needed)
+  }
+}
+
+function findSpared(trees: RevertedTrees, history: RecipeHistory, source: RevertSource, scope: RevertScope): SparedRecipes {
+  const { now } = trees
   const recipes = findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
   const isProtected = (path: string, recipe: Recipe): boolean => !isAtOrBelow(scope.root, recipe.path) && !scope.isIncluded(path)
   const isReplaced = findReplacements(trees, history)
   const { returning, displaced, replaced } = findDeletedJobs(trees, history, isReplaced)
-  const target = new Map(source.nodes)
+  const target = new Map(trees.past)
   const [spared, staying] = [new Set<string>(), new Set<string>()]
   for (const [path, recipe] of recipes) {
     if (!isProtected(path, recipe)) continue
-    const [past, live] = [source.nodes.get(path), now.get(path)]
+    const [past, live] = [trees.past.get(path), now.get(path)]
     if (recipe.kind === 'queue') {
       if (live === undefined && returning.has(path)) continue
       if (now.has(recipe.path) || spared.has(parentPath(path)) || replaced.has(path) || hasEnded(path, trees, history))
@@ -77,7 +87,7 @@ export async function spareRecipes(
   const leftOut = new Map<string, Recipe>()
   for (const [path, recipe] of recipes) {
     if (!spared.has(path)) continue
-    const [past, live] = [source.nodes.get(path), now.get(path)]
+    const [past, live] = [trees.past.get(path), now.get(path)]
     if (past !== undefined && live !== undefined) target.set(path, { ...past, data: live.data })
     else target.delete(path)
     if (live !== undefined) for (let above = path; !staying.has(above); above = parentPath(above)) staying.add(above)

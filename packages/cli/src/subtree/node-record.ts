@@ -113,11 +113,11 @@ export async function readLiveSubtree(
   client: ReadOnlyTreeClient,
   root: string,
   operation: OperationOptions,
-  omitted: ReadonlySet<string> = new Set(),
+  isOmitted: (path: string) => boolean = () => false,
 ): Promise<Map<string, LiveNode>> {
   const nodes = new Map<string, LiveNode>()
   try {
-    for await (const node of readNodes(client, root, operation, true, (path) => path === SYSTEM_PATH || omitted.has(path)))
+    for await (const node of readNodes(client, root, operation, true, (path) => path === SYSTEM_PATH || isOmitted(path)))
       nodes.set(node.path, node)
   } catch (error) {
     ignoreErrorCodes('NO_NODE')(error)

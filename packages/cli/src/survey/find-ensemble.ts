@@ -7,8 +7,14 @@ import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseAdminUrl } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { defaultLocalConfig, type LocalConfig, localEndpoint } from '../connect/local-config.ts'
-import { clientAddresses, type Endpoint, type EndpointWithKnownPorts, guessEndpoints } from '../connect/member-endpoints.ts'
+import type { LocalConfig } from '../connect/local-config.ts'
+import {
+  clientAddresses,
+  type Endpoint,
+  type EndpointWithKnownPorts,
+  guessEndpoints,
+  localEndpoint,
+} from '../connect/member-endpoints.ts'
 import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, explicitConnectString, SERVER_ENV_VARIABLE } from '../connect/options.ts'
 import { capitalize, type MemberInfo, notServingReason } from './ensemble-info.ts'
 import { type DiscoveredEnsemble, type DiscoverySeeds, queryEnsemble } from './query-ensemble.ts'
@@ -32,7 +38,7 @@ export async function findEnsemble(connector: Connector): Promise<DiscoveredEnse
 export async function discoverySeedsOf(connector: Connector): Promise<DiscoverySeeds> {
   const { target, environment } = connector
   const named = await explicitDiscoverySeeds(target, environment)
-  const local = named === null ? defaultLocalConfig(environment) : null
+  const local = named === null ? (await import('../connect/local-config.ts')).defaultLocalConfig(environment) : null
   const start = named ?? (local === null ? await defaultDiscoverySeeds() : seedsFromLocalConfig(local))
   return withMembershipReader(start, connector)
 }

@@ -44,6 +44,9 @@ function parseQuestion(text: string): HistoryQuery | null {
   if (!moments.every((moment) => moment === null || isMoment(moment))) return null
   const [since = null, until = null, at = null, from = null, to = null] = moments
   const countMax = field('countMax')
+  const [pruned, jobs] = [field('pruned') ?? [], field('jobs') ?? undefined]
+  if (!Array.isArray(pruned) || !pruned.every((each) => typeof each === 'string')) return null
+  if (jobs !== undefined && jobs !== 'names' && jobs !== 'none') return null
   switch (field('ask')) {
     case 'changes':
       if (countMax !== null && !Number.isSafeInteger(countMax)) return null
@@ -54,11 +57,13 @@ function parseQuestion(text: string): HistoryQuery | null {
         since,
         until,
         countMax: countMax as number | null,
+        pruned,
+        jobs,
       }
     case 'story':
       return { ask: 'story', path, until }
     case 'tree':
-      return { ask: 'tree', path, isDeep: field('isDeep') === true, at }
+      return { ask: 'tree', path, isDeep: field('isDeep') === true, at, pruned, jobs }
     case 'difference':
       return from === null ? null : { ask: 'difference', path, from, to }
     default:
