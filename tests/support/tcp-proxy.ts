@@ -21,6 +21,8 @@ export class TcpProxy implements AsyncDisposable {
   isClosed = false
   /** If true, the server gets the requests, but the client gets no reply. */
   swallowsReplies = false
+  /** Sees what the server sends. */
+  onReply: (chunk: Buffer) => void = () => undefined
   /** The number of connections that the proxy has passed on. */
   count = 0
 
@@ -79,7 +81,8 @@ export class TcpProxy implements AsyncDisposable {
   /** Passes on the data of a new link. A subclass overrides this to inspect, delay or drop them. */
   protected relay({ client, server }: ProxyLink): void {
     client.on('data', (chunk) => server.write(chunk))
-    server.on('data', (chunk) => {
+    server.on('data', (chunk: Buffer) => {
+      this.onReply(chunk)
       if (!this.swallowsReplies) client.write(chunk)
     })
   }
