@@ -1,6 +1,6 @@
-import { CREATOR_ALL_ACL, connect, Perm } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, connect, decodeText, Perm, ZooKeeper } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
-import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, ServiceRegistry } from '@tskeeper/recipes'
+import { DelayQueue, FifoQueue, jobIdOf, PriorityQueue, ServiceRegistry, type TakenEntry } from '@tskeeper/recipes'
 import type {
   ChildrenReply,
   JobView,
@@ -18,6 +18,7 @@ import { ConsoleVisitor } from './console-visitor.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 const LOGIN = 'app:secret'
+const MULTI = 14
 
 async function queueCommand(server: { readonly port: number }, line: string, variables = {}) {
   const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${server.port}`, ...variables })
@@ -473,6 +474,45 @@ test('queue requeues and discards one job or all, and names a job that it cannot
   expect([await queue.size(), await queue.failed.size()]).toEqual([34, 0])
 })
 
+test.each(['none', 'loseReplyTo', 'loseRequest'] as const)(
+  '--requeue all returns each job once, with its data and in its order (loss: %s)',
+  async (loss) => {
+    await using server = await ServerFixture.start({ forceSync: 'no' })
+    await using proxy = await new UnreliableProxy(server.port).listen()
+    await using zk = await connect(`127.0.0.1:${server.port}`)
+    const queue = new FifoQueue(zk, '/mails')
+    const jobs = Array.from({ length: 150 }, (_, index) => `${index}`.padEnd(index % 50 < 3 ? 500_000 : 5))
+    for (const [index, job] of jobs.entries()) {
+      await queue.put(job)
+      await (await queue.take()).fail(index % 2 === 0 ? { reason: 'no' } : {})
+    }
+    const lost = loss === 'none' ? null : proxy[loss](MULTI)
+    expect(await queueCommand(proxy, '/mails --requeue all')).toEqual({ code: 0, out: '150 jobs requeued\n', error: '' })
+    await lost
+    expect([await queue.size(), await queue.failed.size(), await zk.children('/mails/failed/reasons')]).toEqual([150, 0, []])
+    for (const job of jobs) {
+      const { attempt, data } = await queue.take()
+      expect([attempt, decodeText(data)]).toEqual([1, job])
+    }
+  },
+)
+
+test.each(['requeue', 'discard'])('--%s all leaves a job that a consumer of the failed jobs holds', async (action) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  await failJobs(queue, 3)
+  // The consumer comes after the command has looked for claims.
+  let held: Promise<TakenEntry> | undefined
+  const multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementationOnce(async function (this: ZooKeeper, operations) {
+    await (held = queue.failed.take())
+    return await this.multi(operations)
+  })
+  const { code, out, error } = await queueCommand(server, `/mails --${action} all --yes`).finally(() => multi.mockRestore())
+  expect([code, out.slice(0, 6), error]).toEqual([1, '2 jobs', `Another client has taken the job ${(await held)?.id}\n`])
+  await (await held)?.acknowledge()
+})
+
 test('queue requeues a job on a server that knows only the operations of ZooKeeper 3.4', async () => {
   await using server = await ServerFixture.start()
   await using proxy = await new UnreliableProxy(server.port).listen()
@@ -485,14 +525,25 @@ test('queue requeues a job on a server that knows only the operations of ZooKeep
 test('queue obeys ACLs, and adds no open node to a protected queue', async () => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
-  await failJobs(new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL }), 1)
+  const queue = new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL })
+  await failJobs(queue, 1)
   for (const line of ['/mails', '/mails --requeue all', '/mails --discard all --yes'])
     expect(await queueCommand(server, line)).toMatchObject({
       code: 1,
       error: expect.stringContaining('No permission for /mails'),
     })
-  const requeuing = await queueCommand(server, '/mails --requeue all', { TSKEEPER_AUTH: `digest ${LOGIN}` })
-  expect([requeuing.code, requeuing.out]).toEqual([0, '1 job requeued\n'])
+  const requeue = async (job: string | undefined): Promise<void> => {
+    await zk.delete('/mails/entries')
+    const { code, out } = await queueCommand(server, `/mails --requeue ${job}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })
+    expect([code, out]).toEqual([0, '1 job requeued\n'])
+    const entry = await queue.take()
+    for (const path of ['/mails/entries', entry.path])
+      expect((await zk.getAcl(path)).acl).toEqual((await zk.getAcl('/mails')).acl)
+    await entry.fail()
+  }
+  await requeue('all')
+  expect(await zk.exists('/mails/failed/taken')).toBeNull()
+  await requeue((await queue.failures())[0]?.id)
   expect((await zk.getAcl('/mails/failed/taken')).acl).toEqual((await zk.getAcl('/mails')).acl)
 })
 
@@ -516,12 +567,18 @@ test.each([
   expect(await queueCommand(server, line)).toMatchObject({ code, error: expect.stringContaining(message) })
 })
 
-test.each(['--requeue all', '--discard all --yes'])('queue %s opens nothing for a user without admin', async (action) => {
+test.each(['--requeue all', '--discard JOB'])('queue %s opens nothing for a user without admin', async (action) => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
   const acl = [{ perms: Perm.all & ~Perm.admin, scheme: 'auth', id: '' }]
-  await failJobs(new FifoQueue(zk, '/mails', { acl }), 1)
-  const { code, error } = await queueCommand(server, `/mails ${action}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })
+  const [queue, login] = [new FifoQueue(zk, '/mails', { acl }), { TSKEEPER_AUTH: `digest ${LOGIN}` }]
+  await failJobs(queue, 1)
+  const { code, error } = await queueCommand(
+    server,
+    `/mails ${action.replace('JOB', (await queue.failures())[0]?.id ?? '')}`,
+    login,
+  )
   expect([code, error]).toEqual([1, expect.stringContaining('needs the permission admin')])
+  expect((await queueCommand(server, '/mails --discard all --yes', login)).out).toBe('1 job discarded\n')
   expect((await zk.children('/mails/failed')).sort()).toEqual(['entries', 'reasons'])
 })

@@ -10,6 +10,7 @@ import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { ignoreErrorCodes } from '../subtree/tree-walk.ts'
+import { changeAllFailedJobs } from './failed-job-batches.ts'
 import { foundJobJson, foundJobText } from './job-list.ts'
 
 /** How many jobs are changed at once. */
@@ -105,10 +106,13 @@ export async function requeueOrDiscard(
   let closing: Promise<void> | undefined
   const verb = `${action.replace(/e$/, '')}ed`
   try {
-    for await (const job of queue.allFailures()) {
+    const rest = isAll && wanted.size === 0 ? await changeAllFailedJobs(client, path, action, done) : null
+    for await (const job of rest?.size === 0 ? [] : queue.allFailures()) {
       const isNamed = [job.id, job.path].filter((word) => wanted.delete(word)).length > 0
-      if ((isAll || isNamed) && access.acl === undefined) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
-      if ((isAll || isNamed) && batch.push(job) === CONCURRENT_JOBS_MAX) await flush()
+      // A job that was requeued in a batch and has failed again has a new path.
+      if (!isNamed && !(rest?.has(job.path) ?? isAll)) continue
+      if (access.acl === undefined) await (closing ??= protectClaimsDirectory(client, `${path}/failed`))
+      if (batch.push(job) === CONCURRENT_JOBS_MAX) await flush()
       if (!isAll && wanted.size === 0) break
     }
     await flush()
