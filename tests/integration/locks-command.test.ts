@@ -55,6 +55,9 @@ test('locks finds each kind of recipe, leaves out queues and look-alikes, and ch
     await semaphore.acquire({ permits: 2 })
     const requests = layout === 'kazoo' ? '/app/kazoo-__lock__' : '/app/curator/locks'
     for (const _ of 'ab') await lineUp(zk, requests, () => semaphore.acquire())
+    // A waiter deletes its tentative permit once it is in the wait queue.
+    const leases = layout === 'kazoo' ? '/app/kazoo' : '/app/curator/leases'
+    await vi.waitFor(async () => expect(await zk.children(leases)).toHaveLength(2), PATIENT)
   }
   const stop = new AbortController()
   const work = vi.fn()

@@ -437,7 +437,7 @@ export class RecipeStateReader {
 
   /**
    * Whether the newest permit node is not granted yet. In Curator, the first waiter creates its permit node before a permit is free. Our
-   * semaphore does not, so a permit that is newer than our first waiter and has its session belongs to an earlier request. In that case the
+   * waiters create none, so a permit that is newer than our first waiter and has its session belongs to an earlier request. In that case the
    * earlier request has since left the wait queue, and the nodes lack Curator's default data.
    */
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {

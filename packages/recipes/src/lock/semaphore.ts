@@ -21,22 +21,31 @@ import {
   type WaitOptions,
   withRecipeTimeout,
 } from '../session/cancellation.ts'
-import { untilConnected } from '../session/retry.ts'
+import { isQuotaOrMemoryError, untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
+  blockedByPredecessor,
   type ContenderNode,
   contenderData,
-  createContender,
+  deleteContender,
+  deleteContenderLater,
   isContenderLost,
   PlaceLostError,
-  type WaitQueueOptions,
 } from '../wait-queue/contender-node.ts'
 import { semaphoreRefusal } from '../wait-queue/mixed-recipes.ts'
-import { isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
+import { exclusiveLockMarkers, isKazooLayout, type LayoutOptions } from '../wait-queue/node-name-layout.ts'
 import { parseSequence } from '../wait-queue/sequence.ts'
-import { JointLease, releaseAllLeases } from './joint-lease.ts'
+import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
+import { JointLease } from './joint-lease.ts'
 import { type Lease, NodeLease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
-import { Lock } from './lock.ts'
+import {
+  createPermits,
+  isContended,
+  type SemaphoreLayout,
+  setContended,
+  type TentativePermits,
+  tryShortcut,
+} from './permit-shortcut.ts'
 
 /** Options of a semaphore. */
 export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
@@ -50,6 +59,7 @@ const OPTIONS = rules.options<SemaphoreOptions>(
   { permitsMax: rules.required(countRule), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
   { example: '{ permitsMax: 3 }' },
 )
+const NO_PERMITS: TentativePermits = { nodes: [], isGranted: false }
 const PERMITS = { permits: rules.neverIgnored(rules.withDefault(1, countRule)) }
 const PERMITS_ADVICE = rules.sameAdviceFor('count leases qty', 'permits')
 /** A bare number is meant as permits or as a time limit. Only 1 does what it says. */
@@ -59,9 +69,12 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
 /**
  * A fixed number of leases that clients share, granted in the order of the requests.
  *
- * **Guarantees.** At most `permitsMax` permits are granted at a time. Requests are served one after another, so one for many
- * permits is not overtaken by small ones. Only the request at the head of the wait queue watches the leases: a release wakes one
- * waiter. A lease dies with its session, and a cancelled request leaves no node.
+ * **Guarantees.** At most `permitsMax` permits are granted at a time. Waiting requests are served one after another and are not
+ * overtaken, so small requests do not starve one for many permits. Only the request at the head of the wait queue watches the
+ * leases: a release wakes one waiter. A lease dies with its session, and a cancelled request leaves no node.
+ *
+ * **Cost.** Free permits take one round trip while no request waits. A client whose last request had to wait joins the wait queue
+ * at once, until a request of it passes without waiting.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
  * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS`
@@ -69,7 +82,8 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
  *
  * **Layout**, that of Curator's InterProcessSemaphoreV2: a lock at `<path>/locks` and one node per permit,
  * `<path>/leases/_c_<uuid>-lease-<number>` (`sole-lease-` if `permitsMax` is 1). With `{ layout: 'kazoo' }` that of kazoo's
- * Semaphore: the lock is at `<path>-__lock__`, and the leases are the children of `<path>`.
+ * Semaphore: the lock is at `<path>-__lock__`, and the leases are the children of `<path>`. A request may create its
+ * permits' nodes before it knows that they are free, so for a moment there can be more nodes than holders.
  *
  * ```ts
  * const semaphore = new Semaphore(zk, '/printers', { permitsMax: 3 })
@@ -81,8 +95,7 @@ export class Semaphore {
   readonly permitsMax: number
   readonly #zk: ZooKeeper
   readonly #isKazoo: boolean
-  readonly #lock: Lock
-  readonly #waitQueue: WaitQueueOptions
+  readonly #layout: SemaphoreLayout
 
   static {
     checks.checkMethods(
@@ -106,13 +119,23 @@ export class Semaphore {
     const acl = aclFromOptions(options)
     this.#isKazoo = isKazooLayout(options)
     const { requests, leases } = layouts.semaphorePaths(path, this.#isKazoo)
-    this.#lock = new Lock(zk, requests, { acl, ...(this.#isKazoo ? { layout: 'kazoo' } : {}) })
-    this.#waitQueue = {
-      directory: leases,
-      kind: this.permitsMax === 1 ? layouts.SINGLE_LEASE_MARKER : layouts.LEASE_MARKER,
-      kinds: [layouts.LEASE_MARKER],
-      data: contenderData(zk, options.data) ?? '',
-      acl,
+    this.#layout = {
+      path,
+      permitsMax: this.permitsMax,
+      isPermit: this.#isKazoo ? isKazooLease : isLease,
+      requests: {
+        directory: requests,
+        ...exclusiveLockMarkers(options, layouts.LOCK_MARKER),
+        data: contenderData(zk, undefined),
+        acl,
+      },
+      permits: {
+        directory: leases,
+        kind: this.permitsMax === 1 ? layouts.SINGLE_LEASE_MARKER : layouts.LEASE_MARKER,
+        kinds: [layouts.LEASE_MARKER],
+        data: contenderData(zk, options.data) ?? '',
+        acl,
+      },
     }
   }
 
@@ -137,11 +160,17 @@ export class Semaphore {
   async tryAcquire(options: WaitOptions & { readonly permits?: number } = {}): Promise<Lease | null> {
     const permits = this.#checkPermits(options.permits ?? 1)
     return withRecipeTimeout(this.#zk, `asking for ${this.path}`, options, async (signal) => {
-      const turn = await this.#lock.tryAcquire({ signal })
+      await untilConnected(this.#zk, signal)
+      const tentative = await this.#tryShortcut(permits, signal)
+      if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
+      // The permits may be free all the same: the shortcut also fails after a lost reply, or because of other tentative permits.
+      await unlessAborted(signal, Promise.all(tentative.nodes.map(deleteContender)))
+      const turn = await tryAcquireLease(this.#zk, this.#layout.requests, blockedByPredecessor, { signal })
       if (turn === null) return null
       await using _ = releaseLeaseOnDispose(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-      return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
+      setContended(this.#zk, this.path, false)
+      return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
         if (error instanceof PlaceLostError) return null
         throw error
       })
@@ -153,73 +182,107 @@ export class Semaphore {
     return withLease(this.acquire(options), task)
   }
 
-  /** How many permits are taken now. The number may be outdated when you get it. */
+  /** How many permits are taken now, at most `permitsMax`. The number may be outdated when you get it. */
   permitsTaken(options?: WaitOptions): Promise<number> {
     return withRecipeTimeout(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
   }
 
+  /** Nodes beyond the limit belong to requests that have not been granted. */
   async #countTaken(signal: AbortSignal): Promise<number> {
-    return this.#count(await listDirectory(this.#zk, this.#waitQueue.directory, signal))
+    return Math.min(this.permitsMax, this.#count(await listDirectory(this.#zk, this.#layout.permits.directory, signal)))
   }
 
   #count(names: readonly string[]): number {
-    return names.filter(this.#isKazoo ? isKazooLease : isLease).length
+    return names.filter(this.#layout.isPermit).length
   }
 
-  /**
-   * Takes the internal lock, so that no other client adds leases, waits until enough permits are free, and then takes them. The
-   * lock is checked only once, after the last create. That is enough, because the event for a lost lock arrives before the reply
-   * to any later create.
-   */
+  /** Tries the shortcut, unless the client last had to wait. After a failure, it counts as having waited. */
+  async #tryShortcut(permits: number, signal: AbortSignal): Promise<TentativePermits> {
+    if (isContended(this.#zk, this.path)) return NO_PERMITS
+    const tentative = await tryShortcut(this.#zk, this.#layout, permits, signal).catch((error: unknown) => {
+      // There may be space for the permits once their holders have released them.
+      if (isQuotaOrMemoryError(error)) return NO_PERMITS
+      throw error
+    })
+    if (!tentative.isGranted) setContended(this.#zk, this.path, true)
+    return tentative
+  }
+
+  /** Takes the shortcut. Failing that, waits for its turn in the wait queue, and then until enough permits are free. */
   async #acquireOnce(permits: number, cancellation: Cancellation): Promise<Lease> {
     const { signal } = cancellation
     cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
-    const turn = await this.#lock.acquire({ signal })
-    await using _ = releaseLeaseOnDispose(turn, signal)
-    await this.#untilPermitsFree(permits, turn.signal, cancellation)
-    return await this.#takeAll(permits, turn.signal, signal)
-  }
-
-  /** Creates the permits' nodes. The caller holds the internal lock and has checked that enough permits are free. */
-  async #takeAll(permits: number, turnSignal: AbortSignal, signal: AbortSignal): Promise<Lease> {
-    const leases: Lease[] = []
-    try {
-      while (leases.length < permits) leases.push(await this.#takeOne(signal))
-      const refusal = await semaphoreRefusal(
-        this.#zk,
-        this.path,
-        { isKazoo: this.#isKazoo, isSingle: this.permitsMax === 1 },
-        signal,
-      )
-      if (refusal !== null) throw refusal
-      turnSignal.throwIfAborted()
-      return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk, 'permits')
-    } catch (error) {
-      await untilDoneOrAborted(signal, releaseAllLeases(leases))
-      if (turnSignal.aborted && !signal.aborted)
-        throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: error })
-      throw error
+    const tentative = await this.#tryShortcut(permits, signal)
+    if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
+    // The tentative permits stay until the request is in the wait queue, so that no later shortcut overtakes it.
+    const placeholders = [...tentative.nodes]
+    const withdraw = (): void => {
+      for (const node of placeholders.splice(0)) deleteContenderLater(node)
     }
+    let hasWaited = false
+    const onPredecessor = (): boolean => {
+      withdraw()
+      hasWaited = true
+      return true
+    }
+    const turn = await acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal }).finally(withdraw)
+    await using _ = releaseLeaseOnDispose(turn, signal)
+    if (await this.#untilPermitsFree(permits, turn.signal, cancellation)) hasWaited = true
+    setContended(this.#zk, this.path, hasWaited)
+    return await this.#takeInTurn(permits, turn, signal)
   }
 
-  async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<void> {
+  /** Returns whether it had to wait. */
+  async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<boolean> {
     const { signal } = cancellation
+    const { directory } = this.#layout.permits
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
     const lost = untilAborted(turnSignal)
-    for (;;) {
-      const leases = await watchChildren(this.#zk, this.#waitQueue.directory, signal)
-      if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
-      if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
+    for (let hasWaited = false; ; hasWaited = true) {
+      const leases = await watchChildren(this.#zk, directory, signal)
+      if (turnSignal.aborted) throw this.#turnLostError(turnSignal)
+      if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return hasWaited
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
-      cancellation.lastSeenWaitQueue = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
+      cancellation.lastSeenWaitQueue = { head: childPath(directory, oldest), waiterCount }
       await raceWithSignal(signal, [leases.changed, lost])
     }
   }
 
-  async #takeOne(signal: AbortSignal): Promise<Lease> {
-    const contender: ContenderNode = await createContender(this.#zk, this.#waitQueue, signal)
-    return NodeLease.hold(contender)
+  /**
+   * Creates permits that the caller has found free during its turn, and ends the turn. One check of the turn after the last create
+   * is enough, because the event for a lost turn arrives before the reply to any later create.
+   */
+  async #takeInTurn(permits: number, turn: Lease, signal: AbortSignal): Promise<Lease> {
+    const nodes = await createPermits(this.#zk, this.#layout.permits, permits, signal).catch((error: unknown) => {
+      throw turn.signal.aborted && !signal.aborted ? this.#turnLostError(turn.signal) : error
+    })
+    if (turn.signal.aborted) {
+      await untilDoneOrAborted(signal, Promise.all(nodes.map(deleteContender)))
+      throw this.#turnLostError(turn.signal)
+    }
+    // The next waiter need not wait for the check of the path. A failed release is logged and retried.
+    turn.release().catch(() => undefined)
+    return this.#hold(nodes, signal)
+  }
+
+  /** Makes one lease of granted permits, unless another recipe uses the path. */
+  async #hold(nodes: readonly ContenderNode[], signal: AbortSignal, names?: readonly string[]): Promise<Lease> {
+    const leases = nodes.map((node) => NodeLease.hold(node))
+    const lease = leases.length === 1 && leases[0] ? leases[0] : new JointLease(this.path, leases, this.#zk, 'permits')
+    try {
+      const kind = { isKazoo: this.#isKazoo, isSingle: this.permitsMax === 1 }
+      const refusal = await semaphoreRefusal(this.#zk, this.path, kind, signal, names)
+      if (refusal !== null) throw refusal
+      return lease
+    } catch (error) {
+      await untilDoneOrAborted(signal, lease.release())
+      throw error
+    }
+  }
+
+  #turnLostError(turnSignal: AbortSignal): PlaceLostError {
+    return new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
   }
 
   #checkPermits(permits: number): number {

@@ -22,14 +22,18 @@ export async function lockRefusal(
     : refusal(path, `a Semaphore (${rival}), which a lock or an election does not exclude: ${OWN_PATH}`)
 }
 
-/** The error for a semaphore whose limit another recipe on its path would break, or null if it may proceed. */
+/**
+ * The error for a semaphore whose limit another recipe on its path would break, or null if it may proceed. `listed` saves a request: the
+ * children of `path`, read after the permits were created.
+ */
 export async function semaphoreRefusal(
   zk: ZooKeeper,
   path: string,
   { isKazoo, isSingle }: { readonly isKazoo: boolean; readonly isSingle: boolean },
   signal: AbortSignal,
+  listed?: readonly string[],
 ): Promise<ZooKeeperError | null> {
-  const names = await childrenIfReadable(zk, path, signal)
+  const names = listed ?? (await childrenIfReadable(zk, path, signal))
   const lock = isSingle ? await findRival(zk, path, names, layouts.WAIT_QUEUE_MARKERS, signal) : null
   if (lock !== null) return refusal(path, `a lock or an election (${lock}), which a Semaphore does not exclude: ${OWN_PATH}`)
   const permit = await (isKazoo ? findCuratorPermit : findRival)(zk, path, names, [layouts.LEASE_MARKER], signal)

@@ -1,37 +1,10 @@
 // The requests and round trips of a lock, and the cases in which its shortcuts must not count.
 
-import { nodeRuntime, OPEN_ACL, READ_ACL, type TracedRequest, type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, READ_ACL, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Lock, ReadWriteLock } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
-
-/** Groups a client's requests into round trips. A request that follows a reply begins a new one. */
-class Trips {
-  readonly isEnabled = true
-  list: string[][] = []
-  #hasReply = true
-
-  start({ operation }: TracedRequest): void {
-    if (this.#hasReply || this.list.length === 0) this.list.push([])
-    this.#hasReply = false
-    this.list.at(-1)?.push(operation)
-  }
-
-  end(): void {
-    this.#hasReply = true
-  }
-
-  async of(work: () => Promise<unknown>): Promise<string[]> {
-    this.list = []
-    await work()
-    return this.list.map((trip) => trip.join(' '))
-  }
-}
-
-async function traced(world: World): Promise<[ZooKeeper, Trips]> {
-  const tracing = new Trips()
-  return [await world.client({ runtime: { ...nodeRuntime(), tracing } }), tracing]
-}
+import { traced } from '../support/trips.ts'
 
 const use = (zk: ZooKeeper, path: string) => new Lock(zk, path).withLock(() => undefined)
 

@@ -29,9 +29,12 @@ test('with the kazoo layout, nodes have the names that kazoo recognizes', async 
   await new ReadWriteLock(zk, '/write', options).write.acquire()
   await using latch = new LeaderLatch(zk, '/latch', options)
   await latch.whenLeading()
-  await new Semaphore(zk, '/semaphore', { permitsMax: 2, ...options }).acquire()
+  const semaphore = new Semaphore(zk, '/semaphore', { permitsMax: 2, ...options })
+  await semaphore.acquire()
   expect(await namesIn(zk, '/lock', '/write', '/latch')).toEqual(Array(3).fill(expect.stringMatching(/__lock__0000000000$/)))
   expect(await namesIn(zk, '/read', '/semaphore')).toEqual([expect.stringMatching(/__rlock__0+$/), expect.any(String)])
+  // Only a request that finds too few permits uses the lock.
+  expect(await semaphore.tryAcquire({ permits: 2 })).toBe(null)
   expect(await zk.exists('/semaphore-__lock__')).not.toBe(null)
 })
 

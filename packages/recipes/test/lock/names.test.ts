@@ -69,7 +69,8 @@ test('replicas with one name stay apart: it is in no node name or id, and follow
   await vi.waitFor(async () => expect(await replicas[0].children('/app/queue/waiting')).toHaveLength(1), PATIENT)
   const nodes = await vi.waitFor(() => nodesBelow(replicas[0], '/app'), PATIENT)
   expect(nodes.filter(([path]) => /\/(members|api|taken)\/./.test(path))).toHaveLength(6)
-  const named = nodes.filter((node) => node.some((text) => text.includes('replica')))
+  // A shard's lock has the name as its data, like any lock, and may be held at this moment.
+  const named = nodes.filter(([path, text]) => path.includes('replica') || (text.includes('replica') && !path.includes('-lock-')))
   const claim = [expect.stringMatching(/\/taken\/(?!.*replica)/), expect.stringMatching(/^[\da-f-]{36} replica$/)]
   expect([named, new Set(named.map(([, text]) => text)).size]).toEqual([[claim, claim], 2])
   stop.abort()
