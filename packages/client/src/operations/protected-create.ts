@@ -49,7 +49,10 @@ export class ProtectedCreate {
 
   run(options: OperationOptions | undefined): Promise<CreatedNode> {
     const limits = new CallLimits(this.#context, options)
-    const created = this.#runToCompletion(retryPolicyOf(this.#context, options).repeatsAmbiguousWrites)
+    const { repeatsAmbiguousWrites } = retryPolicyOf(this.#context, options)
+    const created = this.#plan.withParents
+      ? this.#createWithParents(repeatsAmbiguousWrites)
+      : this.#create(repeatsAmbiguousWrites)
     const { signal } = options ?? {}
     if (signal === undefined && limits.remainingMs === Number.POSITIVE_INFINITY) return created
     return new Promise((resolve, reject) => {
@@ -75,11 +78,11 @@ export class ProtectedCreate {
     })
   }
 
-  async #runToCompletion(repeatsAmbiguous: boolean): Promise<CreatedNode> {
+  async #createWithParents(repeatsAmbiguous: boolean): Promise<CreatedNode> {
     try {
       return await this.#create(repeatsAmbiguous)
     } catch (error) {
-      if (!this.#plan.withParents || !isZooKeeperError(error, 'NO_NODE')) throw error
+      if (!isZooKeeperError(error, 'NO_NODE')) throw error
     }
     await this.#untilAnswered(() => createParents(this.#session, this.#plan, {}))
     return this.#create(repeatsAmbiguous)

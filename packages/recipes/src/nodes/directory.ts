@@ -100,7 +100,7 @@ const newestDirectories = new WeakMap<ZooKeeper, string>()
  * client assumes that its siblings are missing too, and pipelines the creates of directory and child. That saves two round trips. A wrong
  * guess costs one request, and turns the optimization off.
  */
-export async function createInWaitQueueDirectory<T>(
+export function createInWaitQueueDirectory<T>(
   zk: ZooKeeper,
   directory: string,
   acl: readonly Acl[],
@@ -111,12 +111,17 @@ export async function createInWaitQueueDirectory<T>(
     newest !== directory && parentPathOf(newest) === parentPathOf(directory) && !clientsWithoutContainers.has(zk)
   const guess = isExpectedMissing ? guessDirectory(zk, directory, acl) : null
   let attempts = 0
-  const created = await createInDirectory(zk, directory, acl, null, () => {
+  const creating = createInDirectory(zk, directory, acl, null, () => {
     if (++attempts > 1) newestDirectories.set(zk, directory)
     return create()
   })
-  if (attempts === 1) void guess?.then((mayBeNew) => (mayBeNew ? pinIfWritten(zk, directory, acl) : undefined))
-  return created
+  // The caller handles a failure.
+  if (guess !== null)
+    Promise.all([guess, creating]).then(
+      ([mayBeNew]) => (mayBeNew && attempts === 1 ? pinIfWritten(zk, directory, acl) : undefined),
+      () => undefined,
+    )
+  return creating
 }
 
 /** Makes one attempt to create a container. Returns whether it may have succeeded. */

@@ -39,9 +39,11 @@ export class GuardedEphemeralWrite {
       isSame = this.#matches(found)
       return isSame ? null : deleted(path)
     }
-    await write({ retry: retries.none, ...checks.hooksOf(zk)?.guard({ path, isTrusted, refusal }) }).catch((error: unknown) => {
+    try {
+      await write({ retry: retries.none, ...checks.hooksOf(zk)?.guard({ path, isTrusted, refusal }) })
+    } catch (error) {
       if (isSame) throw error
-    })
+    }
     return isSame
   }
 

@@ -3,7 +3,7 @@
 // Locks, elections and semaphores are built on such wait queues. Each client watches only the nearest node that blocks it, so that a
 // release wakes one client and not all.
 
-import { type Acl, type DataInput, retries, ZooKeeper } from '@tskeeper/client'
+import { type Acl, type CreatedNode, type DataInput, retries, ZooKeeper } from '@tskeeper/client'
 import { checks, expectingErrors, layouts } from '../argument-rules.ts'
 import { childPath, nodeNameOf } from '../nodes/directory.ts'
 import { childrenOrEmpty, createProtected, deleteOwnEphemeralWithinSessionTimeout } from '../nodes/protected-create.ts'
@@ -72,24 +72,16 @@ export async function createContender(
 ): Promise<ContenderNode> {
   signal?.throwIfAborted()
   const { directory, kind, data, acl, recipe } = options
-  const create = { directory, kind, data, acl, mode: 'ephemeral-sequential', onSent } as const
-  const creating = createProtected(zk, create).then(({ path, stat }): ContenderNode => {
-    const contender = {
-      zk,
-      path,
-      name: nodeNameOf(path),
-      options,
-      sessionId: stat.ephemeralOwner,
-      czxid: stat.czxid,
-      listing: null,
-    }
-    if (recipe !== undefined) ownNames(zk, recipe).add(contender.name)
-    return contender
-  })
+  const creating = createProtected(zk, { directory, kind, data, acl, mode: 'ephemeral-sequential', onSent })
+  const contenderOf = ({ path, stat }: CreatedNode): ContenderNode => {
+    const name = nodeNameOf(path)
+    if (recipe !== undefined) ownNames(zk, recipe).add(name)
+    return { zk, path, name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null }
+  }
   try {
-    return await unlessAborted(signal, creating)
+    return contenderOf(await unlessAborted(signal, creating))
   } catch (error) {
-    deleteContenderLater(creating)
+    deleteContenderLater(creating.then(contenderOf))
     throw error
   }
 }
