@@ -5,13 +5,15 @@ import { join, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
-import { medianAndRangeOf } from '../packages/bench/src/compare/statistics.ts'
+import { processorSecondsOf } from '../packages/bench/src/compare/process-sampler.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../packages/bench/src/compare/statistics.ts'
 
 const RUN_MS = 500
 const WARM_UP_RUNS = 4
 const VALUE = 'x'.repeat(100)
 
 interface Library {
+  readonly serverPid: number
   set(name: string): Promise<unknown>
   /**
    * Holds a lock during `work`, by default for one turn of the event loop. A lease that is released sooner never watches its node,
@@ -30,7 +32,7 @@ interface Row {
 
 interface Run {
   readonly rate: number
-  /** The processor time of this process for one step. */
+  /** The processor time of this process and the server for one step. */
   readonly cpuUs: number
 }
 
@@ -51,18 +53,27 @@ const ROWS: readonly Row[] = [
   { title: 'handovers in a line of 1,000', loops: 1_000, step: (library) => library.lock('/lines/long'), isLine: true },
 ]
 
-/** A running Redis, and the folder with the packages redis-semaphore and ioredis. */
-interface Peer {
+interface Server {
   readonly port: number
+  readonly pid: number
+}
+
+/** A running Redis, and the folder with the packages redis-semaphore and ioredis. */
+interface Peer extends Server {
   readonly folder: string
 }
 
-export async function printLockRates(port: number, repeats: number, peer: Peer | null): Promise<void> {
+export async function printLockRates({ port, pid }: Server, repeats: number, peer: Peer | null): Promise<void> {
   await using zk = await connect(`127.0.0.1:${port}`)
   await zk.put('/value', VALUE)
   using redis = peer === null ? null : redisLibrary(peer)
-  const library = ourLibrary(zk)
-  const heads = ['a second', 'tskeeper', "client's µs", ...(redis === null ? [] : ['Redis', "client's µs", 'ratio'])]
+  const library = ourLibrary(zk, pid)
+  const heads = [
+    'a second',
+    'tskeeper',
+    'µs each',
+    ...(redis === null ? [] : ['Redis', 'µs each', 'speed ratio', 'by processor time']),
+  ]
   console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
   for (const row of ROWS) {
     const [ours, theirs]: [Run[], Run[]] = [[], []]
@@ -71,29 +82,39 @@ export async function printLockRates(port: number, repeats: number, peer: Peer |
       if (redis !== null && row.isLine !== true) theirs.push(await run(row, redis))
     }
     const cells = [row.title, ...cellsOf(ours)]
-    if (theirs.length > 0) cells.push(...cellsOf(theirs), (median(ours, 'rate') / median(theirs, 'rate')).toFixed(2))
+    if (theirs.length > 0) cells.push(...cellsOf(theirs), ratio(ours, theirs, 'rate'), ratio(theirs, ours, 'cpuUs'))
     console.log(`| ${heads.map((_, index) => cells[index] ?? '').join(' | ')} |`)
   }
 }
 
 /** The clock starts after as many steps as there are loops, and stops before the first loop ends. */
 async function run({ loops, step }: Row, library: Library): Promise<Run> {
-  let [steps, beganMs, beganCpu] = [-loops, Number.POSITIVE_INFINITY, process.cpuUsage()]
+  let [steps, beganMs, beganCpuUs] = [-loops, Number.POSITIVE_INFINITY, 0]
   let result: Run | undefined
   const repeat = async (loop: number): Promise<Run> => {
     while (result === undefined) {
       await step(library, loop)
-      if (++steps === 0) [beganMs, beganCpu] = [performance.now(), process.cpuUsage()]
+      if (++steps === 0) [beganMs, beganCpuUs] = [performance.now(), processorUs(library)]
       const elapsedMs = performance.now() - beganMs
       if (elapsedMs < RUN_MS) continue
-      const { user, system } = process.cpuUsage(beganCpu)
-      result ??= { rate: (steps * 1_000) / elapsedMs, cpuUs: (user + system) / steps }
+      result ??= { rate: (steps * 1_000) / elapsedMs, cpuUs: (processorUs(library) - beganCpuUs) / steps }
     }
     return result
   }
   const running = Array.from({ length: loops }, (_, loop) => repeat(loop))
   await Promise.all(running)
   return Promise.race(running)
+}
+
+function processorUs({ serverPid }: Library): number {
+  const { user, system } = process.cpuUsage()
+  return user + system + processorSecondsOf([serverPid]) * 1e6
+}
+
+/** The median and the range of the ratios within pairs of consecutive runs. */
+function ratio(dividends: readonly Run[], divisors: readonly Run[], figure: keyof Run): string {
+  const pairs = dividends.map((run, index) => [run[figure], divisors[index]?.[figure] ?? null] as const)
+  return formatMedianAndRange(summarizeRatios(pairs.slice(WARM_UP_RUNS)))
 }
 
 function median(runs: readonly Run[], figure: keyof Run): number {
@@ -104,8 +125,9 @@ function cellsOf(runs: readonly Run[]): string[] {
   return [median(runs, 'rate'), median(runs, 'cpuUs')].map((figure) => Math.round(figure).toLocaleString('en'))
 }
 
-function ourLibrary(zk: ZooKeeper): Library {
+function ourLibrary(zk: ZooKeeper, serverPid: number): Library {
   return {
+    serverPid,
     set: (name) => zk.set(name, VALUE),
     async lock(name, work = nextTurn) {
       const lease = await new Lock(zk, name).acquire()
@@ -115,11 +137,12 @@ function ourLibrary(zk: ZooKeeper): Library {
   }
 }
 
-function redisLibrary({ port, folder }: Peer): Library & Disposable {
+function redisLibrary({ port, pid, folder }: Peer): Library & Disposable {
   const load = createRequire(join(resolve(folder), 'index.js'))
   const [{ Redis }, { Mutex }] = [load('ioredis'), load('redis-semaphore')]
   const redis = new Redis(port, '127.0.0.1')
   return {
+    serverPid: pid,
     set: (name) => redis.set(name, VALUE),
     async lock(name, work = nextTurn) {
       const mutex = new Mutex(redis, name)

@@ -265,6 +265,6 @@ if (only !== 'locks') {
 if (only !== 'queue') {
   await using server = await startOurs()
   await using peer = folder === undefined ? null : { ...(await startRedis()), folder }
-  await printLockRates(server.port, repeats, peer)
+  await printLockRates(server, repeats, peer)
 }
 console.log(`load average: ${loadavg()[0]}`)
