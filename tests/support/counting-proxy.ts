@@ -40,12 +40,13 @@ export class CountingProxy extends TcpProxy {
     return { requests: requests - before.requests, trips: trips - before.trips, bytesBack: bytesBack - before.bytesBack }
   }
 
-  protected override relay({ client, server, cut }: ProxyLink): void {
+  protected override relay(link: ProxyLink): void {
+    const { client, server } = link
     const count = (change: number): void => void this.unanswered.set(client, (this.unanswered.get(client) ?? 0) + change)
     // A four-letter word has no frames. Its first byte would begin a length of over a gigabyte.
     client.once('data', (first: Buffer) => {
       if (first[0] !== 0) {
-        super.relay({ client, server, cut })
+        super.relay(link)
         return void server.write(first)
       }
       let isConnected = false
@@ -69,7 +70,7 @@ export class CountingProxy extends TcpProxy {
         void this.deliver()
       })
       // The server closes the connection behind its last reply, which the client must still get.
-      server.off('close', cut).on('data', onReply)
+      server.removeAllListeners('close').on('data', onReply)
       server.on('close', () => {
         this.unanswered.delete(client)
         this.hold(client, null)
@@ -94,7 +95,10 @@ export class CountingProxy extends TcpProxy {
     const held = this.held.splice(0)
     if (held.some(({ frame }) => frame !== null)) this.total.trips++
     for (const { client } of held) client.cork()
-    for (const { client, frame } of held) frame === null ? client.end() : client.write(frame)
+    for (const { client, frame } of held) {
+      if (frame === null) client.end()
+      else client.write(frame)
+    }
     for (const { client } of held) client.uncork()
   }
 }
