@@ -40,8 +40,7 @@ test.each([FifoQueue, PriorityQueue, DelayQueue])(
     await using world = await World.start()
     const zk = await world.client(OWNER)
     const queue = new Queue(zk, PATH)
-    const put = () =>
-      queue.put('job', { ...LATER, ...(Queue === PriorityQueue && { priority: 3 }), deduplicationKey: 'key' } as never)
+    const put = () => queue.put('job', { ...LATER, ...(Queue === PriorityQueue && { priority: 3 }), deduplicationKey: 'key' })
     const path = await put()
     await zk.setAcl(path ?? '', CREATOR_ALL_ACL)
     const { acl } = await zk.getAcl(path ?? '')

@@ -136,7 +136,7 @@ class Trial {
       prepared.push(queue)
     })
     await this.site.world.runUntil(60_000, () => prepared.length > 0)
-    return prepared[0] as FifoQueue<string>
+    return prepared.at(0) as FifoQueue<string>
   }
 
   private boot(machine: Machine): void {
