@@ -2,7 +2,7 @@
 // Entries are taken in order of rank, and within a rank in order of creation.
 //
 // An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. kazoo does not read
-// this prefix, and takes the entry like any other.
+// this prefix, and takes the entry like any other. The attempts have a leading zero if a handler has given the job back with a delay.
 //
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
 // queue, whichever library renames or deletes the entry.
@@ -119,14 +119,19 @@ export function retryName(
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
 }
 
+/** The `retryName` of a job that its handler has given back until `atMs`. */
+export function postponedName(entry: EntryName, attempts: number, atMs: number): string {
+  return retryName(entry, attempts, atMs).replace('retry-', 'retry-0')
+}
+
 /** Whether an entry was requeued with a delay. In queues that earlier releases stored, all retries are marked as delayed. */
 export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean {
   return retryAtMs >= DELAYED_FROM_MS
 }
 
-/** Whether the job was requeued with a delay after its second or a later attempt. Such an entry is called a *repeater*. */
-export function isRepeatedRetry(entry: Pick<EntryName, 'attempts' | 'retryAtMs'>): boolean {
-  return entry.attempts > 1 && isDelayed(entry)
+/** Whether the job was requeued with a delay after its second or a later attempt, or was postponed. Such an entry is called a *repeater*. */
+export function isRepeatedRetry(entry: Pick<EntryName, 'name' | 'attempts' | 'retryAtMs'>): boolean {
+  return isDelayed(entry) && (entry.attempts > 1 || /^retry-0\d/.test(entry.name))
 }
 
 /** Returns null if `name` is not an entry's name. */

@@ -26,7 +26,7 @@ export class Claim {
   /** Gives a lease to those of a batch's claims that outlast this turn, with one timer. */
   static watchAfterTurn(zk: ZooKeeper, claims: readonly Claim[]): void {
     zk.runtime.timers.soon(() => {
-      for (const claim of claims) if (claim.#deleting === null) claim.watch()
+      for (const claim of claims) if (claim.#deleting === null) claim.watch(Promise.resolve())
     })
   }
 
@@ -37,10 +37,10 @@ export class Claim {
     return isSafe && !isClientTerminated(zk) ? false : this.watch().isOver
   }
 
-  /** Returns the claim's lease, which the first call creates. */
-  watch(): NodeLease {
+  /** Returns the claim's lease, which the first call creates. It sets its watch at the end of the turn, or when `due` resolves. */
+  watch(due: Promise<void> | null = null): NodeLease {
     if (this.#lease !== null) return this.#lease
-    const lease = (this.#lease = NodeLease.hold(this.node, this.node.czxid, this.#changed ?? Promise.resolve()))
+    const lease = (this.#lease = NodeLease.hold(this.node, this.node.czxid, this.#changed ?? due))
     if (this.#isFinished) this.finish()
     else if (this.#deleting !== null) void lease.deletedBy(this.#deleting)
     return lease

@@ -1,10 +1,11 @@
 // Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
 //
-// A batch of claims is one transaction, so it is won or lost as a whole. After that each claim stands alone: it has its own lease, and its
-// own transaction ends it.
+// A batch of claims is one transaction, so it is won or lost as a whole. After that each claim stands alone: it has its own lease, and ends
+// whatever becomes of the others.
 
 import {
   decodeText,
+  encodeText,
   isZooKeeperError,
   makeUuid,
   type NodeValue,
@@ -49,6 +50,7 @@ const CONSUMERS_MAX = 16
 const QUOTA_RECHECK_MS = 1_000
 
 const ONCE = { retry: retries.none }
+const NO_DATA = new Uint8Array(0)
 
 /**
  * The in-flight claims with empty data (no `mark`), by session and path. Such a claim uses no byte quota. Only its ephemeral owner
@@ -300,12 +302,12 @@ export class EntryClaimer {
     isCounted: boolean,
     departure: TransactionOperation | null,
   ): TransactionOperation[] {
-    const data = layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? '')
+    const data = encodeText(layouts.claimText(mark, checks.hooksOf(this.#zk)?.name ?? ''))
     const operations = fence === null ? [] : [fence(slots.length)]
     for (const { path, claimPath } of slots) {
       operations.push({ type: 'create', path: claimPath, data, mode: 'ephemeral', acl: this.#queue.acl })
       const child = `${path}/${ATTEMPT_NODE_NAME}`
-      if (isCounted) operations.push({ type: 'create', path: child }, { type: 'delete', path: child })
+      if (isCounted) operations.push({ type: 'create', path: child, data: NO_DATA }, { type: 'delete', path: child })
       else operations.push({ type: 'check', path, version: -1 })
     }
     // It comes last, so that a transaction that is repeated after a lost reply fails at its own claims.
@@ -324,7 +326,9 @@ export class EntryClaimer {
     const zk = this.#zk
     const first = this.#watchIfOwn(slots[0], mark)
     first.catch(() => undefined)
-    return [first, Promise.allSettled(slots.map(({ path }) => readNode(zk, path, null)))]
+    // Only a failed read pays for the promises of a retry loop.
+    const readEntry = ({ path }: Slot) => zk.get(path, ONCE).catch(() => readNode(zk, path, null))
+    return [first, Promise.allSettled(expectingErrors(() => slots.map(readEntry)))]
   }
 
   async #watchIfOwn({ claimPath }: Slot, mark: string): Promise<OwnNode> {

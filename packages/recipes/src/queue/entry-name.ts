@@ -13,4 +13,5 @@ export const deduplicationKeyPrefix: typeof layouts.keyPrefix = layouts.keyPrefi
 export const deduplicationKeyPrefixOf: typeof layouts.keyPrefixOf = layouts.keyPrefixOf
 export const entryNameBeforeFailure: typeof layouts.nameBeforeFailure = layouts.nameBeforeFailure
 export const parseEntryName: typeof layouts.parseEntryName = layouts.parseEntryName
+export const postponedEntryName: typeof layouts.postponedName = layouts.postponedName
 export const retryEntryName: typeof layouts.retryName = layouts.retryName

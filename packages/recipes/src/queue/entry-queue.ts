@@ -7,6 +7,7 @@ import { validateRecipePath } from '../nodes/directory.ts'
 import { type WaitOptions, withCancellation, withRecipeTimeout } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { type Codec, encodeForWrite } from '../value/codec.ts'
+import { Acknowledgements } from './acknowledgements.ts'
 import { readBacklog } from './backlog-cache.ts'
 import { cancelJobs, endDelay, type JobSelector } from './cancel-jobs.ts'
 import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
@@ -95,7 +96,13 @@ export class EntryQueue<T = NoCodec> {
     this.#codec = options.codec
     this.pause = new QueuePause(zk, path, this.#acl)
     this.limits = new QueueLimiter(zk, path, this.#acl)
-    const source = { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker }
+    const source = {
+      path,
+      acl: this.#acl,
+      attemptsMax: this.#attemptsMax,
+      picker: this.#picker,
+      acknowledgements: new Acknowledgements(zk),
+    }
     this.#claimer = new EntryClaimer(zk, source)
     this.#taker = new EntryTaker(this, source, this.#claimer)
   }

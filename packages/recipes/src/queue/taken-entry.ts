@@ -27,6 +27,7 @@ import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, wit
 import { backOffUntilConnected, isSessionExpiredError, isTransientError, retryInSession } from '../session/retry.ts'
 import { untilDoneOrSessionMayHaveExpired } from '../session/session-monitor.ts'
 import { markMaybeApplied, WriteOutcomeTracker } from '../session/write-outcome-tracker.ts'
+import type { Acknowledgements } from './acknowledgements.ts'
 import type { JobAttempt } from './attempts.ts'
 import type { Claim } from './claim.ts'
 import type { QueueSettings } from './crash-isolation.ts'
@@ -35,6 +36,7 @@ import {
   entryNameBeforeFailure,
   entryNamePrefix,
   isRepeatedRetry,
+  postponedEntryName,
   RANK_MAX,
   retryEntryName,
 } from './entry-name.ts'
@@ -45,6 +47,7 @@ import { hasQuotaForFailureReason, mayBeAtCountQuota, reclaimQuota, withQuotaAdv
 /** The queue of an entry. */
 export interface SourceQueue extends QueueSettings {
   readonly picker: EntryPicker
+  readonly acknowledgements: Acknowledgements
 }
 
 /** The node that replaces an entry after `retry`, `fail` or `requeue`. */
@@ -206,7 +209,7 @@ export class TakenEntry implements AsyncDisposable {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    if (isRepeatedRetry({ attempts: this.attempt, retryAtMs }))
+    if (isRepeatedRetry({ name: '', attempts: this.attempt, retryAtMs }))
       this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
@@ -240,7 +243,7 @@ export class TakenEntry implements AsyncDisposable {
   postpone(delayMs: number): Promise<void> {
     const { clock } = this.#zk.runtime
     this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
-    const name = retryEntryName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
+    const name = postponedEntryName(this.#name, this.attempt - 1, clock.nowMs() + delayMs)
     return this.#end('retrying', undefined, { path: childPath(parentPathOf(this.path), name), mode: 'persistent' })
   }
 
@@ -322,7 +325,7 @@ export class TakenEntry implements AsyncDisposable {
     for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
       try {
         if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
-        await this.#commit(claim, successor, hasReasons, changes)
+        await this.#commit(claim, successor, hasReasons, changes, successor === null && failures === 1)
         break
       } catch (error) {
         const lease = this.#claim.watch()
@@ -354,6 +357,7 @@ export class TakenEntry implements AsyncDisposable {
     successor: Successor | null,
     hasReasons: boolean,
     changes: WriteOutcomeTracker,
+    mayShare: boolean,
   ): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const operations: TransactionOperation[] = [
@@ -375,7 +379,8 @@ export class TakenEntry implements AsyncDisposable {
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
     if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
-    const commit = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
+    const commit = (once: OperationOptions): Promise<unknown> =>
+      mayShare ? this.#queue.acknowledgements.commit(operations, once) : expectingErrors(() => this.#zk.multi(operations, once))
     if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once))))) return
     this.#checkClaim()
     throw new ZooKeeperError('NO_NODE', `${this.#claim.node.path} was deleted`, { path: this.#claim.node.path })

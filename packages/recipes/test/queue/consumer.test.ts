@@ -3,7 +3,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
 import { expect, expectTypeOf, test, vi } from 'vitest'
 import { z } from 'zod'
-import { FifoQueue, GiveBackError, type JobContext, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
+import { FifoQueue, GiveBackError, type JobContext, jobIdOf, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
@@ -389,6 +389,131 @@ test.each([true, false])('GiveBackError spares the attempt only during a shutdow
   expect([(await queue.poll())?.attempt, reasons, errors.length]).toEqual(
     isShutdown ? [1, [], 0] : [undefined, ['GiveBackError: the handler gave its job back'], 1],
   )
+})
+
+test.each([
+  { name: 'options', make: () => new GiveBackError({ delayMs: 60_000 }), delayMs: 60_000 },
+  { name: 'a message and options', make: () => new GiveBackError('429', { delayMs: 60_000 }), delayMs: 60_000 },
+  { name: 'no time', make: () => new GiveBackError({ delayMs: 0 }), delayMs: 1_000 },
+])('GiveBackError with $name delays a job, and spares even its last attempt', async ({ make, delayMs }) => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const { runtime } = await world.client()
+  const clock = { nowMs: () => nowMs, monotonicMs: () => runtime.clock.monotonicMs() }
+  let nowMs = runtime.clock.nowMs()
+  const queue = new FifoQueue(await world.client({ ...collect(errors), runtime: { ...runtime, clock } }), PATH, {
+    attemptsMax: 1,
+  })
+  const id = jobIdOf(await queue.put('job'))
+  const seen: unknown[] = []
+  for (let count = 0; count < 3; count++) {
+    const stop = new AbortController()
+    const handler = (_: unknown, context: JobContext): never => {
+      seen.push([context.id, context.attempt])
+      throw make()
+    }
+    const processing = queue.process(handler, { signal: stop.signal })
+    await until(async () => (await queue.jobCounts()).delayed === 1)
+    stop.abort()
+    await processing
+    nowMs += delayMs - 1
+    expect(await queue.poll()).toBeNull()
+    nowMs += 1
+  }
+  const entry = await queue.take()
+  expect([seen, entry.id, entry.attempt, errors]).toEqual([Array(3).fill([id, 1]), id, 1, []])
+})
+
+test('GiveBackError refuses a delay that is no number, and keeps its cause', () => {
+  expect(() => new GiveBackError({ delayMs: Number.NaN })).toThrow(/delayMs.*a number of milliseconds/)
+  expect(new GiveBackError('why', { cause: 7 })).toMatchObject({ message: 'why', cause: 7, delayMs: null })
+})
+
+test('a job that is given back but cannot be renamed keeps its attempt', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const zk = await world.client(collect(errors))
+  const [queue, stop] = [new FifoQueue(zk, PATH, { attemptsMax: 1 }), new AbortController()]
+  await queue.put('job')
+  await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read | Perm.delete))
+  const processing = queue.process(() => Promise.reject(new GiveBackError({ delayMs: 600_000 })), { signal: stop.signal })
+  await until(() => errors.length === 1)
+  expect(await queue.poll()).toBeNull()
+  stop.abort()
+  await processing
+  expect((await queue.take()).attempt).toBe(1)
+})
+
+test.each<[string, (shutdown: AbortSignal) => unknown, boolean]>([
+  ['its reason', (shutdown) => shutdown.throwIfAborted(), true],
+  ['an AbortError', (signal) => sleep(600_000, null, { signal }), true],
+  ['a wrapped reason', ({ reason }) => Promise.reject(new Error('request failed', { cause: reason })), true],
+  ['another error', () => Promise.reject(new Error('bug')), false],
+])('a handler that fails during a shutdown with %s keeps its attempt: $2', async (_, fail, isSpared) => {
+  await using world = await World.start()
+  const [queue, stop] = [new FifoQueue(await world.client(collect([])), PATH, { attemptsMax: 1 }), new AbortController()]
+  await queue.put('job')
+  const handler = (): unknown => {
+    stop.abort(new Error('deploy'))
+    return fail(stop.signal)
+  }
+  await queue.process(handler, { signal: stop.signal })
+  expect([(await queue.poll())?.attempt, (await queue.failures()).length]).toEqual(isSpared ? [1, 0] : [undefined, 1])
+})
+
+test.each([false, true])('an acknowledgement does not fail with another claim, also before a close: %s', async (closes) => {
+  await using world = await World.start()
+  const [zk, other] = [await world.client(), await world.client()]
+  const queue = new FifoQueue(zk, PATH)
+  for (const job of 'abc') await queue.put(job)
+  const entries = [await queue.take(), await queue.take(), await queue.take()]
+  // The client sends this first, and has not learned of it when it sends the acknowledgements.
+  const deleting = zk.delete(entries[1]?.path.replace('/entries/', '/taken/') ?? '')
+  const outcomes = Promise.allSettled(entries.map((entry) => entry.acknowledge()))
+  await Promise.all([deleting, closes && zk.close()])
+  expect((await outcomes).map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
+  expect((await other.children(`${PATH}/entries`)).map(jobIdOf)).toEqual([entries[1]?.id])
+})
+
+test.each(
+  [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
+)('acknowledgements that share a transaction survive a lost connection: %o', async ({ retryWrites, loss }) => {
+  await using world = await World.start({})
+  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+  for (const job of 'abc') await queue.put(job)
+  const entries = [await queue.take(), await queue.take(), await queue.take()]
+  const losing = world.proxy[loss](Opcode.multi)
+  const outcomes = Promise.allSettled(entries.map((entry) => entry.acknowledge()))
+  await losing
+  world.proxy.block()
+  const isApplied = loss === 'loseReplyTo'
+  await other.delete(entries[1]?.path.replace('/entries/', '/taken/') ?? '', { missingOk: true })
+  const successor = await rival.poll()
+  world.proxy.unblock()
+  expect((await outcomes).map(({ status }) => status)).toEqual(['fulfilled', isApplied ? 'fulfilled' : 'rejected', 'fulfilled'])
+  expect([await rival.size(), successor?.signal.aborted]).toEqual(isApplied ? [0, undefined] : [1, false])
+})
+
+test('each job of a batch learns that its own claim was deleted', async () => {
+  await using world = await World.start()
+  const [zk, operator] = [await world.client(), await world.client()]
+  const queue = new FifoQueue(zk, PATH)
+  await Promise.all(Array.from({ length: 40 }, () => queue.put('job')))
+  const [stop, finish, contexts] = [new AbortController(), latch(), [] as JobContext[]]
+  const processing = queue.process((_, context) => contexts.push(context) && finish.opened, {
+    concurrency: 40,
+    signal: stop.signal,
+  })
+  await until(() => contexts.length === 40)
+  const [victim, neighbour] = contexts.filter(({ fencingToken }, index) => fencingToken === contexts[index - 1]?.fencingToken)
+  stop.abort()
+  await operator.delete(victim?.path.replace('/entries/', '/taken/') ?? '')
+  await until(() => victim?.signal.aborted === true)
+  expect(neighbour?.signal.aborted).toBe(false)
+  finish.open()
+  await processing
+  expect((await operator.children(`${PATH}/entries`)).map(jobIdOf)).toEqual([victim?.id])
 })
 
 test('a slot has one claim at a time on the server, and goes to a job that its last handler has put', async () => {

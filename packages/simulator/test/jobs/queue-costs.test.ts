@@ -58,6 +58,17 @@ test.each([
   expect(transactions / 200 - 2).toBeLessThan(failuresMax)
 })
 
+test('the jobs of a batch share their transactions, and short ones need no watch', async () => {
+  const fleet = await WorkerFleet.start(1)
+  for (let count = 0; count < 2_000; count++) fleet.put(String(count))
+  await fleet.site.pass(1_000)
+  const counts = countTraffic(fleet)
+  fleet.addWorker(() => {}, { concurrency: 32 })
+  await fleet.until(() => fleet.done.size === 2_000, 60_000, 'the jobs are not done')
+  expect(counts.transactions / 2_000).toBeLessThan(0.1)
+  expect(counts.requests / 2_000).toBeLessThan(1.3)
+})
+
 test('a distant worker does not set the pace of the wait queue', async () => {
   const near = Array(8).fill(0)
   const [without, beside] = [await drain(200, near), await drain(200, [150, ...near])]

@@ -2,7 +2,7 @@
 // TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
 
 import { once } from 'node:events'
-import { AtomicCounter, FifoQueue, type JobContext, Lock, Semaphore } from '@tskeeper/recipes'
+import { AtomicCounter, FifoQueue, GiveBackError, type JobContext, Lock, Semaphore } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
 import { KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker, WorkerFleet } from './worker-fleet.ts'
@@ -229,6 +229,49 @@ test.each(SEEDS)('after a rolling deploy, only the long jobs that it has interru
   for (let count = 0; count < 2; count++) fleet.addWorker(work, options)
   for (let count = 0; count < 10; count++, await fleet.site.pass(fleet.upTo(1_500))) fleet.put(`works 20 ${count}`)
   await fleet.until(() => fleet.done.size === 10 + longJobs.length, 30_000, 'a job starves')
+  expect(fleet.site.errors).toEqual([])
+})
+
+test.each([
+  { attemptsMax: 5, queueCount: 30, peakMin: 8, peakMax: 16 },
+  { attemptsMax: 5, queueCount: 1, peakMin: 8, peakMax: 16 },
+  { attemptsMax: 3, queueCount: 30, peakMin: 1, peakMax: 1 },
+])(
+  'each suspect that succeeds admits one more, except on last attempts: %o',
+  async ({ attemptsMax, queueCount, ...expected }) => {
+    const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 1_000)
+    const paths = Array.from({ length: queueCount }, (_, index) => `/tenant-${index}`)
+    const options = { attemptsMax, paths, concurrency: 30 }
+    for (let job = 0; job < 30; job++) fleet.put(String(job), { path: paths[job % queueCount] ?? '' })
+    for (let count = 0; count < 2; count++) {
+      const { machine } = fleet.addWorker(() => new Promise(() => {}), options)
+      await fleet.site.pass(3_500)
+      fleet.site.kill(machine)
+    }
+    await fleet.site.pass(3_000)
+    let [runningCount, peak] = [0, 0]
+    fleet.addWorker(async (_, __, machine) => {
+      peak = Math.max(peak, ++runningCount)
+      if (runningCount > fleet.done.size + 1) fleet.site.world.fail(new Error('more suspects run than have succeeded'))
+      await sleep(machine, 200)
+      runningCount -= 1
+    }, options)
+    await fleet.until(() => fleet.done.size === 30, 1.5 * 200 * (expected.peakMax === 1 ? 30 : 5), 'the suspects wait too long')
+    expect(peak).toBeGreaterThanOrEqual(expected.peakMin)
+    expect(peak).toBeLessThanOrEqual(expected.peakMax)
+  },
+)
+
+test.each(KIND_NAMES)('in a %s, jobs that are always given back share the time with a backlog', async (kind) => {
+  const fleet = await WorkerFleet.start(FIRST_SEED, kind)
+  for (let count = 0; count < 8; count++) fleet.put('later')
+  for (let count = 0; count < 50; count++) fleet.put(String(count))
+  const handler = async (job: string, _: JobContext, machine: Machine): Promise<void> => {
+    await sleep(machine, job === 'later' ? 300 : 20)
+    if (job === 'later') throw new GiveBackError({ delayMs: 1_000 })
+  }
+  fleet.addWorker(handler, { attemptsMax: 1 })
+  await fleet.until(() => fleet.done.size === 50, 10_000, 'the backlog starves')
   expect(fleet.site.errors).toEqual([])
 })
 

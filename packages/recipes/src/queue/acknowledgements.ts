@@ -1,0 +1,90 @@
+// Lets the acknowledgements of jobs that end at the same moment share a transaction, which costs the client and the servers less.
+//
+// No acknowledgement waits for a job: the transaction is sent after the microtasks that are already queued, and before the client's next
+// request. None depends on another claim: if the servers refuse the transaction, or the client closes before their reply, each is sent alone.
+
+import {
+  isZooKeeperError,
+  type OperationOptions,
+  retries,
+  type TransactionOperation,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
+import { checks, expectingErrors } from '../argument-rules.ts'
+
+/** The most characters in the paths of one transaction, far below the servers' request size limit. */
+const PATH_LENGTH_MAX = 16 * 1024
+
+type Hooks = NonNullable<ReturnType<typeof checks.hooksOf>>
+
+interface Acknowledgement {
+  readonly operations: readonly TransactionOperation[]
+  /** The options for a transaction of its own. */
+  readonly options: OperationOptions
+  readonly resolve: (outcome: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+export class Acknowledgements {
+  readonly #zk: ZooKeeper
+  #pending: Acknowledgement[] = []
+  #pathLength = 0
+  #withdraw: () => void = () => {}
+
+  constructor(zk: ZooKeeper) {
+    this.#zk = zk
+  }
+
+  /** Like `multi`, for the first attempt to delete a claim and its entry. */
+  commit(operations: readonly TransactionOperation[], options: OperationOptions): Promise<unknown> {
+    const hooks = checks.hooksOf(this.#zk)
+    if (hooks === undefined || this.#zk.state !== 'connected') return this.#multi(operations, options)
+    const length = operations.reduce((sum, { path }) => sum + this.#zk.chroot.length + path.length, 0)
+    if (this.#pathLength + length > PATH_LENGTH_MAX) this.#send(hooks)
+    this.#pathLength += length
+    if (this.#pending.length === 0) {
+      const send = (): void => this.#send(hooks)
+      this.#withdraw = hooks.defer(send)
+      void Promise.resolve().then(send)
+    }
+    return new Promise((resolve, reject) => this.#pending.push({ operations, options, resolve, reject }))
+  }
+
+  #multi(operations: readonly TransactionOperation[], options: OperationOptions): Promise<unknown> {
+    return expectingErrors(() => this.#zk.multi(operations, options))
+  }
+
+  #send(hooks: Hooks): void {
+    const all = this.#pending
+    this.#pending = []
+    this.#pathLength = 0
+    this.#withdraw()
+    const sendEach = (): Promise<unknown>[] => all.map(({ operations, options }) => this.#multi(operations, options))
+    const settleWith = (outcomes: readonly Promise<unknown>[]): void => {
+      for (const [index, { resolve, reject }] of all.entries()) outcomes[index]?.then(resolve, reject)
+    }
+    if (all.length < 2) return settleWith(sendEach())
+    const operations = all.flatMap((each) => each.operations)
+    const path = operations[0]?.path ?? ''
+    // A guard checks only one node. So after a reconnect, each acknowledgement is repeated by its caller, under its own guard.
+    const refusal = (): ZooKeeperError =>
+      new ZooKeeperError('CONNECTION_LOSS', 'the connection was lost during an acknowledgement', { mayHaveBeenApplied: true })
+    const committing = this.#multi(operations, { retry: retries.none, ...hooks.guard({ path, isTrusted: true, refusal }) })
+    let repeated: Promise<unknown>[] | null = null
+    // If the shared transaction succeeds, these find no entries and change nothing.
+    const onClose = (): void => void Promise.allSettled((repeated = sendEach()))
+    const stopListening = hooks.onDeletion(path, { onDelete: () => () => undefined, onClose })
+    committing.then(
+      () => {
+        stopListening()
+        for (const { resolve } of all) resolve(undefined)
+      },
+      (error: unknown) => {
+        stopListening()
+        if (isZooKeeperError(error) && !error.mayHaveBeenApplied) settleWith(repeated ?? sendEach())
+        else for (const { reject } of all) reject(error)
+      },
+    )
+  }
+}
