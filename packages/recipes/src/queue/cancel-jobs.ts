@@ -162,7 +162,7 @@ async function replace(
   const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
   const operations: TransactionOperation[] = [{ type: 'delete', path: `${entriesOf(queue)}/${name}` }]
   // Create and delete the claim node twice. If it were done once, idle consumers would mistake a cancel plus a put for a finished job:
-  // see `EntryQueue`.
+  // see `EntryProbe`.
   for (let count = 0; count < 2; count++) operations.push({ type: 'create', path: claim, acl }, { type: 'delete', path: claim })
   if (successor !== null) operations.push(successor)
   const commit = (): Promise<unknown> =>

@@ -420,9 +420,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
  * old position if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
  * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
- * `TakenEntry.retry`). Waiting consumers form a wait queue, and a new entry wakes the first one, although a newly arriving consumer may
- * take the entry first. A waiter cannot block the others: if the first consumers are dead or frozen, another one takes the
- * entry after at most 1.2 s and a few round trips.
+ * `TakenEntry.retry`). That holds strictly for a single consumer, and in a queue with limits. Otherwise consumers that want entries at the same
+ * time form a wait queue and claim side by side: each skips as many entries as those ahead of it want, so a later entry can start first.
+ * A new entry wakes the first waiter, although a newly arriving consumer may take the entry first. A waiter cannot block the others:
+ * if it is dead or frozen, a consumer with a free slot takes its entries after at most 1.2 s and a few round trips.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
@@ -454,9 +455,9 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
- * **Traffic.** A waiting consumer that is not first checks the queue once a second, with one small request if the queue is empty.
- * It reads the entries only if the unclaimed ones have changed, or one has become due.
- * Consumers that lose a race for an entry take turns in the same wait queue, and producers with keys do so in a wait queue of their own.
+ * **Traffic.** Consumers watch a queue that stays empty. Those that are not first also check their permission three times per session
+ * timeout. While the queue has entries or is in use, they poll it once a second, and read the entries only if the unclaimed ones have
+ * changed, or one has become due. Producers with keys that lose a race take turns in a wait queue of their own.
  *
  * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
  * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
@@ -466,7 +467,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * get `CONNECTION_LOSS`. Each call then lists the queue.
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
+ * while a client works on it; `<path>/waiting/...`, the nodes of a lock with `wants-<count>-` in their names, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
  * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
  * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
  * deduplication key stands before `entry-` in the name, as `key=<key>=`. A claim holds a UUID, and the client's `name` after a space.
