@@ -3,16 +3,15 @@ import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { makeQuorumVerifier, parseMembershipText } from '../../src/index.ts'
-import { type LearnerContext, LearnerController, type LearnerShell } from '../../src/member/learner-controller.ts'
-import type { MemberEffects, MemberRuntimeState } from '../../src/member/member-effects.ts'
+import { LearnerController } from '../../src/member/learner-controller.ts'
 import { MemberLifecycle } from '../../src/member/member-lifecycle.ts'
 import { createNoOpEffects } from '../../src/zab/no-op-effects.ts'
 
 const VOTERS = makeQuorumVerifier(parseMembershipText([1, 2, 3].map((id) => `server.${id}=h${id}:2888:3888`).join('\n'), false))
 
 /** An object with these fields, whose other methods do nothing. */
-function stub<T>(fields: object = {}): T {
-  return createNoOpEffects<object>(fields) as T
+function stub(fields: object = {}): never {
+  return createNoOpEffects<object>(fields) as never
 }
 
 /** Server 1, which has elected server 3 and connects to it. */
@@ -21,7 +20,7 @@ function makeFollower(isListening = true) {
   const timers = new ManualTimers()
   const quorum = { leaderSilenceLimitMs: 900, isObserverLogging: true, leaderConnectDelayMs: 0, observerElectionDelayMs: 0 }
   const config = { tickTimeMs: 2000, initLimit: 10, syncLimit: 5, dbAutocreate: true, quorum }
-  const info = stub<MemberRuntimeState>({
+  const info = stub({
     election: stub({ machine: stub(), reportLeaderMissed: () => calls.push('report') }),
     configuration: { committed: VOTERS },
     verdict: { kind: 'whole' },
@@ -29,12 +28,12 @@ function makeFollower(isListening = true) {
     replica: { lastZxid: 5, lastTransactionZxid: 5 },
   })
   const found = { hasDatabase: true, awaitsLeader: false, hasReplayed: false }
-  const member = new MemberLifecycle({ serverId: 1, config, random: { below: () => 0 }, found }, info, stub<MemberEffects>())
+  const member = new MemberLifecycle({ serverId: 1, config, random: { below: () => 0 }, found }, info, stub())
   member.beginRole(PeerState.following, 3)
   const neighbours = { whyLeaderRefused: () => null }
   const controller = new LearnerController(
-    stub<LearnerContext>({ serverId: 1, leaderId: 3, isObserver: false, config, member, neighbours }),
-    stub<LearnerShell>({
+    stub({ serverId: 1, leaderId: 3, isObserver: false, config, member, neighbours }),
+    stub({
       runtime: { timers, clock: new ManualClock() },
       isListening,
       end: (reason: string) => calls.push(reason),
