@@ -71,9 +71,10 @@ export function assignedShards(member: string, members: Iterable<string>, shards
   for (const shard of [...shards].sort()) {
     let owner: string | undefined
     let weightMax = -1
+    const shardHash = hashOf(`${shard}/`, FNV_OFFSET)
     // The members are sorted, so the lowest id wins a tie.
     for (const [id, count] of counts) {
-      const rank = count < countMin + (larger > 0 ? 1 : 0) ? weight(shard, id) : -1
+      const rank = count < countMin + (larger > 0 ? 1 : 0) ? weight(shardHash, id) : -1
       if (rank > weightMax) [owner, weightMax] = [id, rank]
     }
     if (owner === undefined) continue
@@ -85,10 +86,20 @@ export function assignedShards(member: string, members: Iterable<string>, shards
   return share
 }
 
-/** FNV-1a of both names. It is fast and platform-independent. */
-function weight(shard: string, member: string): number {
-  let hash = FNV_OFFSET
-  for (const character of `${shard}/${member}`) hash = Math.imul(hash ^ (character.codePointAt(0) ?? 0), FNV_PRIME)
+/** Continues an FNV-1a hash over the code points of `text`. It is fast and platform-independent. */
+function hashOf(text: string, start: number): number {
+  let hash = start
+  for (let index = 0; index < text.length; index++) {
+    const codePoint = text.codePointAt(index) ?? 0
+    if (codePoint > 0xffff) index++
+    hash = Math.imul(hash ^ codePoint, FNV_PRIME)
+  }
+  return hash
+}
+
+/** The hash of `<shard>/<member>`. */
+function weight(shardHash: number, member: string): number {
+  let hash = hashOf(member, shardHash)
   // Final mixing. Without it, the last character barely affects the high bits, which determine the order.
   hash = Math.imul(hash ^ (hash >>> 15), FNV_PRIME)
   return (hash ^ (hash >>> 13)) >>> 0
