@@ -236,6 +236,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     logFormat: logFormatOf(settings.textOrDefault('log.format')),
     isConsoleEnabled: settings.boolean('console.enabled'),
     isConsoleEditAllowed: settings.boolean('console.edit.enabled'),
+    isConsoleUserRequired: true,
     consolePassword: emptyAsNull(settings.text('console.password')),
     consoleHosts: settings.list('console.hosts'),
     standaloneEnabled,

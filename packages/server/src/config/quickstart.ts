@@ -39,7 +39,8 @@ export function quickstartConfigFromArgs(words: readonly string[], sources: Conf
     properties.set('clientPort', value).set('admin.serverPort', adminPort(port))
     if (Number.isSafeInteger(port) && port !== CLIENT_PORT) properties.set('dataDir', ownDirectory(port, sources))
   }
-  return configFromProperties(properties, sources)
+  // Only local programs reach either port, and the client port lets them write. So editing grants a signed-in operator nothing new.
+  return { ...configFromProperties(properties, sources), isConsoleUserRequired: false }
 }
 
 /**

@@ -167,6 +167,8 @@ export interface ServerConfig {
   readonly isConsoleEnabled: boolean
   /** Whether operators may modify nodes in the console. */
   readonly isConsoleEditAllowed: boolean
+  /** Whether editing needs a user whom an ACL names. Otherwise a sign-in may do what an anonymous client may. */
+  readonly isConsoleUserRequired: boolean
   /** If null, the server generates a token at startup. */
   readonly consolePassword: string | null
   /** Additional host names under which browsers may reach the console. */

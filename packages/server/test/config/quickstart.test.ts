@@ -38,3 +38,12 @@ test('another port does not use the data of the default port', () => {
   writeClusterId(disk, '/home/data/version-2', 7)
   expect(read(['--quickstart', '--port', '2182'], disk)).toBe('/home/data-2182')
 })
+
+test('the console edits without a user, and no system property takes its port off loopback', () => {
+  const properties = new Map([['zookeeper.admin.serverAddress', '0.0.0.0']])
+  const sources = { disk: new MemoryDisk(), logger: new RecordingLogger(), workingDirectory: '/home', properties }
+  expect(quickstartConfigFromArgs(['--quickstart'], sources)).toMatchObject({
+    isConsoleUserRequired: false,
+    admin: { address: '127.0.0.1' },
+  })
+})

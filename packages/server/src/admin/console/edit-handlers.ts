@@ -32,7 +32,7 @@ export class EditHandlers {
   stateFor(identities: readonly Identity[]): 'on' | 'off' | 'unknown' {
     const { accessControl, config } = this.deps
     if (!config.isConsoleEditAllowed) return 'off'
-    return accessControl.areKnown(identities) ? 'on' : 'unknown'
+    return !config.isConsoleUserRequired || accessControl.areKnown(identities) ? 'on' : 'unknown'
   }
 
   readonly calls: ApiHandlers = {
@@ -74,7 +74,7 @@ export class EditHandlers {
     const users = whoAmI(redactSecretUserNames(identities), this.deps.authentication.schemes).map(
       ({ user, authScheme }) => user || authScheme,
     )
-    return { identities, remoteAddress, name: [...new Set(users)].join(', ') }
+    return { identities, remoteAddress, name: [...new Set(users)].join(', ') || 'anyone' }
   }
 
   /** Parses the ACL in a request. An entry with a password is turned into an id with the password's hash. */
