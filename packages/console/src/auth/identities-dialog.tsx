@@ -1,8 +1,8 @@
 import type { AddIdentityRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useRef } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
-import { CredentialsForm } from '../layout/credentials-form.tsx'
+import { CredentialsForm, NO_CREDENTIALS } from '../layout/credentials-form.tsx'
 
 interface ReadersDialogProps {
   readonly visit: VisitReply
@@ -13,9 +13,10 @@ interface ReadersDialogProps {
 export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
   const { problem, send } = useMutation<VisitReply>()
-  const add = (request: AddIdentityRequest, clear: () => void): void =>
-    send('identity', request, (changed) => {
-      clear()
+  const [typed, setTyped] = useState<AddIdentityRequest>(NO_CREDENTIALS)
+  const add = (): void =>
+    send('identity', typed, (changed) => {
+      setTyped(NO_CREDENTIALS)
       onChanged(changed)
     })
   return (
@@ -23,7 +24,7 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
       <button type="button" onClick={() => dialog.current?.showModal()}>
         Reading as {readerText(visit)}
       </button>
-      <dialog ref={dialog} aria-labelledby="readers-title">
+      <dialog ref={dialog} aria-labelledby="readers-title" onClose={() => setTyped(NO_CREDENTIALS)}>
         <h2 id="readers-title">Read the tree as</h2>
         <ul class="plain">
           <li>
@@ -41,7 +42,7 @@ export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.
         {visit.editing === 'unknown' && (
           <p class="hint">To change nodes, add the super user or a user that is listed in an ACL.</p>
         )}
-        <CredentialsForm isNew={false} onAdd={add}>
+        <CredentialsForm isNew={false} typed={typed} onTyped={setTyped} onAdd={add}>
           <button type="submit" class="main">
             Add
           </button>

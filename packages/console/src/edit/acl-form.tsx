@@ -1,8 +1,8 @@
 import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { useMutation } from '../api/use-mutation.ts'
-import { CredentialsForm } from '../layout/credentials-form.tsx'
+import { CredentialsForm, NO_CREDENTIALS } from '../layout/credentials-form.tsx'
 import { PERMISSIONS, identityText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
@@ -17,17 +17,28 @@ interface AclFormProps {
 }
 
 const ALL = PERMISSIONS.map(([letter]) => letter).join('')
+const EVERYBODY: AclEntryRequest = { scheme: 'world', id: 'anyone', permissions: 'r', password: null }
 
 /** Edits the ACL of a node, with one row for each entry. */
 export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclFormProps): JSX.Element {
   const [entries, setEntries] = useState<readonly AclEntryRequest[]>(() => acl.map((entry) => ({ ...entry, password: null })))
   // Polling continues while the dialog is open, so remember the node that the user started from.
   const [seen] = useState({ version, czxid })
+  const [typed, setTyped] = useState(NO_CREDENTIALS)
+  const userForm = useRef<HTMLFormElement>(null)
+  // A user who is typed in counts even without a click on "Add user".
+  const isTyping = typed.user !== '' || typed.password !== ''
+  const wanted = isTyping ? [...entries, { scheme: 'digest', id: typed.user, permissions: ALL, password: typed.password }] : entries
+  const addUser = (): void => {
+    setEntries(wanted)
+    setTyped(NO_CREDENTIALS)
+  }
   const { isSending, problem, send } = useMutation<unknown>()
   const replace = (index: number, entry: AclEntryRequest): void => setEntries(entries.map((each, at) => (at === index ? entry : each)))
   const save = (event: Event): void => {
     event.preventDefault()
-    const request: SetAclRequest = { path, acl: entries, ...seen }
+    if (isTyping && userForm.current?.reportValidity() !== true) return
+    const request: SetAclRequest = { path, acl: wanted, ...seen }
     send('set-acl', request, () => {
       onSaved()
       onClose()
@@ -59,8 +70,16 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
           </fieldset>
         ))}
       </form>
-      <NewEntry entries={entries} onAdd={(entry) => setEntries([...entries, entry])} />
-      {!entries.some(({ permissions }) => permissions.includes('a')) && (
+      <CredentialsForm isNew typed={typed} onTyped={setTyped} onAdd={addUser} formRef={userForm}>
+        <button type="submit">Add user</button>
+        {!entries.some(({ scheme }) => scheme === 'world') && (
+          <button type="button" onClick={() => setEntries([...entries, EVERYBODY])}>
+            Add everybody
+          </button>
+        )}
+      </CredentialsForm>
+      {isTyping && <p class="hint">Save gives this user all permissions. To choose them, click “Add user” first.</p>}
+      {!wanted.some(({ permissions }) => permissions.includes('a')) && (
         <p class="problem-box">No entry has the admin permission. Only the super user could change this ACL again.</p>
       )}
       {problem !== null && (
@@ -72,35 +91,11 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
         <button type="button" onClick={onClose}>
           Cancel
         </button>
-        <button type="submit" form="acl" class="main" disabled={isSending || entries.length === 0}>
+        <button type="submit" form="acl" class="main" disabled={isSending || wanted.length === 0}>
           Save
         </button>
       </footer>
     </>
-  )
-}
-
-interface NewEntryProps {
-  readonly entries: readonly AclEntryRequest[]
-  readonly onAdd: (entry: AclEntryRequest) => void
-}
-
-function NewEntry({ entries, onAdd }: NewEntryProps): JSX.Element {
-  return (
-    <CredentialsForm
-      isNew
-      onAdd={({ user, password }, clear) => {
-        onAdd({ scheme: 'digest', id: user, permissions: ALL, password })
-        clear()
-      }}
-    >
-      <button type="submit">Add user</button>
-      {!entries.some(({ scheme }) => scheme === 'world') && (
-        <button type="button" onClick={() => onAdd({ scheme: 'world', id: 'anyone', permissions: 'r', password: null })}>
-          Add everybody
-        </button>
-      )}
-    </CredentialsForm>
   )
 }
 

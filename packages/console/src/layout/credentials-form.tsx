@@ -1,28 +1,32 @@
-import type { ComponentChildren, JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import type { ComponentChildren, JSX, Ref } from 'preact'
 
-interface UserFormProps {
+export interface Credentials {
+  readonly user: string
+  readonly password: string
+}
+
+export const NO_CREDENTIALS: Credentials = { user: '', password: '' }
+
+interface CredentialsFormProps {
   /** True if the password is new, so that the browser may suggest one. */
   readonly isNew: boolean
-  /** Called on submit. Call `clear` to empty the form. */
-  readonly onAdd: (credentials: { readonly user: string; readonly password: string }, clear: () => void) => void
+  readonly typed: Credentials
+  readonly onTyped: (typed: Credentials) => void
+  readonly onAdd: () => void
+  readonly formRef?: Ref<HTMLFormElement>
   /** The buttons. */
   readonly children: ComponentChildren
 }
 
 /** A form for the name and password of a `digest` or `sasl` user. */
-export function CredentialsForm({ isNew, onAdd, children }: UserFormProps): JSX.Element {
-  const [user, setUser] = useState('')
-  const [password, setPassword] = useState('')
+export function CredentialsForm({ isNew, typed, onTyped, onAdd, formRef = null, children }: CredentialsFormProps): JSX.Element {
+  const { user, password } = typed
   const add = (event: Event): void => {
     event.preventDefault()
-    onAdd({ user, password }, () => {
-      setUser('')
-      setPassword('')
-    })
+    onAdd()
   }
   return (
-    <form class="user-form" onSubmit={add}>
+    <form ref={formRef} class="user-form" onSubmit={add}>
       <label>
         <span>User</span>
         <input
@@ -31,7 +35,7 @@ export function CredentialsForm({ isNew, onAdd, children }: UserFormProps): JSX.
           title="A name without a colon"
           autocomplete="off"
           value={user}
-          onInput={({ currentTarget }) => setUser(currentTarget.value)}
+          onInput={({ currentTarget }) => onTyped({ user: currentTarget.value, password })}
         />
       </label>
       <label>
@@ -41,7 +45,7 @@ export function CredentialsForm({ isNew, onAdd, children }: UserFormProps): JSX.
           required
           autocomplete={isNew ? 'new-password' : 'off'}
           value={password}
-          onInput={({ currentTarget }) => setPassword(currentTarget.value)}
+          onInput={({ currentTarget }) => onTyped({ user, password: currentTarget.value })}
         />
       </label>
       {children}
