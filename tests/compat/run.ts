@@ -22,6 +22,7 @@ import { adminServerSuite } from './suites/admin-server.ts'
 import { auditSuite } from './suites/audit.ts'
 import { cClientSuite } from './suites/c-client.ts'
 import { configurationSuite } from './suites/configuration.ts'
+import { consoleEnsembleSuite } from './suites/console-ensemble.ts'
 import { dataDirectoriesSuite } from './suites/data-directories.ts'
 import { differentialSuite } from './suites/differential.ts'
 import { electionSuite } from './suites/election.ts'
@@ -68,6 +69,7 @@ const suites: readonly Suite[] = [
   saslEnsembleSuite,
   oracleSuite,
   tlsEnsembleSuite,
+  consoleEnsembleSuite,
 ]
 
 interface Tally {

@@ -3,16 +3,14 @@
 // path of a Chromium in the variable CHROMIUM. It saves a screenshot of every view if TSKEEPER_SCREENSHOTS names a directory.
 
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { connect } from '@tskeeper/client'
-import { type Browser, chromium } from 'playwright-core'
 import { aroundAll, expect, onTestFailed, test } from 'vitest'
 import { deletedNode, versions } from './history-steps.ts'
 import { clientsElsewhere, loss, makeLeader, overview, sessions, top } from './member-steps.ts'
 import { recipes } from './recipe-steps.ts'
-import { planEnsemble, Stage, WIDE } from './stage.ts'
+import { launchBrowser, planEnsemble, Stage, WIDE } from './stage.ts'
 import { edit, fillTree, find, lockedNode, tree } from './tree-steps.ts'
 import { enter, leave, otherMember, restart, views } from './visit-steps.ts'
 
@@ -73,9 +71,3 @@ test.each(['cli', 'server'])('the published package %s contains the page', async
   const { stdout } = await promisify(execFile)('npm', words, { cwd: REPOSITORY })
   expect(stdout).toContain('console-page/index.html')
 })
-
-async function launchBrowser(): Promise<Browser> {
-  const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
-  if (!existsSync(executablePath)) throw new Error(`there is no ${executablePath}: apt-get install chromium, or set CHROMIUM`)
-  return chromium.launch({ executablePath, args: ['--no-sandbox'] })
-}

@@ -1,11 +1,11 @@
 // The fixture of the browser suite: an ensemble of processes, a client, a page, and the checks for a view.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type { ZooKeeper } from '@tskeeper/client'
-import type { Locator, Page } from 'playwright-core'
+import { type Browser, chromium, type LaunchOptions, type Locator, type Page } from 'playwright-core'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { freePortPair } from '../support/server-process.ts'
 
@@ -33,6 +33,12 @@ export async function planEnsemble(): Promise<ProcessEnsemble> {
 
 export function adminPort(ensemble: ProcessEnsemble, id: number): number {
   return ensemble.portsOf(id).client + 1
+}
+
+export async function launchBrowser(options: LaunchOptions = {}): Promise<Browser> {
+  const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
+  if (!existsSync(executablePath)) throw new Error(`there is no ${executablePath}: apt-get install chromium, or set CHROMIUM`)
+  return chromium.launch({ executablePath, args: ['--no-sandbox'], ...options })
 }
 
 export class Stage {

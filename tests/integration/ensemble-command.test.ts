@@ -5,10 +5,12 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
+import type { Gathered, LogReply } from '@tskeeper/server/internal/admin/console/api'
 import { afterAll, expect, test, vi } from 'vitest'
 import { EnsembleCommand } from '../support/ensemble-command.ts'
 import { isPosix } from '../support/system.ts'
 import { until } from '../support/waiting.ts'
+import { ConsoleVisitor } from './console-visitor.ts'
 import { PROGRAM } from './installation.ts'
 
 const DIRECTORY = mkdtempSync(join(tmpdir(), 'tskeeper-ensemble-command-'))
@@ -93,6 +95,17 @@ test.runIf(isPosix)(
     expect(existsSync(victim.directory)).toBe(false)
   },
 )
+
+test('the printed address opens a console that reaches all members, and needs a user to edit', async () => {
+  using place = makeDirectory()
+  await using ensemble = await EnsembleCommand.start(PROGRAM, ['--servers', '2'], place.path)
+  const visitor = await new ConsoleVisitor(ensemble.consoleUrl).signIn()
+  const answering = async (): Promise<unknown> =>
+    (await visitor.read<Gathered<LogReply>>('members/log')).answers.map(({ server }) => server)
+  // On a busy machine a member can time out. The page asks again, too.
+  await expect.poll(answering, { timeout: PATIENCE_MS }).toEqual([1, 2])
+  expect(await visitor.read('visit')).toMatchObject({ editing: 'unknown' })
+})
 
 test('members stop when the command is killed', async () => {
   using place = makeDirectory()

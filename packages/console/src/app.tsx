@@ -1,8 +1,7 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
-import type { JSX } from 'preact'
+import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type LiveMetrics, useLiveMetrics } from './api/use-live-metrics.ts'
-import { apiPost, apiGet, RequestError, setSignedOutHandler } from './api/request.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
 import { Header } from './layout/header.tsx'
 import { LogPage } from './log/log-page.tsx'
@@ -13,61 +12,32 @@ import { SessionsPage } from './sessions/sessions-page.tsx'
 import { TimelinePage } from './timeline/timeline-page.tsx'
 import { TopPage } from './top/top-page.tsx'
 import { TreePage } from './tree/tree-page.tsx'
-import { signIn, SignInPage } from './auth/sign-in-page.tsx'
-
-type Access =
-  | { readonly state: 'asking' }
-  | { readonly state: 'out'; readonly problem: string | null }
-  | { readonly state: 'in'; readonly visit: VisitReply }
+import { AccessNotice } from './auth/access-notice.tsx'
+import { SignInPage } from './auth/sign-in-page.tsx'
+import { useAccess } from './auth/use-access.ts'
 
 export function App(): JSX.Element | null {
-  const [access, setAccess] = useState<Access>({ state: 'asking' })
-  useEffect(() => {
-    setSignedOutHandler(() => setAccess((before) => (before.state === 'out' ? before : { state: 'out', problem: null })))
-    enter().then(
-      (visit) => setAccess({ state: 'in', visit }),
-      (error: unknown) => {
-        const isExpected = error instanceof RequestError && error.code === 'signed out'
-        setAccess({ state: 'out', problem: isExpected || !(error instanceof Error) ? null : error.message })
-      },
-    )
-  }, [])
-  switch (access.state) {
-    case 'asking':
-      return null
-    case 'out':
-      return <SignInPage problem={access.problem} onSignedIn={(visit) => setAccess({ state: 'in', visit })} />
-    case 'in':
-      return (
-        <Console
-          visit={access.visit}
-          onVisitChanged={(visit) => setAccess({ state: 'in', visit })}
-          onSignOut={() => {
-            const leave = (): void => setAccess({ state: 'out', problem: null })
-            apiPost('sign-out').then(leave, leave)
-          }}
-        />
-      )
-  }
-}
-
-/** The URL in the server's log has the token in its fragment. Signs in with the token, and removes it from the address bar. */
-function enter(): Promise<VisitReply> {
-  const token = /^#token=(.+)$/.exec(location.hash)?.[1]
-  if (token === undefined) return apiGet<VisitReply>('visit')
-  history.replaceState(null, '', '#/')
-  return signIn(decodeURIComponent(token))
+  const { visit, notice, setVisit, refresh, signOut } = useAccess()
+  if (visit === 'asking') return null
+  const shown = notice === null ? null : <AccessNotice notice={notice} />
+  if (visit === 'out') return <SignInPage notice={shown} onSignedIn={setVisit} />
+  return <Console visit={visit} notice={shown} onVisitChanged={setVisit} onConnected={refresh} onSignOut={signOut} />
 }
 
 interface ConsoleProps {
   readonly visit: VisitReply
+  readonly notice: ComponentChildren
   readonly onVisitChanged: (visit: VisitReply) => void
+  readonly onConnected: () => void
   readonly onSignOut: () => void
 }
 
-function Console({ visit, onVisitChanged, onSignOut }: ConsoleProps): JSX.Element {
+function Console({ visit, notice, onVisitChanged, onConnected, onSignOut }: ConsoleProps): JSX.Element {
   const route = useRoute()
   const live = useLiveMetrics()
+  useEffect(() => {
+    if (live.isConnected) onConnected()
+  }, [live.isConnected])
   useEffect(() => {
     document.title = titleOf(route, visit)
   }, [route, visit])
@@ -75,6 +45,7 @@ function Console({ visit, onVisitChanged, onSignOut }: ConsoleProps): JSX.Elemen
     <>
       <Header route={route} visit={visit} live={live} onVisitChanged={onVisitChanged} onSignOut={onSignOut} />
       <main id="content" tabIndex={-1}>
+        {notice}
         <Page route={route} live={live} visit={visit} />
       </main>
     </>

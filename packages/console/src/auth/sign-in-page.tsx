@@ -1,17 +1,17 @@
 import type { SignInRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
-import type { JSX } from 'preact'
+import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { apiPost, RequestError } from '../api/request.ts'
 
 interface SignInPageProps {
-  /** The error from signing in with the token in the URL. */
-  readonly problem: string | null
+  /** The outcome of a sign-out, or of signing in with the token in the URL. */
+  readonly notice: ComponentChildren
   readonly onSignedIn: (visit: VisitReply) => void
 }
 
-export function SignInPage({ problem, onSignedIn }: SignInPageProps): JSX.Element {
+export function SignInPage({ notice, onSignedIn }: SignInPageProps): JSX.Element {
   const [password, setPassword] = useState('')
-  const [message, setMessage] = useState(problem)
+  const [message, setMessage] = useState<string | null>(null)
   const [isAsking, setAsking] = useState(false)
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -24,6 +24,7 @@ export function SignInPage({ problem, onSignedIn }: SignInPageProps): JSX.Elemen
     <main class="sign-in">
       <form class="panel" onSubmit={submit}>
         <h1>tskeeper</h1>
+        {message === null && notice}
         <label>
           <span>Password or token</span>
           <input

@@ -17,6 +17,7 @@ import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type RecoveryResult, recoverUpToCorruption } from '@tskeeper/storage/directory/recovery'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { ServerContext } from '../context/server-context.ts'
+import { namingNodes } from '../runtime/log-node-paths.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { findUnprotectedSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
@@ -149,6 +150,7 @@ export function newDatabase({ config, runtime, metrics, logger, threads }: Repli
     const state = counter === SEQUENCE_MAX ? 'is used up' : `is at ${counter} of ${SEQUENCE_MAX}`
     logger.warn(
       `The sequence counter of ${path} ${state}. At the limit, sequential creates below this node fail or repeat a number. Delete the node and create it again, or move to another path: see TskeeperSequenceRunsOut in docs/operating/runbook.md`,
+      namingNodes([path]),
     )
   }
   return database

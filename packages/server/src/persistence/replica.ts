@@ -38,6 +38,7 @@ import { isDiskFullError } from '@tskeeper/storage/disk/full-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { estimateSnapshotBytes, formatSpaceShortage } from '@tskeeper/storage/snapshot/snapshot-space'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
+import { namingNodes } from '../runtime/log-node-paths.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
@@ -276,7 +277,10 @@ export class Replica {
       onQuotaExcess: ({ path, what, isHard, limit, usage }) => {
         metrics.requests.quotaExceeded.add(path.split('/')[1] ?? '', 1)
         if (isHard) journal?.recordQuota(path)
-        logger.warn(`Quota exceeded: ${path} [current ${what}=${usage}, ${isHard ? 'hard' : 'soft'} ${what} limit=${limit}]`)
+        logger.warn(
+          `Quota exceeded: ${path} [current ${what}=${usage}, ${isHard ? 'hard' : 'soft'} ${what} limit=${limit}]`,
+          namingNodes([path]),
+        )
       },
       onTooLong: (refused) => {
         metrics.prep.tooLong++

@@ -42,6 +42,7 @@ import { type DeferredReplyPart, IncrementalReplies } from '../connections/incre
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
+import { namingNodes } from '../runtime/log-node-paths.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServingContext } from '../sessions/serving-context.ts'
@@ -255,7 +256,8 @@ export class ReadHandler {
 
   private reportOversized(list: OversizedChildList): void {
     const { runtime, logger, metrics } = this.context
-    if (metrics.requests.oversizedLists.record(list, runtime.clock.monotonicMs())) logger.warn(oversizedChildListWarning(list))
+    if (metrics.requests.oversizedLists.record(list, runtime.clock.monotonicMs()))
+      logger.warn(oversizedChildListWarning(list), namingNodes([list.path]))
   }
 
   private getAcl(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {

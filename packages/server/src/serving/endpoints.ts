@@ -143,6 +143,7 @@ export class ServerEndpoints implements ClientEndpoints {
 
   private openConsole(log: RecentLogBuffer): ConsoleServerDeps {
     const { config, runtime, metrics, replica } = this.deps
+    log.isPublic = (path) => this.accessControl.ofClient([]).mayKnow(path)
     return {
       password: config.consolePassword ?? generateUrlSafeSecret(runtime.random),
       authentication: this.authentication,

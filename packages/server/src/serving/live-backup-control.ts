@@ -3,7 +3,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
 import { io } from '@tskeeper/storage/disk/disk-job'
 import { readRange } from '@tskeeper/storage/disk/read-file'
-import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
+import { MISSING_ACL_PATHS_LISTED_MAX, missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import {
@@ -15,6 +15,7 @@ import {
 } from '../admin/backup-control.ts'
 import type { ServerContext } from '../context/server-context.ts'
 import type { Replica } from '../persistence/replica.ts'
+import { namingNodes } from '../runtime/log-node-paths.ts'
 import { logEntryReadLimitBytes } from '../writes/transaction-limits.ts'
 
 /** The number of bytes of a snapshot to read at a time. */
@@ -178,7 +179,8 @@ export class LiveBackupControl implements BackupControl {
       )
     }
     const pathsWithoutAcl = database.pathsWithoutAcl()
-    if (pathsWithoutAcl.length > 0) logger.warn(missingAclText(pathsWithoutAcl))
+    if (pathsWithoutAcl.length > 0)
+      logger.warn(missingAclText(pathsWithoutAcl), namingNodes(pathsWithoutAcl.slice(0, MISSING_ACL_PATHS_LISTED_MAX)))
     logger.warn(`Replacing the data at ${hexText(replica.database.lastZxid)} with ${what}`)
     let restoredAt = 0
     const sessionCount = database.sessions.size

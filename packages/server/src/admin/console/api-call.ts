@@ -6,15 +6,18 @@ import type { HistoryQueryGate } from '../history-query-gate.ts'
 import type { AdminContext } from '../http/admin-context.ts'
 import type { PasswordThrottle } from '../password-throttle.ts'
 import type { ConsoleServerDeps } from './console-access.ts'
-import type { ConsoleSession } from './console-sessions.ts'
+import type { ConsoleSession, ConsoleSessions } from './console-sessions.ts'
 import { Refused } from './refused-error.ts'
 import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
+import type { SignOuts } from './sign-outs.ts'
 
 export interface ConsoleDeps extends ConsoleServerDeps, Omit<AdminContext, 'console' | 'data' | 'memory'> {
   readonly historyQueryGate: HistoryQueryGate
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
   readonly passwordThrottle: PasswordThrottle
+  readonly consoleSessions: ConsoleSessions
+  readonly signOuts: SignOuts
 }
 
 export interface ApiCall {
@@ -34,7 +37,12 @@ export interface ReadOnlyCall {
   readonly ended: AbortSignal
 }
 
-export function readOnlyCallOf({ query, consoleSession, remoteAddress, ended }: ApiCall): ReadOnlyCall {
+/** The parts of a call that a query to the members needs. */
+export interface QueryCall extends Omit<ApiCall, 'consoleSession' | 'body'> {
+  readonly consoleSession: Pick<ConsoleSession, 'identities' | 'credentials'>
+}
+
+export function readOnlyCallOf({ query, consoleSession, remoteAddress, ended }: QueryCall): ReadOnlyCall {
   return { query, identities: consoleSession.identities, remoteAddress, ended }
 }
 

@@ -3,6 +3,8 @@
 // Zxids are numbers. Session ids are hex strings such as `0x100000dfeea0010`, because a JSON number cannot hold 64 bits. Times
 // are in milliseconds, and timestamps count from 1970.
 
+import type { AbsentMember } from './api/members.ts'
+
 export { shellQuote } from '@tskeeper/protocol/basics'
 export { HistoryField } from '../../telemetry/metrics/series-fields.ts'
 export { type ClientLoad, type SubtreeSize, type TopReport, type TopView, TopViewer } from '../../telemetry/top/top-view.ts'
@@ -30,7 +32,7 @@ export interface VisitReply {
   readonly isAclSkipped: boolean
   /**
    * `off`: editing is disabled in the configuration. `unknown`: the operator may not edit, because no ACL names any of the
-   * operator's identities.
+   * operator's identities. Quickstart's server needs no such identity.
    */
   readonly editing: 'on' | 'off' | 'unknown'
 }
@@ -48,6 +50,11 @@ export interface PassReply {
 
 export interface SignInRequest {
   readonly password: string
+}
+
+export interface SignOutReply {
+  /** The members at which the sign-in may still be valid. */
+  readonly absent: readonly AbsentMember[]
 }
 
 /** Like `addauth digest user:password`, for this console session only. */

@@ -3,10 +3,11 @@
 //
 // Sessions are kept in memory. If a password is configured, the cookies are signed, and a session survives a restart, although it
 // loses its added identities.
+//
+// A sign-in spans members: it has one session, with its own cookie, at each member that the browser has visited.
 
 import type { Identity } from '@tskeeper/core'
 import type { Clock, Random } from '../../runtime/runtime.ts'
-import { isSameSecret } from '../../security/auth/hash.ts'
 import { generateUrlSafeSecret } from './console-access.ts'
 
 /** Beyond this number, the least recently used session is ended. */
@@ -15,51 +16,34 @@ const SESSIONS_MAX = 64
 export const CONSOLE_SESSION_IDLE_MS_MAX: number = 12 * 60 * 60 * 1000
 
 export interface ConsoleSession {
+  /** The secret in the cookie. */
   readonly id: string
+  /** Shared by the sessions of one sign-in at all members, so that a sign-out ends them all. It grants no access. */
+  readonly signInId: string
   /** The identities used to read the tree, in addition to `world:anyone`. The array is replaced, never mutated. */
   identities: readonly Identity[]
   /** The `user:password` pairs of these identities. Other members verify them again. */
   credentials: readonly string[]
   lastSeenMs: number
-  /** The session began before this server's last start. */
-  readonly isResumed: boolean
   /** The API calls in progress. `isPersonal` is set if a call's response depends on the session's `identities`. */
   readonly calls: Set<{ readonly isPersonal: boolean; readonly stop: () => void }>
 }
 
 export class ConsoleSessions {
-  private readonly password: string
   private readonly clock: Clock
   private readonly random: Random
   /** Ordered from least to most recently used. */
   private readonly sessions = new Map<string, ConsoleSession>()
 
-  constructor(password: string, clock: Clock, random: Random) {
-    this.password = password
+  constructor(clock: Clock, random: Random) {
     this.clock = clock
     this.random = random
   }
 
-  /** A new session, or null if the password is wrong. */
-  begin(password: string): ConsoleSession | null {
-    return isSameSecret(password, this.password) ? this.add(null) : null
-  }
-
-  /**
-   * Adds a session for an operator who is already authenticated. `resumedId` is its id from before a restart, or null for a new
-   * id.
-   */
-  add(resumedId: string | null): ConsoleSession {
-    const id = resumedId ?? generateUrlSafeSecret(this.random)
+  /** Adds a session for an operator who is already authenticated. A session from before a restart keeps its `id`. */
+  add(signInId: string = generateUrlSafeSecret(this.random), id: string = generateUrlSafeSecret(this.random)): ConsoleSession {
     const lastSeenMs = this.clock.monotonicMs()
-    const session: ConsoleSession = {
-      id,
-      identities: [],
-      credentials: [],
-      lastSeenMs,
-      isResumed: resumedId !== null,
-      calls: new Set(),
-    }
+    const session: ConsoleSession = { id, signInId, identities: [], credentials: [], lastSeenMs, calls: new Set() }
     this.sessions.set(id, session)
     const [oldest = session] = this.sessions.values()
     if (this.sessions.size > SESSIONS_MAX) this.end(oldest)
@@ -83,8 +67,12 @@ export class ConsoleSessions {
     return isIdle
   }
 
+  endSignIn(signInId: string): void {
+    for (const session of this.sessions.values()) if (session.signInId === signInId) this.end(session)
+  }
+
   /** Ends the session and its open streams. */
-  end(session: ConsoleSession): void {
+  private end(session: ConsoleSession): void {
     this.sessions.delete(session.id)
     for (const call of session.calls) call.stop()
   }

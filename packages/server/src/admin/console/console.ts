@@ -7,7 +7,7 @@ import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/http.
 import { clientAddress } from '../http/http-authorizer.ts'
 import type { Refusal } from './api.ts'
 import type { ApiCall, ApiHandler, ApiHandlers, ConsoleDeps } from './api-call.ts'
-import type { ConsoleSession } from './console-sessions.ts'
+import { type ConsoleSession, ConsoleSessions } from './console-sessions.ts'
 import { EditHandlers } from './edit-handlers.ts'
 import { embeddedPage } from './embedded-page.ts'
 import { historyHandlers } from './history/history-handlers.ts'
@@ -21,14 +21,18 @@ import { bodyStringField, readJsonBody } from './request-body.ts'
 import { jsonResponse, response, textResponse } from './responses.ts'
 import { serverHandlers } from './server-handlers.ts'
 import { SignIn } from './sign-in.ts'
+import { SignOuts } from './sign-outs.ts'
 import { TokenSigner } from './token-signer.ts'
 import { treeHandlers } from './tree-handlers.ts'
 
 const CONSOLE_PREFIX = '/console'
 
+/** The dependencies that the console does not create itself. */
+type ServerParts = Omit<ConsoleDeps, 'consoleSessions' | 'signOuts'>
+
 /** Handles `/console` and all paths below it. */
-export function consoleHandler(deps: ConsoleDeps): HttpHandler {
-  const console = new Console(deps)
+export function consoleHandler(parts: ServerParts): HttpHandler {
+  const console = new Console(parts)
   return (request) => {
     const path = request.path.slice(CONSOLE_PREFIX.length)
     // The page's relative URLs need the trailing slash.
@@ -47,13 +51,16 @@ export class Console {
   /** The API calls that need a signed-in operator. */
   readonly calls: ApiHandlers
 
-  constructor(deps: ConsoleDeps) {
-    const signer = deps.config.consolePassword === null ? null : new TokenSigner(deps.password, deps.runtime.clock)
+  constructor(parts: ServerParts) {
+    const { config, runtime } = parts
+    const consoleSessions = new ConsoleSessions(runtime.clock, runtime.random)
+    const deps = { ...parts, consoleSessions, signOuts: new SignOuts(config.dataDir, runtime) }
+    const signer = config.consolePassword === null ? null : new TokenSigner(deps.password, runtime.clock)
     const edits = new EditHandlers(deps)
     this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, signer }
-    this.signIn = new SignIn(deps, signer)
     this.link = signer === null ? null : new MemberRpc(deps, signer)
     const members = new MemberQueryClient(deps, this.link)
+    this.signIn = new SignIn(deps, signer, members)
     this.calls = {
       ...operatorSessionHandlers(this.deps),
       ...treeHandlers(deps),
@@ -99,7 +106,10 @@ export class Console {
     // Look the session up again, because it may have ended while the body was being read.
     const consoleSession = await this.signIn.findSession(request)
     if (consoleSession === null) throw new Refused('signed out', 'Sign in to see this.')
-    if (name === 'POST sign-out') return jsonResponse(200, {}, { 'Set-Cookie': this.signIn.signOut(request, consoleSession) })
+    if (name === 'POST sign-out') {
+      const { reply, cookie } = await this.signIn.signOut(request, consoleSession)
+      return jsonResponse(200, reply, { 'Set-Cookie': cookie })
+    }
     const handle = this.calls[name]
     if (handle === undefined) throw new Refused('bad request', `Unknown console call: ${name}.`)
     const call = { consoleSession, query, body, remoteAddress: clientAddress(request, this.deps), ended }
@@ -112,7 +122,7 @@ export class Console {
    */
   private async whileEntitled(handle: ApiHandler, call: ApiCall, isPersonal: boolean): Promise<HttpResponse> {
     const { consoleSession, ended } = call
-    const { consoleSessions } = this.signIn
+    const { consoleSessions } = this.deps
     const stopped = new AbortController()
     const running = { isPersonal, stop: (): void => stopped.abort() }
     const leave = (): void => {

@@ -23,7 +23,9 @@ export function operatorSessionHandlers(deps: OperatorSessionDeps): ApiHandlers 
   return {
     'GET visit': jsonHandler(({ consoleSession }) => describeOperatorSession(deps, consoleSession)),
     'GET pass': jsonHandler(
-      async ({ query }): Promise<PassReply> => ({ pass: (await deps.signer?.write('pass', query.get('host') ?? '')) ?? null }),
+      async ({ query, consoleSession }): Promise<PassReply> => ({
+        pass: (await deps.signer?.write('pass', query.get('host') ?? '', consoleSession.signInId)) ?? null,
+      }),
     ),
     'POST identity': jsonHandler((call) => addUser(deps, call)),
     'POST forget-identities': jsonHandler(({ consoleSession }) => {

@@ -1,19 +1,22 @@
 // Sign-in, sign-out and the session cookie.
 
-import type { Logger } from '@tskeeper/protocol/basics'
 import type { HttpRequest } from '../../runtime/http.ts'
+import { isSameSecret } from '../../security/auth/hash.ts'
 import { PasswordThrottle } from '../password-throttle.ts'
-import type { ConsoleDeps } from './api-call.ts'
-import { CONSOLE_SESSION_IDLE_MS_MAX, type ConsoleSession, ConsoleSessions } from './console-sessions.ts'
+import type { SignOutReply } from './api.ts'
+import type { ConsoleDeps, QueryCall } from './api-call.ts'
+import { CONSOLE_SESSION_IDLE_MS_MAX, type ConsoleSession } from './console-sessions.ts'
+import type { MemberQueryClient } from './members/member-query-client.ts'
 import { Refused } from './refused-error.ts'
-import type { TokenSigner } from './token-signer.ts'
+import type { SignedToken, TokenSigner } from './token-signer.ts'
 
+const COOKIE_PREFIX = 'tskeeper-console-'
 /** How long a sign-in token for another member is valid. Browsers use it at once, but the members' clocks may differ. */
 const PASS_MS_MAX = 60_000
 
 export class SignIn {
-  private readonly logger: Logger
-  readonly consoleSessions: ConsoleSessions
+  private readonly deps: ConsoleDeps
+  private readonly members: MemberQueryClient
   private readonly passwordThrottle: PasswordThrottle
   /**
    * Forged cookies are another way to guess the password. They are counted separately, so that a stale cookie does not delay
@@ -23,12 +26,11 @@ export class SignIn {
   /** Signs cookies and sign-in tokens. Null without `console.password`, because a generated password is valid for one process only. */
   private readonly signer: TokenSigner | null
   private readonly openedMs: number
-  /** Resumed sessions that have signed out since the restart. Their cookies are still correctly signed, but must be refused. */
-  private readonly endedIds = new Set<string>()
 
-  constructor({ password, runtime, logger }: ConsoleDeps, signer: TokenSigner | null) {
-    this.logger = logger
-    this.consoleSessions = new ConsoleSessions(password, runtime.clock, runtime.random)
+  constructor(deps: ConsoleDeps, signer: TokenSigner | null, members: MemberQueryClient) {
+    const { runtime } = deps
+    this.deps = deps
+    this.members = members
     this.passwordThrottle = new PasswordThrottle(runtime.clock)
     this.wrongCookies = new PasswordThrottle(runtime.clock)
     this.signer = signer
@@ -36,63 +38,108 @@ export class SignIn {
   }
 
   async findSession(request: HttpRequest): Promise<ConsoleSession | null> {
-    const cookie = cookieOf(request)
-    const [id = ''] = cookie.split('~')
-    const known = this.consoleSessions.find(id)
+    const { consoleSessions, signOuts } = this.deps
+    const cookie = cookiesOf(request).get(cookieName(request)) ?? ''
+    const known = consoleSessions.find(sessionIdIn(cookie))
     if (known !== null || this.signer === null || cookie === '') return known
-    const signedToken = await this.signer.read('session', cookie.slice(id.length + 1), CONSOLE_SESSION_IDLE_MS_MAX)
+    const token = await this.readCookie(cookie)
     if (this.wrongCookies.refusalOf(request.remoteAddress) !== null) return null
-    if (signedToken === null) this.wrongCookies.record(request.remoteAddress)
+    if (token === null) this.wrongCookies.record(request.remoteAddress)
     // Only sessions from before the restart can be resumed. A newer session that is not in memory has ended.
-    const isFromBefore =
-      signedToken !== null && signedToken.subject === id && signedToken.writtenMs < this.openedMs && !this.endedIds.has(id)
-    // A page sends several requests at once. They must all resume the same session, so that a sign-out ends all of them.
-    return isFromBefore ? (this.consoleSessions.find(id) ?? this.consoleSessions.add(id)) : null
+    if (token === null || token.writtenMs >= this.openedMs || (await this.isRevoked(token))) return null
+    // This server may have been down during the sign-out.
+    const { answers } = await this.members.gather('isSignedOut', signInQuery(request, token.signInId), { skipsSelf: true })
+    // If the write fails, the server asks the members again after its next start.
+    if (answers.some(({ reply }) => reply)) await signOuts.add(token.signInId).catch(() => {})
+    if (await this.isRevoked(token)) return null
+    // A page sends several requests at once. They must all resume the same session.
+    return consoleSessions.find(token.subject) ?? consoleSessions.add(token.signInId, token.subject)
   }
 
-  /** Whether the text is a sign-in token from another member. */
-  private async isPass(request: HttpRequest, text: string): Promise<boolean> {
+  /** Returns null unless the cookie is correctly signed and has not expired. */
+  private async readCookie(cookie: string): Promise<SignedToken | null> {
+    const id = sessionIdIn(cookie)
+    const token = await this.signer?.read('session', cookie.slice(id.length + 1), CONSOLE_SESSION_IDLE_MS_MAX)
+    return token?.subject === id ? token : null
+  }
+
+  /** Returns null unless the text is a valid sign-in token from another member. */
+  private async readPass(request: HttpRequest, text: string): Promise<SignedToken | null> {
     const pass = (await this.signer?.read('pass', text, PASS_MS_MAX)) ?? null
     // Browsers send host names in lower case.
-    return pass !== null && pass.subject.toLowerCase() === request.header('host')?.toLowerCase()
+    const isForThisHost = pass !== null && pass.subject.toLowerCase() === request.header('host')?.toLowerCase()
+    return isForThisHost && !(await this.isRevoked(pass)) ? pass : null
+  }
+
+  private isRevoked({ signInId, writtenMs }: SignedToken): Promise<boolean> {
+    return this.deps.signOuts.has(signInId, writtenMs)
+  }
+
+  /** The sign-in that the browser already has, here or at another member on this host. */
+  private async existingSignInId(request: HttpRequest): Promise<string | undefined> {
+    for (const cookie of cookiesOf(request).values()) {
+      const known = this.deps.consoleSessions.find(sessionIdIn(cookie))
+      if (known !== null) return known.signInId
+      const token = await this.readCookie(cookie)
+      if (token !== null && !(await this.isRevoked(token))) return token.signInId
+    }
+    return undefined
   }
 
   async signIn(request: HttpRequest, password: string): Promise<{ consoleSession: ConsoleSession; cookie: string }> {
     const { remoteAddress } = request
-    const isPass = await this.isPass(request, password)
+    const pass = await this.readPass(request, password)
     // No `await` from here to `record`, or parallel guesses would all pass this check.
     const wait = this.passwordThrottle.refusalOf(remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)
-    const consoleSession = isPass ? this.consoleSessions.add(null) : this.consoleSessions.begin(password)
-    if (consoleSession === null) {
+    if (pass === null && !isSameSecret(password, this.deps.password)) {
       this.passwordThrottle.record(remoteAddress)
-      this.logger.warn(`A wrong password for the console came from ${remoteAddress}`)
+      this.deps.logger.warn(`A wrong password for the console came from ${remoteAddress}`)
       throw new Refused('wrong password', 'This is not the password.')
     }
     this.passwordThrottle.forget(remoteAddress)
+    const consoleSession = this.deps.consoleSessions.add(pass?.signInId ?? (await this.existingSignInId(request)))
+    const { id, signInId } = consoleSession
     // A proxy may terminate TLS, so take the scheme from the browser's `Origin`.
     const isEncrypted = request.header('origin')?.startsWith('https:') === true
-    const signature = this.signer === null ? '' : `~${await this.signer.write('session', consoleSession.id)}`
-    const cookie = `${cookieName(request)}=${consoleSession.id}${signature}; Path=/console; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
+    const signature = this.signer === null ? '' : `~${await this.signer.write('session', id, signInId)}`
+    const cookie = `${cookieName(request)}=${id}${signature}; Path=/console; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
     return { consoleSession, cookie }
   }
 
-  /** Returns the `Set-Cookie` value that deletes the cookie. */
-  signOut(request: HttpRequest, consoleSession: ConsoleSession): string {
-    this.consoleSessions.end(consoleSession)
-    if (consoleSession.isResumed) this.endedIds.add(consoleSession.id)
-    // Delete the cookie: it is still correctly signed, so it could resume the session after a restart.
-    return `${cookieName(request)}=; Path=/console; HttpOnly; SameSite=Strict; Max-Age=0`
+  /** Ends the sign-in at all members. `cookie` is the `Set-Cookie` value that deletes the cookie. */
+  async signOut(request: HttpRequest, { signInId }: ConsoleSession): Promise<{ reply: SignOutReply; cookie: string }> {
+    const cookie = `${cookieName(request)}=; Path=/console; HttpOnly; SameSite=Strict; Max-Age=0`
+    // Do not wait for the survey of the members, which a hanging one delays.
+    this.deps.consoleSessions.endSignIn(signInId)
+    // A generated password is valid at no other member, and not after a restart.
+    if (this.signer === null) return { reply: { absent: [] }, cookie }
+    const { absent } = await this.members.gather('signOut', signInQuery(request, signInId))
+    return { reply: { absent: absent.filter(({ state }) => state !== 'apache') }, cookie }
+  }
+}
+
+/** A query about a sign-in. It continues if the browser disconnects. */
+function signInQuery({ remoteAddress }: HttpRequest, signInId: string): QueryCall {
+  return {
+    consoleSession: { identities: [], credentials: [] },
+    query: new URLSearchParams({ id: signInId }),
+    remoteAddress,
+    ended: new AbortController().signal,
   }
 }
 
 /** The name includes the port, because browsers share cookies between ports and several members may run on one host. */
 function cookieName(request: HttpRequest): string {
-  return `tskeeper-console-${/:(\d+)$/.exec(request.header('host') ?? '')?.[1] ?? 'web'}`
+  return `${COOKIE_PREFIX}${/:(\d+)$/.exec(request.header('host') ?? '')?.[1] ?? 'web'}`
 }
 
-function cookieOf(request: HttpRequest): string {
+/** The cookies of all consoles on this host, by name. */
+function cookiesOf(request: HttpRequest): Map<string, string> {
   const pairs = (request.header('cookie') ?? '').split(';').map((pair) => pair.trim().split('='))
-  const name = cookieName(request)
-  return pairs.find(([each]) => each === name)?.[1] ?? ''
+  return new Map(pairs.flatMap(([name = '', value = '']) => (name.startsWith(COOKIE_PREFIX) ? [[name, value]] : [])))
+}
+
+function sessionIdIn(cookie: string): string {
+  return cookie.split('~')[0] ?? ''
 }

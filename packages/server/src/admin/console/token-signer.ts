@@ -12,6 +12,7 @@ export type SignedTokenKind = 'session' | 'pass'
 
 export interface SignedToken {
   readonly subject: string
+  readonly signInId: string
   /** Wall-clock time. */
   readonly writtenMs: number
 }
@@ -36,22 +37,22 @@ export class TokenSigner {
     })
   }
 
-  async write(kind: SignedTokenKind, subject: string): Promise<string> {
-    const text = `${kind}.${Buffer.from(subject).toString('base64url')}.${this.clock.nowMs()}`
+  async write(kind: SignedTokenKind, subject: string, signInId: string): Promise<string> {
+    const text = `${kind}.${Buffer.from(subject).toString('base64url')}.${this.clock.nowMs()}.${signInId}`
     return `${text}.${await this.sign(text)}`
   }
 
   /** Verifies a token. Returns null if it is invalid, of another kind, or older than `ageMsMax`. */
   async read(kind: SignedTokenKind, signedToken: string, ageMsMax: number): Promise<SignedToken | null> {
     const end = signedToken.lastIndexOf('.')
-    const [written, subject = '', time] = signedToken.slice(0, Math.max(end, 0)).split('.')
-    if (written !== kind) return null
+    const [written, subject = '', time, signInId] = signedToken.slice(0, Math.max(end, 0)).split('.')
+    if (written !== kind || signInId === undefined) return null
     const [given, right] = [utf8Bytes(signedToken.slice(end + 1)), utf8Bytes(await this.sign(signedToken.slice(0, end)))]
     if (given.length !== right.length || !process.getBuiltinModule('node:crypto').timingSafeEqual(given, right)) return null
     const writtenMs = Number(time)
     // Compare the absolute age, because another member's clock may be slightly ahead.
     if (Math.abs(this.clock.nowMs() - writtenMs) > ageMsMax) return null
-    return { subject: Buffer.from(subject, 'base64url').toString(), writtenMs }
+    return { subject: Buffer.from(subject, 'base64url').toString(), signInId, writtenMs }
   }
 
   /** Encrypts and authenticates `text` with a key derived from the password and `purpose`. */

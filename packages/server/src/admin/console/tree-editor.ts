@@ -1,5 +1,5 @@
-// Applies the operator's edits to the tree. Each edit is an ordinary client request with the operator's identities. In addition,
-// an operator may edit only with an identity that some ACL names, because the console's password does not identify a user.
+// Applies the operator's edits to the tree. Each edit is an ordinary client request with the operator's identities.
+// `edit-handlers.ts` decides who may edit.
 
 import { type Database, type Identity, NodeField, TreeWalk } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
@@ -34,6 +34,7 @@ import {
   writeSetAclRequest,
   writeSetDataRequest,
 } from '@tskeeper/protocol/server'
+import { namingNodes } from '../../runtime/log-node-paths.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { DeletionReply } from './api.ts'
 import { type AcceptClient, InnerConnectionLost, InProcessClient, type InProcessReply } from './in-process-client.ts'
@@ -97,7 +98,7 @@ export class TreeEditor {
     const reply = await this.sendRequest(editor, Op.create, (out) => writeCreateRequest(out, { path, data, acl, flags }))
     check(reply.code, path)
     const created = readCreateResponse(reply.body).path ?? path
-    this.logEdit(editor, `created ${created}`)
+    this.logEdit(editor, created, `created ${created}`)
     return created
   }
 
@@ -108,7 +109,7 @@ export class TreeEditor {
     const pin = data.length > 0 ? this.pinForFirstValue(path) : null
     if (pin === null) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
     else await this.setAndPin(editor, path, { op: Op.setData, request }, pin)
-    this.logEdit(editor, `changed the data of ${path}`)
+    this.logEdit(editor, path, `changed the data of ${path}`)
   }
 
   /** The operation that pins the node, if it is a container without data and without a pin. */
@@ -136,7 +137,7 @@ export class TreeEditor {
     this.refuseReplaced(path, czxid)
     const reply = await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
     check(reply.code, path)
-    this.logEdit(editor, `changed the ACL of ${path}`)
+    this.logEdit(editor, path, `changed the ACL of ${path}`)
   }
 
   /**
@@ -159,7 +160,7 @@ export class TreeEditor {
       else check((await this.connect(editor, (client) => commit(client, guard, [{ op: Op.setData, request }]))).code, path)
     } else
       await this.createAgain(editor, { path, data, acl: target.acl, flags: CreateMode.persistent }, target.counter ?? 0, zxid)
-    this.logEdit(editor, `restored ${path} as it was at ${hexText(zxid)}`)
+    this.logEdit(editor, path, `restored ${path} as it was at ${hexText(zxid)}`)
   }
 
   /** Adds a child to a container or TTL node, so that the servers do not delete it and its data. Returns false if the create is refused. */
@@ -253,14 +254,14 @@ export class TreeEditor {
       })
     } catch (error) {
       if (deletedCount === 0 || !(error instanceof Refused)) throw error
-      this.logEdit(editor, `deleted ${deletedCount} nodes below ${path}, and then stopped at an error`)
+      this.logEdit(editor, path, `deleted ${deletedCount} nodes below ${path}, and then stopped at an error`)
       const others = error.code === 'not serving' ? 'and more may be' : 'the others are not'
       throw new Refused(
         error.code,
         `${deletedCount} nodes are deleted, ${others}. ${error.message} To finish, delete ${path} again.`,
       )
     }
-    this.logEdit(editor, `deleted ${path}${paths.length === 1 ? '' : ` with all that is below it, ${paths.length} nodes`}`)
+    this.logEdit(editor, path, `deleted ${path}${paths.length === 1 ? '' : ` with all that is below it, ${paths.length} nodes`}`)
   }
 
   /** The paths of a node and all its descendants, parents first. */
@@ -327,8 +328,8 @@ export class TreeEditor {
     }
   }
 
-  private logEdit({ name, remoteAddress }: EditAuthor, action: string): void {
-    this.deps.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
+  private logEdit({ name, remoteAddress }: EditAuthor, path: string, action: string): void {
+    this.deps.logger.info(`Console: ${name} at ${remoteAddress} ${action}`, namingNodes([path]))
   }
 }
 

@@ -24,6 +24,7 @@ import { EpochGapDetector } from '@tskeeper/storage/log/epoch-gaps'
 import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
 import { OPEN_ROOT_ACL_WARNING, type Replica } from '../../persistence/replica.ts'
+import { namingNodes } from '../../runtime/log-node-paths.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import { Scheduler, TaskPriority } from '../../runtime/scheduler.ts'
 import type { QuorumMetrics, ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
@@ -349,6 +350,7 @@ export class LearnerSyncSender implements LearnerSyncSink {
       isReported = true
       logger.warn(
         `${path} has ${dataBytes} bytes of data, which is too long for ${learnerLimit.owner} if its limit is ${learnerLimit.bytes} bytes. If it keeps reconnecting, start it with a higher system property jute.maxbuffer, or reduce the node's data`,
+        namingNodes([path]),
       )
     })
   }

@@ -8,30 +8,29 @@ const HOUR_MS = 3_600_000
 function open(): {
   readonly clock: ManualClock
   readonly sessions: ConsoleSessions
-  readonly begin: (password?: string) => string | null
+  readonly begin: () => string
 } {
   const clock = new ManualClock()
-  const sessions = new ConsoleSessions('zebra', clock, nodeRuntime().random)
-  return { clock, sessions, begin: (password = 'zebra') => sessions.begin(password)?.id ?? null }
+  const sessions = new ConsoleSessions(clock, nodeRuntime().random)
+  return { clock, sessions, begin: () => sessions.add().id }
 }
 
-test('a session starts with the password and gets its own random id', () => {
+test('a session gets its own random id', () => {
   const { sessions, begin } = open()
   const [first, second] = [begin(), begin()]
   expect(first).toMatch(/^[\w-]{32}$/)
   expect(second).not.toBe(first)
-  expect(sessions.find(first ?? '')?.identities).toEqual([])
-  expect(begin('horse')).toBeNull()
+  expect(sessions.find(first)?.identities).toEqual([])
   expect(sessions.find('')).toBeNull()
-  expect(sessions.find('zebra')).toBeNull()
+  expect(sessions.find(sessions.add().signInId)).toBeNull()
 })
 
 test('a session ends on sign-out, or after 12 idle hours', () => {
   const { clock, sessions, begin } = open()
-  const [ended, idle] = [begin() ?? '', begin() ?? '']
+  const [ended, idle] = [begin(), begin()]
   const session = sessions.find(ended)
   if (session === null) throw new Error('it has begun')
-  sessions.end(session)
+  sessions.endSignIn(session.signInId)
   expect(sessions.find(ended)).toBeNull()
   clock.advance(11 * HOUR_MS)
   expect(sessions.find(idle)).not.toBeNull()
@@ -43,7 +42,7 @@ test('a session ends on sign-out, or after 12 idle hours', () => {
 
 test('beyond 64 sessions, the least recently used one is ended', () => {
   const { sessions, begin } = open()
-  const ids = Array.from({ length: 64 }, () => begin() ?? '')
+  const ids = Array.from({ length: 64 }, () => begin())
   expect(sessions.find(ids[0] ?? '')).not.toBeNull()
   begin()
   expect(sessions.find(ids[0] ?? '')).not.toBeNull()

@@ -13,6 +13,9 @@ export interface MemberQueryReplies extends MemberReplies {
   readonly journal: readonly ServerEntry[]
   /** The lines of the answer to a history query. */
   readonly past: readonly string[]
+  /** Ends a sign-in. This is the only query that changes anything. */
+  readonly signOut: null
+  readonly isSignedOut: boolean
 }
 
 /** The maximum number of journal entries of each kind. */
@@ -27,7 +30,21 @@ export const LOCAL_QUERY_HANDLERS: {
 } = {
   samples: ({ series }) => Array.from(series.all(), toMetricSample),
   restorable: ({ view }) => view.readings.histories ?? [],
-  log: ({ log }) => ({ lines: log.lines() }),
+  log: ({ log, accessControl }, { identities, remoteAddress }) => ({
+    lines: log.lines(accessControl.of(identities, remoteAddress)),
+  }),
+  async signOut({ consoleSessions, signOuts, logger }, { query }) {
+    const signInId = query.get('id') ?? ''
+    consoleSessions.endSignIn(signInId)
+    try {
+      await signOuts.add(signInId)
+      return null
+    } catch (error) {
+      logger.warn('Cannot record a sign-out from the console', { error })
+      throw new Refused('conflict', 'It cannot write to its data directory, so it will forget the sign-out when it restarts.')
+    }
+  },
+  isSignedOut: ({ signOuts, runtime }, { query }) => signOuts.has(query.get('id') ?? '', runtime.clock.nowMs()),
   sessions(deps, readOnlyCall) {
     const { query } = readOnlyCall
     return listSessions(

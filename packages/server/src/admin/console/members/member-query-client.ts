@@ -4,7 +4,7 @@
 import type { Member } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } from '../api.ts'
-import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
+import { type ConsoleDeps, type QueryCall, readOnlyCallOf } from '../api-call.ts'
 import { collectEnsembleStatus } from '../ensemble-status.ts'
 import { Refused } from '../refused-error.ts'
 import { isSupportedRelease } from '../srvr-parser.ts'
@@ -19,7 +19,14 @@ import type { MemberRpc } from './member-rpc.ts'
  */
 const SURVEY_AGE_MS_MAX = 6000
 /** The queries whose replies depend on ACLs. Credentials are sent only with these. */
-const ACL_DEPENDENT_QUERIES: ReadonlySet<keyof MemberQueryReplies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
+const ACL_DEPENDENT_QUERIES: ReadonlySet<keyof MemberQueryReplies> = new Set([
+  'sessions',
+  'session',
+  'watches',
+  'past',
+  'top',
+  'log',
+])
 
 type Result<Name extends keyof MemberQueryReplies> = MemberAnswer<MemberQueryReplies[Name]> | AbsentMember
 
@@ -48,7 +55,7 @@ export class MemberQueryClient {
 
   async gather<Name extends keyof MemberQueryReplies>(
     name: Name,
-    call: ApiCall,
+    call: QueryCall,
     { skipsSelf = false }: { readonly skipsSelf?: boolean } = {},
   ): Promise<Gathered<MemberQueryReplies[Name]>> {
     const { view, runtime } = this.deps
@@ -64,7 +71,7 @@ export class MemberQueryClient {
     return { answers: results.filter((result) => 'reply' in result), absent: results.filter((result) => 'state' in result) }
   }
 
-  private async querySelf<Name extends keyof MemberQueryReplies>(name: Name, call: ApiCall): Promise<Result<Name>> {
+  private async querySelf<Name extends keyof MemberQueryReplies>(name: Name, call: QueryCall): Promise<Result<Name>> {
     const server = this.deps.view.ensemble?.serverId ?? null
     try {
       return { server, reply: await LOCAL_QUERY_HANDLERS[name](this.deps, readOnlyCallOf(call)) }
@@ -76,7 +83,7 @@ export class MemberQueryClient {
 
   private async queryOther<Name extends keyof MemberQueryReplies>(
     name: Name,
-    call: ApiCall,
+    call: QueryCall,
     member: Member,
     status: MemberStatus,
   ): Promise<Result<Name>> {

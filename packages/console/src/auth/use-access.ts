@@ -1,0 +1,103 @@
+// Tracks whether the user is signed in, and as whom. The server decides, so the page asks again whenever that may have changed.
+
+import type { AbsentMember, SignOutReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
+import { useEffect, useState } from 'preact/hooks'
+import { apiGet, apiPost, RequestError, setSignedOutHandler } from '../api/request.ts'
+import { signIn } from './sign-in-page.tsx'
+
+export type Notice =
+  | { readonly kind: 'problem'; readonly text: string }
+  | { readonly kind: 'signing out' }
+  | { readonly kind: 'partly signed out'; readonly absent: readonly AbsentMember[] }
+  | { readonly kind: 'users forgotten'; readonly users: readonly string[] }
+
+interface AccessState {
+  readonly visit: VisitReply | 'asking' | 'out'
+  readonly notice: Notice | null
+}
+
+export interface Access extends AccessState {
+  /** Takes the server's reply to a sign-in, or to a change of the identities. */
+  readonly setVisit: (visit: VisitReply) => void
+  /** Asks the server for the identities, which a restart or another tab may have changed. */
+  readonly refresh: () => void
+  readonly signOut: () => void
+}
+
+const TOKEN = /^#token=(.+)$/
+
+export function useAccess(): Access {
+  const [state, setState] = useState<AccessState>({ visit: 'asking', notice: null })
+  const start = (): void => {
+    setState({ visit: 'asking', notice: null })
+    void enter().then(setState)
+  }
+  const refresh = (): void => {
+    apiGet<VisitReply>('visit').then(
+      (visit) => setState((before) => refreshed(before, visit)),
+      // The signed-out handler or the header reports the failure.
+      () => {},
+    )
+  }
+  const signOut = (): void => {
+    setState(({ visit }) => ({ visit, notice: { kind: 'signing out' } }))
+    apiPost<SignOutReply>('sign-out').then(
+      ({ absent }) => setState({ visit: 'out', notice: absent.length === 0 ? null : { kind: 'partly signed out', absent } }),
+      (error: unknown) => {
+        const notice = problemOf(error, 'Could not sign out, so you may still be signed in. ')
+        setState(({ visit }) => ({ visit, notice }))
+      },
+    )
+  }
+  useEffect(() => {
+    setSignedOutHandler(() =>
+      setState((before) =>
+        typeof before.visit === 'string'
+          ? before
+          : { visit: 'out', notice: before.notice?.kind === 'signing out' ? before.notice : null },
+      ),
+    )
+    const listening = new AbortController()
+    const { signal } = listening
+    addEventListener('hashchange', () => TOKEN.test(location.hash) && start(), { signal })
+    // The Back button can restore the page with its data after a sign-out at another member.
+    addEventListener('pageshow', ({ persisted }) => persisted && start(), { signal })
+    addEventListener('focus', refresh, { signal })
+    document.addEventListener('visibilitychange', () => document.visibilityState === 'visible' && refresh(), { signal })
+    start()
+    return () => listening.abort()
+  }, [])
+  return { ...state, setVisit: (visit) => setState({ visit, notice: null }), refresh, signOut }
+}
+
+/** The URL in the server's log has the token in its fragment. Signs in with the token, and removes it from the address bar. */
+async function enter(): Promise<AccessState> {
+  const token = TOKEN.exec(location.hash)?.[1]
+  let notice: Notice | null = null
+  if (token !== undefined) {
+    history.replaceState(null, '', '#/')
+    try {
+      return { visit: await signIn(decodeURIComponent(token)), notice }
+    } catch (error) {
+      notice = problemOf(error, 'Could not sign in with the token in the address. ')
+    }
+  }
+  try {
+    return { visit: await apiGet<VisitReply>('visit'), notice }
+  } catch (error) {
+    return { visit: 'out', notice: notice ?? problemOf(error, '') }
+  }
+}
+
+/** Being signed out is no problem to report. */
+function problemOf(error: unknown, introduction: string): Notice | null {
+  if (error instanceof RequestError && error.code === 'signed out') return null
+  return { kind: 'problem', text: introduction + (error instanceof Error ? error.message : String(error)) }
+}
+
+function refreshed(before: AccessState, visit: VisitReply): AccessState {
+  if (typeof before.visit === 'string') return before
+  const lost = before.visit.identities.filter(({ user }) => user !== '' && !visit.identities.some((each) => each.user === user))
+  const users = [...new Set(lost.map(({ user }) => user))]
+  return { visit, notice: users.length === 0 ? before.notice : { kind: 'users forgotten', users } }
+}
