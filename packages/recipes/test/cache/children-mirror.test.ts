@@ -39,9 +39,9 @@ test('each view shows its own moment, however late it is read', async () => {
       const operations = writes.map(({ name, id, port, isDeleted }): TransactionOperation => {
         const data = JSON.stringify({ name, id: String(id), address: marker, port, enabled: port > 0 })
         if (isDeleted && model.delete(name)) return { type: 'delete', path: `${path}/${name}` }
-        const type = model.has(name) ? 'set' : 'create'
+        const [isNew, node] = [!model.has(name), { path: `${path}/${name}`, data }]
         model.set(name, data)
-        return { type, path: `${path}/${name}`, data }
+        return isNew ? { type: 'create', ...node } : { type: 'set', ...node }
       })
       await zk.multi(operations)
 
