@@ -315,7 +315,7 @@ export class EntryTaker {
     try {
       const fence = admission && ((count: number) => admission.fence(count))
       const { entries, wonCount } = await this.#claimer.claimAll(names, signal, { fence, waiter })
-      this.#recordClaims(names, wonCount)
+      this.#recordClaims(names, wonCount, fence !== null)
       // After an error, deliver the entries as usual, or their claims would stay.
       if (zk.runtime.clock.monotonicMs() - checkedMs > SLOW_CLAIM_MS && (await pause.isInEffect(signal).catch(() => false))) {
         await untilDoneOrAborted(signal, Promise.all(entries.map((entry) => this.#claimer.giveBack(entry))))
@@ -328,9 +328,10 @@ export class EntryTaker {
     return held.length === 0 ? 'again' : held
   }
 
-  #recordClaims(names: readonly EntryName[], wonCount: number): void {
+  #recordClaims(names: readonly EntryName[], wonCount: number, isFenced: boolean): void {
     if (wonCount === 0) {
-      this.#batchMax = Math.ceil(names.length / 2)
+      // A smaller batch would lose the race for a fence just as often.
+      if (!isFenced) this.#batchMax = Math.ceil(names.length / 2)
       this.#waitQueue.isContended = true
       return
     }
