@@ -192,7 +192,8 @@ function printTable(heads: readonly string[], rows: readonly (readonly string[])
 }
 
 async function startOurs(): Promise<Running> {
-  const server = await startServer({ target: 'ours' })
+  // Allow the clients' default timeout, because dozens of workers that start together can each wait long for a processor.
+  const server = await startServer({ target: 'ours', config: { maxSessionTimeout: 60_000 } })
   const stop = async (): Promise<void> => {
     await server.stop()
     removeServerDirectory(server.directory)
