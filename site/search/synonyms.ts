@@ -56,6 +56,7 @@ failover, fail over, leader change
 high availability, ha, fault tolerance, tolerate > quorum, failover
 majority, odd > quorum
 crash, die, dead, kill, goes down
+dead member, dead server, server is dead, member is dead, failed member, failed server, member died, server died > replace a member
 stuck, hang, deadlock, blocked, frozen, stalled, never released
 slow, latency, lag, too long
 fsync > sync
