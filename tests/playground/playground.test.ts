@@ -175,6 +175,92 @@ test('free play works by keyboard: a command, steps in both directions, and the 
   await page.getByRole('dialog').waitFor({ state: 'detached' })
 })
 
+const card = (id: number): Locator => page.getByRole('region', { name: `Server ${id}`, exact: true })
+
+async function reload(): Promise<void> {
+  await page.reload()
+  await playground.settle()
+  await page.evaluate(AXE)
+}
+
+test('a reload shows a write that has finished while time runs', async () => {
+  await playground.open('#view=free')
+  await page.getByLabel('Speed').selectOption('Real time')
+  await page.getByLabel('Client', { exact: true }).selectOption('B')
+  await page.getByLabel('Command for client B').fill('create /a hello')
+  await page.keyboard.press('Enter')
+  await page.locator('.calls').getByText('created /a').waitFor()
+  await reload()
+  expect(await page.locator('.calls').textContent()).toBe('create /a hello → created /a')
+  expect(await card(3).locator('.tree').textContent()).toBe('/a"hello"')
+})
+
+test('a reload keeps the open message and the heartbeats', async () => {
+  await playground.open('#view=write&at=2050&do=[[2000,"step"]]')
+  await page.getByLabel('Heartbeats').click()
+  await press(/^proposal/)
+  const shown = await page.textContent('main')
+  await reload()
+  expect(await page.textContent('main')).toBe(shown)
+  expect(await page.getByRole('dialog').textContent()).toContain('create /config')
+  expect(await page.getByLabel('Heartbeats').isChecked()).toBe(true)
+})
+
+test('the tree of a restarted server does not show an uncommitted write', async () => {
+  const actions =
+    '[2000,"type","B","create /kept"],[2500,"isolate","3"],[2500,"type","B","create /lost"],[2600,"kill","3"],[2700,"start","3"]'
+  await playground.open(`#view=free&at=3500&do=[${actions}]`)
+  expect(await card(3).locator('.log .open').textContent()).toContain('create /lost')
+  expect(await card(3).locator('.tree').textContent()).toMatch(/^no reads until a leader/)
+  await checkView('restarted')
+  await playground.open(`#view=free&at=20000&do=[${actions},[8000,"rejoin","3"]]`)
+  expect(await card(3).locator('.tree').textContent()).toBe('/kept')
+})
+
+test('reconnecting one server leaves another cut off', async () => {
+  const offers = (): Promise<string[]> => page.locator('.servers button', { hasText: /Reconnect|Cut off/ }).allTextContents()
+  await playground.open('#view=free&at=2100&do=[[2000,"isolate","1"],[2000,"isolate","2"]]')
+  expect(await offers()).toEqual(['Reconnect', 'Reconnect', 'Cut off'])
+  await press('Reconnect: server 1')
+  expect(await offers()).toEqual(['Cut off', 'Reconnect', 'Cut off'])
+  expect(await page.locator('.picture .cut').count()).toBe(2)
+})
+
+test.each([
+  { name: 'voters', before: '3', after: '4' },
+  { name: 'observers', before: '0', after: '1' },
+])('changing the $name asks before it discards a run', async ({ name, before, after }) => {
+  const choice = page.getByLabel(name, { exact: true })
+  await playground.open('#view=free&at=2500&do=[[2000,"type","A","create /a"]]')
+  page.once('dialog', (question) => void question.dismiss())
+  await choice.selectOption(after)
+  await playground.settle()
+  expect([await choice.inputValue(), await card(1).locator('.tree').textContent()]).toEqual([before, '/a'])
+  page.once('dialog', (question) => void question.accept())
+  await choice.selectOption(after)
+  await card(4).waitFor()
+  // A run without actions has nothing to lose.
+  await choice.selectOption(before)
+  await card(4).waitFor({ state: 'detached' })
+})
+
+test.each([1280, 900, 390])("at a width of %i, a message's details are in view and cover nothing", async (width) => {
+  await page.setViewportSize({ width, height: 800 })
+  await playground.open('#view=write&at=2050&do=[[2000,"step"]]')
+  await page.locator('.picture .envelope').first().click()
+  await page.locator('.details button:focus').waitFor()
+  if (PICTURES !== undefined) await page.screenshot({ path: join(PICTURES, `details-${width}.png`) })
+  const faults = await page.getByRole('dialog').evaluate((details) => {
+    const box = details.getBoundingClientRect()
+    const covered = [...document.querySelectorAll('.guide, .picture, .time, .server-card')].filter((one) => {
+      const { left, right, top, bottom } = one.getBoundingClientRect()
+      return Math.min(right - box.left, box.right - left, bottom - box.top, box.bottom - top) > 1
+    })
+    return [...covered.map(({ className }) => className), ...(box.top < 0 || box.bottom > innerHeight + 1 ? ['out of view'] : [])]
+  })
+  expect(faults).toEqual([])
+})
+
 test('messages travel, unless the visitor prefers reduced motion', async () => {
   const placeAt = async (atMs: number): Promise<unknown> => {
     await playground.open(`#view=write&at=${atMs}&do=[[2000,"step"]]`)

@@ -20,8 +20,18 @@ export const LESSONS: readonly Lesson[] = [
 export const PERMALINK_LENGTH_MAX = 8000
 export const PERMALINK_ACTIONS_MAX = 200
 export const SEED_MAX: number = 2 ** 48
+const MESSAGE_ID_MAX = 999_999_999
 
-export interface Permalink {
+/** What the visitor has chosen to look at. It does not affect the run. */
+export interface Selection {
+  /** The letter of the client whose commands are shown. */
+  readonly client: string
+  /** The message whose details are open. */
+  readonly messageId: number | null
+  readonly hasHeartbeats: boolean
+}
+
+export interface Permalink extends Selection {
   /** A lesson's id, `free` or `simulator`. */
   readonly view: string
   readonly seed: number
@@ -32,16 +42,30 @@ export interface Permalink {
   readonly atMs: number
 }
 
-export const DEFAULT_PERMALINK: Permalink = { view: 'election', seed: 1, voters: 3, observers: 0, actions: [], atMs: 0 }
+export const DEFAULT_PERMALINK: Permalink = {
+  view: 'election',
+  seed: 1,
+  voters: 3,
+  observers: 0,
+  actions: [],
+  atMs: 0,
+  client: 'A',
+  messageId: null,
+  hasHeartbeats: false,
+}
 
 export function lessonOfPermalink({ view, voters, observers }: Permalink): Pick<Lesson, 'setup' | 'steps'> {
   return LESSONS.find(({ id }) => id === view) ?? { setup: { voters, observers, homes: [1, voters + observers, 2] }, steps: [] }
 }
 
-export function formatPermalink({ view, seed, voters, observers, actions, atMs }: Permalink): string {
+export function formatPermalink(link: Permalink): string {
+  const { view, seed, voters, observers, actions, atMs, client, messageId, hasHeartbeats } = link
   const values = new URLSearchParams({ view, seed: String(seed) })
   if (view === 'free') for (const [name, value] of Object.entries({ voters, observers })) values.set(name, String(value))
   if (atMs > 0) values.set('at', String(atMs))
+  if (client !== DEFAULT_PERMALINK.client) values.set('client', client)
+  if (messageId !== null) values.set('message', String(messageId))
+  if (hasHeartbeats) values.set('heartbeats', '1')
   if (actions.length > 0) values.set('do', JSON.stringify(actions))
   return `#${values}`
 }
@@ -68,8 +92,25 @@ export function parsePermalink(text: string): Permalink {
     observers: numberOf('observers', 0, 1, DEFAULT_PERMALINK.observers),
     atMs: numberOf('at', 0, VIRTUAL_TIME_MAX_MS, 0),
     actions: [],
+    client: values.get('client') ?? DEFAULT_PERMALINK.client,
+    messageId: values.has('message') ? numberOf('message', 0, MESSAGE_ID_MAX, 0) : null,
+    hasHeartbeats: numberOf('heartbeats', 0, 1, 0) === 1,
   }
-  return { ...link, actions: parseActions(values.get('do') ?? '[]', lessonOfPermalink(link).setup) }
+  const { setup } = lessonOfPermalink(link)
+  const clients = clientsOf(setup)
+  if (!clients.includes(link.client))
+    throw new Error(`There is no client "${link.client.slice(0, 60)}". Use ${clients.join(', ')}.`)
+  return { ...link, actions: parseActions(values.get('do') ?? '[]', setup) }
+}
+
+/** Whether a link can hold these actions, whatever time and selection it gets later. */
+export function fitsPermalink(link: Permalink): boolean {
+  const longest = formatPermalink({ ...link, atMs: 1 / 3e5, client: 'B', messageId: MESSAGE_ID_MAX, hasHeartbeats: true })
+  return link.actions.length <= PERMALINK_ACTIONS_MAX && longest.length <= PERMALINK_LENGTH_MAX
+}
+
+function clientsOf({ homes }: SandboxSetup): string[] {
+  return ['A', 'B', 'C', 'D', 'E'].slice(0, homes.length)
 }
 
 function parseActions(text: string, setup: SandboxSetup): TimedSandboxAction[] {
@@ -92,11 +133,11 @@ function parseActions(text: string, setup: SandboxSetup): TimedSandboxAction[] {
   return actions as TimedSandboxAction[]
 }
 
-function isAction(words: readonly unknown[], { voters, observers, homes }: SandboxSetup): boolean {
+function isAction(words: readonly unknown[], setup: SandboxSetup): boolean {
   if (!words.every((word) => typeof word === 'string')) return false
   const [verb = '', first = '', second = ''] = words
-  const servers = ['1', '2', '3', '4', '5', '6'].slice(0, voters + observers)
-  const clients = ['A', 'B', 'C', 'D', 'E'].slice(0, homes.length)
+  const servers = ['1', '2', '3', '4', '5', '6'].slice(0, setup.voters + setup.observers)
+  const clients = clientsOf(setup)
   const all = [...servers, ...clients]
   if (words.length === 1) return verb === 'step'
   if (words.length === 2 && verb === 'lead') return servers.includes(first)

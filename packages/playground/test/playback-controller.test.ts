@@ -1,4 +1,5 @@
 import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PERMALINK_LENGTH_MAX, parsePermalink } from '../src/permalink.ts'
 import type { SandboxAction } from '../src/run/sandbox.ts'
@@ -87,6 +88,57 @@ test('going back is a replay, the actions ahead happen again, and a new action r
   expect(player.link.actions.map((action) => action.join(' '))).toEqual(['2000 type A create /a x', '2500 kill 1'])
 })
 
+test.each([0, 1, 10])('at speed %i, the link follows the playback, no more often than browsers allow', async (speed) => {
+  const { player, address } = await open('#view=free')
+  player.speed = speed
+  await player.act(['type', 'A', 'create /a x'])
+  while (!player.sandbox?.client('A').calls[0]?.result) await player.frame(16)
+  expect((await open(address.text)).player.sandbox?.client('A').calls[0]?.result).toBe('created /a')
+  await player.act(['kill', '2'])
+  await player.act(['kill', '3'])
+  let count = 0
+  player.onLink = () => count++
+  for (let realMs = 0; realMs < 10_000; realMs += 50) await player.frame(50)
+  expect(count).toBeGreaterThanOrEqual(20)
+  expect(count).toBeLessThanOrEqual(35)
+})
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'with the faults of seed %i, trees show only committed writes, and isolation lasts',
+  async (seed) => {
+    const verbs = fc.constantFrom('isolate', 'rejoin', 'kill', 'start')
+    const faults = fc.sample(fc.tuple(verbs, fc.constantFrom('1', '2', '3'), fc.nat(120)), { seed, numRuns: 25 })
+    const { player, run } = await freePlay(`&seed=${seed}`)
+    const isolated = new Set<string>()
+    for (const [index, [verb, id, delayMs]] of faults.entries()) {
+      await player.act(['type', 'ABC'[index % 3] ?? '', `create /n${index}`])
+      await player.seek(run.nowMs + delayMs)
+      await player.act([verb, id])
+      if (verb === 'isolate') isolated.add(id)
+      if (verb === 'rejoin') isolated.delete(id)
+      await run.advance(run.nowMs + 600, () => {
+        for (const member of run.members.filter(({ isTreeAhead }) => !isTreeAhead)) {
+          const pending = member.log(4).filter(({ zxid, text }) => zxid > member.committedZxid && text.startsWith('create '))
+          expect(pending.filter(({ text }) => member.dataOf(text.slice('create '.length)) !== null)).toEqual([])
+        }
+        return false
+      })
+      for (const { id: one, machine: from } of run.members) {
+        expect(run.isolated.has(from)).toBe(isolated.has(String(one)))
+        for (const { id: other, machine: to } of run.members.slice(one))
+          expect(run.traffic.isCut({ from, to })).toBe(isolated.has(String(one)) || isolated.has(String(other)))
+      }
+    }
+  },
+)
+
+test('cutting the last link of a server isolates it, and repairing one ends that', async () => {
+  const { player, run } = await freePlay('', ['cut', '1', '2'], ['cut', '2', '3'], ['mend', 'A', '2'])
+  expect([...run.isolated].map(({ name }) => name)).toEqual(['server 2'])
+  await player.act(['mend', '1', '2'])
+  expect(run.isolated.size).toBe(0)
+})
+
 test('an action that would make the link too long is refused', async () => {
   const { player, address } = await open('#view=free')
   while (player.problem === '') await player.act(['type', 'A', `get /${'é'.repeat(150)}`])
@@ -97,6 +149,8 @@ test('an action that would make the link too long is refused', async () => {
 test.each([
   ['view=nothing', 'There is no view "nothing"'],
   ['voters=6', '"voters" must be a whole number from 3 to 5, not "6"'],
+  ['client=B', 'There is no client "B". Use A.'],
+  ['message=x', '"message" must be a whole number'],
   ['seed=1.5', '"seed" must be a whole number'],
   ['at=1e9', '"at" must be a number from 0 to 300000, not "1e9"'],
   ['do=[[1,', 'must be a list of actions'],

@@ -1,5 +1,4 @@
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
 import { LESSONS } from '../permalink.ts'
 import { ClientCards, ServerCard } from './server-and-client-cards.tsx'
 import { GuidePanel } from './guide-panel.tsx'
@@ -9,18 +8,18 @@ import type { PlaybackController } from './playback-controller.ts'
 import { EscapedText } from './controls.tsx'
 
 const INTRODUCTION = 'How do servers keep the same data while some fail? Real ZooKeeper-compatible servers run in this tab, on a simulated network.'
+const LINK_HINT = 'The address of this page holds the seed, your actions and the time, so a link shows what you see.'
+const FILE_HINT = 'A link cannot hold a scenario’s file, so share the file.'
 /** The link to the manual. It exists only if the page is part of the manual's site. */
 const MANUAL_URL = document.querySelector<HTMLLinkElement>('link[rel=help]')?.href
 const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${name}`]), ['free', 'Free play']] as const
 
 export function App({ player }: { readonly player: PlaybackController }): JSX.Element {
   const { run, link, sandbox } = player
-  const [selection, select] = useState<{ readonly id: number; readonly view: string } | null>(null)
-  const [hasHeartbeats, showHeartbeats] = useState(false)
-  const known = run === null || selection?.view !== link.view ? [] : [...run.traffic.underWay, ...run.traffic.history]
-  const selected = known.find(({ id }) => id === selection?.id)
-  const onSelect = (id: number): void => {
-    select({ id, view: link.view })
+  const known = run === null || link.messageId === null ? [] : [...run.traffic.underWay, ...run.traffic.history]
+  const selected = known.find(({ id }) => id === link.messageId)
+  const onSelect = (messageId: number): void => {
+    void player.select({ messageId })
     void player.pause()
   }
   const isFree = link.view === 'free'
@@ -44,11 +43,11 @@ export function App({ player }: { readonly player: PlaybackController }): JSX.El
           <>
             {isFree ? clients : guide}
             <section class="panel stage" aria-label="The servers, their clients, and the messages between them">
-              <EnsembleDiagram run={run} hasHeartbeats={hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
-              {selected && <MessageDetails message={selected} onClose={() => select(null)} />}
-              <PlaybackControls player={player} run={run} hasHeartbeats={hasHeartbeats} showHeartbeats={showHeartbeats} />
+              <EnsembleDiagram run={run} hasHeartbeats={link.hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
+              <PlaybackControls player={player} run={run} />
+              {selected && <MessageDetails message={selected} onClose={() => void player.select({ messageId: null })} />}
             </section>
-            <div class="wide servers">{run.members.map((one) => <ServerCard key={one.id} player={player} run={run} member={one} />)}</div>
+            <div class="wide servers">{run.members.map((one) => <ServerCard key={one.id} player={player} member={one} />)}</div>
             <div class="wide lower">
               {isFree ? guide : clients}
               <EventLists run={run} onSelect={onSelect} />
@@ -57,7 +56,7 @@ export function App({ player }: { readonly player: PlaybackController }): JSX.El
         )}
       </main>
       <footer class="hint">
-        The address of this page holds the seed and your actions, so a link replays the same run. Seed {link.seed}, hash{' '}
+        {player.file === null ? LINK_HINT : FILE_HINT} Seed {link.seed}, hash{' '}
         <code id="hash">{run?.hash}</code>. For contributors: <a href="#view=simulator">open a run of the simulator</a>.
       </footer>
     </>

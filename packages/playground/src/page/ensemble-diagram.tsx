@@ -180,12 +180,7 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
   )
 }
 
-interface TimeBarProps extends Pick<EnsembleDiagramProps, 'run' | 'hasHeartbeats'> {
-  readonly player: PlaybackController
-  readonly showHeartbeats: (isShown: boolean) => void
-}
-
-export function PlaybackControls({ player, run, hasHeartbeats, showHeartbeats }: TimeBarProps): JSX.Element {
+export function PlaybackControls({ player, run }: { readonly player: PlaybackController; readonly run: PlaygroundRun }): JSX.Element {
   const [draggedMs, drag] = useState<number | null>(null)
   const onSeek = (atMs: number): void => {
     drag(atMs)
@@ -205,7 +200,7 @@ export function PlaybackControls({ player, run, hasHeartbeats, showHeartbeats }:
       </div>
       <div class="row">
         <Select label="Speed" value={player.speed} options={SPEEDS} onChange={(speed) => (player.speed = Number(speed))} />
-        <label><input type="checkbox" checked={hasHeartbeats} onChange={() => showHeartbeats(!hasHeartbeats)} /> Heartbeats</label>
+        <label><input type="checkbox" checked={player.link.hasHeartbeats} onChange={({ currentTarget }) => void player.select({ hasHeartbeats: currentTarget.checked })} /> Heartbeats</label>
       </div>
     </div>
   )

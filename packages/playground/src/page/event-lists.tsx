@@ -41,7 +41,8 @@ export function MessageDetails({ message, onClose }: { readonly message: Recorde
   const button = useRef<HTMLButtonElement>(null)
   useEffect(() => {
     const opener = document.activeElement as HTMLElement | null
-    button.current?.focus()
+    button.current?.focus({ preventScroll: true })
+    button.current?.closest('.details')?.scrollIntoView({ block: 'nearest' })
     return () => opener?.focus()
   }, [id])
   const fate = endedMs === null ? 'on its way' : isLost ? 'lost with its connection' : `arrived after ${durationText(endedMs - sentMs)}`

@@ -62,7 +62,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
 }
 
 function restart(player: PlaybackController, changes: Partial<Permalink>): Promise<void> {
-  return player.open(formatPermalink({ ...player.link, actions: [], atMs: 0, ...changes }))
+  return player.open(formatPermalink({ ...player.link, actions: [], atMs: 0, messageId: null, ...changes }))
 }
 
 function SeedForm({ player }: Props): JSX.Element {
@@ -81,8 +81,13 @@ function SeedForm({ player }: Props): JSX.Element {
 }
 
 function FreeGuide({ player }: Props): JSX.Element {
+  const resize = (changes: Partial<Permalink>): void => {
+    if (player.link.actions.length === 0 || confirm('Start another ensemble? This run and its data will be lost.')) void restart(player, changes)
+    // Rendering puts the old choice back.
+    else player.onChange()
+  }
   const choice = (name: 'voters' | 'observers', options: [number, string][]): JSX.Element => (
-    <Select label={name} value={player.link[name]} options={options} onChange={(count) => restart(player, { [name]: Number(count) })} />
+    <Select label={name} value={player.link[name]} options={options} onChange={(count) => resize({ [name]: Number(count) })} />
   )
   return (
     <>

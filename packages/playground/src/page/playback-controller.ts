@@ -4,12 +4,14 @@ import { asError } from '@tskeeper/protocol/basics'
 import { type Scenario, scenarioOfSeed } from '@tskeeper/simulator'
 import {
   DEFAULT_PERMALINK,
+  fitsPermalink,
   formatPermalink,
   lessonOfPermalink,
   PERMALINK_ACTIONS_MAX,
   PERMALINK_LENGTH_MAX,
   type Permalink,
   parsePermalink,
+  type Selection,
 } from '../permalink.ts'
 import { type PlaygroundRun, VIRTUAL_TIME_MAX_MS } from '../run/playground-run.ts'
 import { Sandbox, type SandboxAction } from '../run/sandbox.ts'
@@ -22,6 +24,12 @@ const FLIGHT_MS_MIN = 150
 const STEP_MS_MAX = 5000
 /** At automatic speed, playback stops after this long without a message, so that an idle page does not reach the run's time limit. */
 const QUIET_MS = 10_000
+/**
+ * Browsers limit how often a page may change its address, Safari to 100 times in 30 s. So playback earns one update per interval,
+ * and saves up a few for the moments when something happens.
+ */
+const LINK_INTERVAL_MS = 400
+const LINK_CREDIT_MAX = 10
 const SCENARIO_BYTES_MAX = 2_000_000
 
 export class PlaybackController {
@@ -43,6 +51,9 @@ export class PlaybackController {
   private playsSinceMs = 0
   private isInFrame = false
   private seekMs = 0
+  private linkCredit = LINK_CREDIT_MAX
+  /** The run's `milestone` at the last update of the link. */
+  private linkedMilestone = ''
   private queue: Promise<void> = Promise.resolve()
 
   get sandbox(): Sandbox | null {
@@ -79,9 +90,7 @@ export class PlaybackController {
       const { sandbox } = this
       if (sandbox === null || sandbox.isOver) return
       const actions = [...sandbox.performed, [Math.ceil(sandbox.nowMs), ...action] as const]
-      // The link must stay within its length limit even with the longest timestamp.
-      const isTooLong = formatPermalink({ ...this.link, actions, atMs: 1 / 3e5 }).length > PERMALINK_LENGTH_MAX
-      if (actions.length > PERMALINK_ACTIONS_MAX || isTooLong) {
+      if (!fitsPermalink({ ...this.link, actions })) {
         this.problem = `This run is full: it may have ${PERMALINK_ACTIONS_MAX} actions, and a link of ${PERMALINK_LENGTH_MAX} characters. Go back in time, or start again.`
         return
       }
@@ -89,6 +98,12 @@ export class PlaybackController {
       this.furthestMs = 0
       this.play()
     })
+  }
+
+  /** Changes the selection, without pausing. */
+  async select(changes: Partial<Selection>): Promise<void> {
+    await this.enqueue(async () => this.updateLink(changes))
+    this.onChange()
   }
 
   toggle(): Promise<void> {
@@ -140,6 +155,11 @@ export class PlaybackController {
       const isQuiet =
         isWaiting && !wasInStep && run.nowMs > Math.max(run.traffic.arrivalsMs.at(-1) ?? 0, this.playsSinceMs) + QUIET_MS
       if (hasStepEnded() || isQuiet || run.isOver) void this.pause()
+      this.linkCredit = Math.min(this.linkCredit + realMs / LINK_INTERVAL_MS, LINK_CREDIT_MAX)
+      if (this.linkCredit >= (run.milestone === this.linkedMilestone ? LINK_CREDIT_MAX : 1)) {
+        this.linkCredit--
+        this.updateLink()
+      }
     })
     this.isInFrame = false
     this.onChange()
@@ -178,11 +198,16 @@ export class PlaybackController {
       await run.advance(run.nowMs)
       if (this.sandbox?.isOver)
         this.problem = `This run has reached its limit of ${VIRTUAL_TIME_MAX_MS / 1000} s. Go back, or start again.`
-      this.link = { ...this.link, actions: this.sandbox?.plan ?? [], atMs: run.nowMs }
-      this.onLink(this.file === null ? formatPermalink(this.link) : '#view=simulator')
+      this.updateLink()
     })
     this.pendingCount--
     this.onChange()
+  }
+
+  private updateLink(changes: Partial<Selection> = {}): void {
+    this.link = { ...this.link, ...changes, actions: this.sandbox?.plan ?? [], atMs: this.run?.nowMs ?? 0 }
+    this.linkedMilestone = this.run?.milestone ?? ''
+    this.onLink(this.file === null ? formatPermalink(this.link) : '#view=simulator')
   }
 
   private enqueue(work: () => Promise<void>): Promise<void> {

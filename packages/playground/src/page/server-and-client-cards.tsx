@@ -6,7 +6,6 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { parseCommand } from '../run/commands.ts'
 import type { ServerInspector } from '../run/server-inspector.ts'
-import type { PlaygroundRun } from '../run/playground-run.ts'
 import type { SandboxAction, Sandbox } from '../run/sandbox.ts'
 import { abbreviateUuidsInPath, zxidText } from '../run/format.ts'
 import { memberStateLabel } from './ensemble-diagram.tsx'
@@ -15,13 +14,14 @@ import { Button, EscapedText, MarkupParagraph, Select } from './controls.tsx'
 
 const ENTRIES_SHOWN = 4
 const NODES_SHOWN = 40
+const TREE_AHEAD = 'no reads until a leader says which changes are committed'
 const PLAIN_TEXT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
 
-type Props<R = PlaygroundRun> = { readonly player: PlaybackController; readonly run: R }
+type Props = { readonly player: PlaybackController; readonly run: Sandbox }
 
-export function ServerCard({ player, run, member }: Props & { readonly member: ServerInspector }): JSX.Element {
+export function ServerCard({ player, member }: Pick<Props, 'player'> & { readonly member: ServerInspector }): JSX.Element {
   const log = member.log(ENTRIES_SHOWN)
-  const tree = member.tree(NODES_SHOWN)
+  const tree = member.isTreeAhead ? [] : member.tree(NODES_SHOWN)
   const state = memberStateLabel(member)
   return (
     <section class="panel server-card" aria-label={`Server ${member.id}`}>
@@ -43,7 +43,7 @@ export function ServerCard({ player, run, member }: Props & { readonly member: S
       </ol>
       <h3>Tree: the data that clients read</h3>
       <ul class="tree" tabIndex={(tree?.length ?? 0) > 6 ? 0 : undefined}>
-        {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : 'empty'}</li>}
+        {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : member.isTreeAhead ? TREE_AHEAD : 'empty'}</li>}
         {tree?.map(({ path, data, isEphemeral }) => (
           <li key={path}>
             <code><EscapedText text={abbreviateUuidsInPath(path)} /></code>
@@ -53,7 +53,7 @@ export function ServerCard({ player, run, member }: Props & { readonly member: S
         ))}
         {tree?.length === NODES_SHOWN && <li class="nothing">at most {NODES_SHOWN} nodes are shown</li>}
       </ul>
-      {player.sandbox && <Controls player={player} run={run} machine={member.machine} canLead={state === 'follower'} />}
+      {player.sandbox && <Controls player={player} run={player.sandbox} machine={member.machine} canLead={state === 'follower'} />}
     </section>
   )
 }
@@ -61,7 +61,6 @@ export function ServerCard({ player, run, member }: Props & { readonly member: S
 const idOf = ({ name }: Machine): string => name.split(' ')[1] ?? ''
 
 function Controls({ player, run, machine, canLead }: Props & { readonly machine: Machine; readonly canLead?: boolean }): JSX.Element {
-  const isAlone = run.members.every(({ machine: to }) => to === machine || run.traffic.isCut({ from: machine, to }))
   const button = (label: string, verb: Extract<SandboxAction, { length: 2 }>[0], isEnabled = true): JSX.Element => (
     <Button aria-label={`${label}: ${machine.name}`} aria-disabled={!isEnabled} run={() => isEnabled && player.act([verb, idOf(machine)])}>
       {label}
@@ -71,14 +70,14 @@ function Controls({ player, run, machine, canLead }: Props & { readonly machine:
     <div class="row controls">
       {machine.isUp ? button('Kill', 'kill') : button('Start', 'start')}
       {machine.isHeldUp ? button('Resume', 'resume') : button('Pause', 'pause', machine.isUp)}
-      {isAlone ? button('Reconnect', 'rejoin') : button('Cut off', 'isolate')}
+      {run.isolated.has(machine) ? button('Reconnect', 'rejoin') : button('Cut off', 'isolate')}
       {canLead !== undefined && button('Make leader', 'lead', canLead)}
     </div>
   )
 }
 
-export function ClientCards({ player, run }: Props<Sandbox>): JSX.Element {
-  const [letter, choose] = useState('A')
+export function ClientCards({ player, run }: Props): JSX.Element {
+  const letter = player.link.client
   const [problem, setProblem] = useState('')
   const client = run.client(letter)
   const onSubmit = (event: Event): void => {
@@ -100,7 +99,7 @@ export function ClientCards({ player, run }: Props<Sandbox>): JSX.Element {
       <h2 id="clients">Try it yourself</h2>
       {run.steps.length === 0 && <p>Type commands, and kill, pause or cut off servers. Can you make them lose a committed write?</p>}
       <div class="row">
-        <Select label="Client" value={letter} options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])} onChange={choose} />
+        <Select label="Client" value={letter} options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])} onChange={(one) => player.select({ client: one })} />
         <Controls player={player} run={run} machine={client.machine} />
       </div>
       <form class="row" onSubmit={onSubmit}>
@@ -119,7 +118,7 @@ export function ClientCards({ player, run }: Props<Sandbox>): JSX.Element {
   )
 }
 
-function LinkCutter({ player, run }: Props<Sandbox>): JSX.Element {
+function LinkCutter({ player, run }: Props): JSX.Element {
   const servers = run.members.map(({ machine }) => machine)
   const links = [...servers, ...run.clientMachines].flatMap((from, index) =>
     servers.slice(index < servers.length ? index + 1 : 0).map((to) => ({ from, to })),

@@ -31,6 +31,11 @@ export abstract class PlaygroundRun {
     return `${this.transcript.hash}-${this.world.eventCount}`
   }
 
+  /** Changes with each entry of `recentEvents`, and when an exchange of messages begins or ends. */
+  get milestone(): string {
+    return `${this.transcript.hash}-${this.isBusy}`
+  }
+
   get nowMs(): number {
     return this.world.nowMs
   }

@@ -64,6 +64,8 @@ export class Sandbox extends PlaygroundRun {
   readonly properties: Map<string, string>
   /** The progress of each lesson step that has begun. */
   readonly progress: LessonProgress[] = []
+  /** The machines that were cut off from all servers, as opposed to those that are alone because their peers were. */
+  readonly isolated: Set<Machine> = new Set()
   /** All actions, including those that are in the future after a rewind. */
   plan: readonly TimedSandboxAction[]
   private performedCount = 0
@@ -149,19 +151,30 @@ export class Sandbox extends PlaygroundRun {
     const [verb, who, other] = action
     const process = this.member(who)?.node ?? this.client(who)
     const { machine } = process
-    const peers = other === undefined ? this.members : [this.member(other) ?? this.client(other)]
-    this.recordEvent('you', `${VERB_TEXTS[verb] ?? verb} ${machine.name}${other ? ` and ${peers[0]?.machine.name}` : ''}`)
+    const peer = other === undefined ? null : (this.member(other) ?? this.client(other)).machine
+    this.recordEvent('you', `${VERB_TEXTS[verb] ?? verb} ${machine.name}${peer ? ` and ${peer.name}` : ''}`)
     if (verb === 'pause' || verb === 'resume') machine[verb]()
     else if (verb === 'start' && !machine.isUp) process.start()
     else if (verb === 'kill') process.killProcess()
     else if (verb === 'lead' && process instanceof ServerNode) {
       process.moveLeader(process.id, (outcome) => outcome instanceof Error && this.recordEvent(machine.name, outcome.message))
-    } else if (verb !== 'start') {
-      const change = verb === 'cut' || verb === 'isolate' ? 'cut' : 'mend'
-      for (const { machine: peer } of peers.filter((one) => one.machine !== machine)) {
-        this.network[change](machine.address, peer.address)
-        this.network[change](peer.address, machine.address)
-      }
+    } else if (verb !== 'start') this.changeLinks(verb === 'cut' || verb === 'isolate' ? 'cut' : 'mend', machine, peer)
+  }
+
+  /** Cuts or mends the machine's link to `peer`, or without one, its links to the servers. */
+  private changeLinks(change: 'cut' | 'mend', machine: Machine, peer: Machine | null): void {
+    const { isolated, network } = this
+    const servers = this.members.map((member) => member.machine)
+    // Reconnecting one server must not end the isolation of another.
+    const isKept = (server: Machine): boolean => change === 'mend' && servers.includes(machine) && isolated.has(server)
+    for (const other of peer ? [peer] : servers.filter((server) => server !== machine && !isKept(server))) {
+      network[change](machine.address, other.address)
+      network[change](other.address, machine.address)
+    }
+    for (const from of peer ? [machine, peer] : [machine]) {
+      const isAlone = servers.every((to) => to === from || this.traffic.isCut({ from, to }))
+      if (change === 'cut' && isAlone) isolated.add(from)
+      else if (!isAlone || peer === null) isolated.delete(from)
     }
   }
 

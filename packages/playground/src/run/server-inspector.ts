@@ -51,6 +51,11 @@ export class ServerInspector {
     return replica.isUnloaded ? null : replica.database
   }
 
+  /** Whether the tree has changes that may never be committed. No client can read it then. */
+  get isTreeAhead(): boolean {
+    return this.role === 'looking' && (this.database?.lastZxid ?? 0) > this.committedZxid
+  }
+
   /** Refreshes `committedZxid`. Call after each simulator event. */
   update(): void {
     if (this.isServing) this.committedZxid = this.database?.lastZxid ?? this.committedZxid
