@@ -3,6 +3,7 @@
 //   npm run docs:site                       for the root of a host
 //   npm run docs:site -- --base /manual/    for a directory of a host
 //   npm run docs:site -- --serve            also serves it on this machine, until Ctrl-C
+//   npm run docs:site -- --serve --port N   on this port, instead of a free one
 //
 // The site has every file that a reader can reach from the README. Its generator is VitePress, which is installed in site/.
 
@@ -23,17 +24,30 @@ const INDEX = 'docs/README.md'
 const PICTURE = /\.(?:png|svg)$/
 const LANGUAGES: Readonly<Record<string, string>> = { '.ts': 'ts', '.mjs': 'js', '.json': 'json', '.yaml': 'yaml', '.sh': 'sh' }
 
-const { values } = parseArgs({ options: { base: { type: 'string', default: '/' }, serve: { type: 'boolean', default: false } } })
+const { values } = parseArgs({
+  options: { base: { type: 'string', default: '/' }, serve: { type: 'boolean', default: false }, port: { type: 'string' } },
+})
 if (!/^\/(?:[\w-][\w.-]*\/)*$/.test(values.base)) fail(`--base ${values.base} must begin and end with a slash, as in /manual/`)
 if (values.serve && values.base !== '/') fail('--serve serves the site at /, so leave out --base')
+if (values.port !== undefined && !values.serve) fail('--port needs --serve')
+if (!/^\d+$/.test(values.port ?? '0') || Number(values.port) > 65_535)
+  fail(`--port ${values.port} must be a number from 0 to 65535`)
 
+// Listen first, so that a port in use is reported before the long build.
+const address = values.serve ? await serve(values.port) : null
 await writePages()
 installGenerator()
 execSync('npm run --silent build', { cwd: GENERATOR, stdio: 'inherit' })
 console.log(SITE)
-if (values.serve) {
-  const { port } = await (await context({})).serve({ servedir: SITE, host: '127.0.0.1' })
-  console.log(`http://127.0.0.1:${port}/`)
+if (address !== null) console.log(address)
+
+async function serve(wantedPort: string | undefined): Promise<string> {
+  mkdirSync(SITE, { recursive: true })
+  const options = { servedir: SITE, host: '127.0.0.1', ...(wantedPort !== undefined && { port: Number(wantedPort) }) }
+  const { port } = await (await context({}))
+    .serve(options)
+    .catch((error: Error) => fail(`${error.message}. Choose another --port`))
+  return `http://127.0.0.1:${port}/`
 }
 
 function fail(message: string): never {

@@ -35,6 +35,17 @@ function markRecords({ tokens }) {
   }
 }
 
+/** The copy button takes the text of a block, except `.vp-copy-ignore`. For a terminal session, give it only the commands. */
+const COPY_COMMANDS = {
+  pre(block) {
+    if (!this.source.startsWith('$ ')) return
+    const commands = this.source.match(/(?<=^\$ )(?:.*\\\n)*.*/gm)
+    this.addClassToHast(block.children[0], 'vp-copy-ignore')
+    const text = { type: 'text', value: commands.join('\n') }
+    block.children.push({ type: 'element', tagName: 'span', properties: { hidden: true }, children: [text] })
+  },
+}
+
 export default {
   title: 'tskeeper',
   description: 'A coordination service that is compatible with Apache ZooKeeper',
@@ -48,6 +59,7 @@ export default {
     // The pages are written for GitHub: headings keep its ids, and braces are text.
     anchor: { slugify: anchorOf },
     attrs: { disable: true },
+    codeTransformers: [COPY_COMMANDS],
     config(markdown) {
       markdown.core.ruler.push('records', markRecords)
       for (const rule of ['text', 'code_inline']) {
