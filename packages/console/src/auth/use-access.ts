@@ -1,7 +1,7 @@
 // Tracks whether the user is signed in, and as whom. The server decides, so the page asks again whenever that may have changed.
 
 import type { AbsentMember, SignOutReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { apiGet, apiPost, RequestError, setSignedOutHandler } from '../api/request.ts'
 import { signIn } from './sign-in-page.tsx'
 
@@ -28,13 +28,17 @@ const TOKEN = /^#token=(.+)$/
 
 export function useAccess(): Access {
   const [state, setState] = useState<AccessState>({ visit: 'asking', notice: null })
+  const latest = useRef(state)
+  latest.current = state
   const start = (): void => {
     setState({ visit: 'asking', notice: null })
     void enter().then(setState)
   }
   const refresh = (): void => {
+    const asked = latest.current.visit
     apiGet<VisitReply>('visit').then(
-      (visit) => setState((before) => refreshed(before, visit)),
+      // The reply is outdated if the user has changed the identities meanwhile.
+      (visit) => setState((before) => (before.visit === asked ? refreshed(before, visit) : before)),
       // The signed-out handler or the header reports the failure.
       () => {},
     )

@@ -6,8 +6,8 @@ import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 test('a token is valid with the same password and kind, until it expires', async () => {
   const clock = new ManualClock()
   const [here, there, stranger] = ['zebra', 'zebra', 'horse'].map((password) => new TokenSigner(password, clock))
-  const note = (await here?.write('pass', 'zk2:8080')) ?? ''
-  expect(await there?.read('pass', note, 1000)).toEqual({ subject: 'zk2:8080', writtenMs: clock.nowMs() })
+  const note = (await here?.write('pass', 'zk2:8080', 'ours')) ?? ''
+  expect(await there?.read('pass', note, 1000)).toEqual({ subject: 'zk2:8080', signInId: 'ours', writtenMs: clock.nowMs() })
   expect(await stranger?.read('pass', note, 1000)).toBeNull()
   expect(await there?.read('session', note, 1000)).toBeNull()
   clock.advance(1001)
@@ -16,7 +16,7 @@ test('a token is valid with the same password and kind, until it expires', async
 
 test('a modified or malformed token is rejected', async () => {
   const notes = new TokenSigner('zebra', new ManualClock())
-  const note = await notes.write('session', 'x')
+  const note = await notes.write('session', 'x', 'ours')
   for (let at = 0; at < note.length - 1; at++) {
     const changed = `${note.slice(0, at)}${note[at] === 'A' ? 'B' : 'A'}${note.slice(at + 1)}`
     expect(await notes.read('session', changed, 1000)).toBeNull()
