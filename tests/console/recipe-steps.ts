@@ -111,7 +111,7 @@ export async function recipes(stage: Stage): Promise<void> {
     .click()
   assert.equal(
     await page.evaluate(() => navigator.clipboard.readText()),
-    String.raw`tskeeper queue '/recipes/Bob'\''s mails' --resume`,
+    String.raw`tskeeper queue '/recipes/Bob'\''s mails' --resume --server 127.0.0.1:${ensemble.portsOf(1).client}`,
   )
   await stage.checkWidths('queues')
 

@@ -16,7 +16,7 @@ export const PASSWORD = 'stripes'
 const TAB_STOPS_MAX = 60
 
 /** Configures three members whose consoles can link to each other, without starting them. */
-export async function planEnsemble(): Promise<ProcessEnsemble> {
+export async function planEnsemble(settings: Readonly<Record<string, string | number>> = {}): Promise<ProcessEnsemble> {
   const ensemble: ProcessEnsemble = await ProcessEnsemble.plan([{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }], {
     config: {
       'admin.enableServer': 'true',
@@ -24,6 +24,7 @@ export async function planEnsemble(): Promise<ProcessEnsemble> {
       'console.password': PASSWORD,
       maxSessionTimeout: 120_000,
       syncLimit: 20,
+      ...settings,
     },
     memberConfig: (id) => ({ 'admin.serverPort': adminPort(ensemble, id) }),
   })

@@ -155,7 +155,7 @@ function consoleReads({ sessions, created }: Stage): [name: string, query: Recor
     names.flatMap((name) => queries.map((query): [string, Record<string, string>] => [name, query]))
   const places = PATHS.map((path) => ({ path, zxid: String(created.get(path)), part: '0' }))
   return [
-    ...each(['children', 'node', 'recipe', 'queues', 'export', 'deletion', 'members/watches', 'version'], places),
+    ...each(['children', 'node', 'recipe', 'recipes', 'export', 'deletion', 'members/watches', 'version'], places),
     ...each(['story', 'restoration'], places.slice(1, 5)),
     ...each(['history', 'export'], [{ path: '/', scope: 'subtree' }]),
     ...each(['search'], [{ text: 'name-' }, { text: 'value-' }]),

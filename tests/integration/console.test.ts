@@ -32,7 +32,7 @@ const READS = [
   'children',
   'node',
   'recipe',
-  'queues',
+  'recipes',
   'search',
   'deletion',
   'export',
@@ -84,8 +84,8 @@ test('the configured password appears in no log or reply, and wrong guesses are 
   const signedIn = await new ConsoleVisitor(server.consoleUrl).signIn('stripes')
   const { settings } = await signedIn.read<ConfigurationReply>('configuration')
   expect(settings.find(({ key }) => key === 'console.password')).toMatchObject({ value: '(hidden)', isSet: true })
-  expect(settings.find(({ key }) => key === 'tickTime')).toMatchObject({ value: '1000', isSet: true })
-  expect(settings.find(({ key }) => key === 'snapCount')).toMatchObject({ value: '100000', isSet: false })
+  expect(settings.find(({ key }) => key === 'tickTime')).toMatchObject({ value: '1000 ms', isSet: true })
+  expect(settings.find(({ key }) => key === 'snapCount')).toMatchObject({ value: '100000 transactions', isSet: false })
   expect(server.logger.lines.join('\n')).not.toContain('stripes')
   for (const name of ['visit', 'log', 'configuration']) expect((await signedIn.ask(`api/${name}`)).text).not.toContain('stripes')
 })

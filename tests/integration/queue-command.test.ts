@@ -5,8 +5,8 @@ import type {
   ChildrenReply,
   JobView,
   QueueState,
-  QueuesReply,
   RecipeReply,
+  RecipeSearchReply,
   RestorationReply,
 } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test, vi } from 'vitest'
@@ -203,7 +203,7 @@ test('payloads and names stay text, long ones are cut, and ACLs hide them', asyn
   await zk.setAcl('/mails/entries', CREATOR_ALL_ACL)
   expect(await pageOf()).toBeNull()
   expect(await queueCommand(server, '/mails --waiting --json')).toMatchObject({ code: 1, out: '' })
-  for (const query of ['jobs=failed', 'jobs=waiting&after=x'])
+  for (const query of ['jobs=finished', 'jobs=waiting&after=x'])
     expect((await visitor.ask(`api/recipe?path=/mails&${query}`)).status).toBe(400)
 })
 
@@ -293,7 +293,7 @@ test('the console lists the queues below a path that the viewer may read, with t
   await zk.create('/app/flags/paused', 'true', { withParents: true })
   await zk.setAcl('/app/secret', CREATOR_ALL_ACL)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
-  expect(await visitor.read<QueuesReply>('queues', { path: '/app' })).toMatchObject({
+  expect(await visitor.read<RecipeSearchReply>('recipes', { path: '/app' })).toMatchObject({
     queues: [
       { path: '/app/empty', waiting: 0, isPaused: true },
       { path: '/app/mails', failed: 1, isPaused: false },
@@ -363,7 +363,7 @@ test('at a parent, queue lists the queues below with their counts, pauses and li
     queues: [{ isPaused: true }, {}, { failed: 2 }, {}, { limits }],
   })
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
-  expect((await visitor.read<QueuesReply>('queues', { path: '/app' })).queues).toMatchObject(json.queues)
+  expect((await visitor.read<RecipeSearchReply>('recipes', { path: '/app' })).queues).toMatchObject(json.queues)
   for (const action of ['--requeue all', '--discard all -y', '--empty -y', '--failed', '--waiting', '--rate 1/s', '--resume'])
     expect(await queueCommand(server, `/app ${action}`)).toEqual({
       code: 1,

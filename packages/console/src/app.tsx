@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type LiveMetrics, useLiveMetrics } from './api/use-live-metrics.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
+import { DraftsProvider } from './edit/drafts.tsx'
 import { Header } from './layout/header.tsx'
 import { LogPage } from './log/log-page.tsx'
 import { OverviewPage } from './overview/overview-page.tsx'
@@ -46,7 +47,9 @@ function Console({ visit, notice, onVisitChanged, onConnected, onSignOut }: Cons
       <Header route={route} visit={visit} live={live} onVisitChanged={onVisitChanged} onSignOut={onSignOut} />
       <main id="content" tabIndex={-1}>
         {notice}
-        <Page route={route} live={live} visit={visit} />
+        <DraftsProvider>
+          <Page route={route} live={live} visit={visit} />
+        </DraftsProvider>
       </main>
     </>
   )

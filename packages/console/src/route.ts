@@ -1,11 +1,20 @@
 // Every view has its own URL. Routes are in the fragment, which browsers do not send to the server.
 
+import type { JobState } from '@tskeeper/server/internal/admin/console/api'
+
 /** The views of a node: its current state, its history, and the changes in its subtree. */
 export type NodePage = 'tree' | 'history' | 'changes'
 
+/** A page of a queue's jobs. */
+export interface JobListChoice {
+  readonly state: JobState
+  /** For each earlier page, the name of its last job. */
+  readonly cursors: readonly string[]
+}
+
 export type Route =
   | { readonly page: 'overview' }
-  | { readonly page: NodePage; readonly path: string }
+  | { readonly page: NodePage; readonly path: string; readonly jobs?: JobListChoice }
   | { readonly page: 'search'; readonly text: string }
   | { readonly page: 'sessions'; readonly id: string | null }
   | { readonly page: 'top' }
@@ -13,14 +22,18 @@ export type Route =
   | { readonly page: 'log' }
   | { readonly page: 'configuration' }
 
+const JOB_LIST = /^(#\/tree\/.*)\?jobs=(waiting|delayed|running|failed)((?:&after=[^&]*)*)$/
+
 /** Parses a fragment such as `#/tree/brokers/ids`. An unknown fragment leads to the overview. */
 export function parseRoute(hash: string): Route {
-  const [, page = '', ...names] = hash.replace(/^#/, '').split('/')
+  const [, node = hash, state, after = ''] = JOB_LIST.exec(hash) ?? []
+  const jobs = state && { jobs: { state: state as JobState, cursors: after.split('&after=').slice(1).map(decoded) } }
+  const [, page = '', ...names] = node.replace(/^#/, '').split('/')
   switch (page) {
     case 'tree':
     case 'history':
     case 'changes':
-      return { page, path: `/${names.map(decoded).filter(Boolean).join('/')}` }
+      return { page, path: `/${names.map(decoded).filter(Boolean).join('/')}`, ...jobs }
     case 'search':
       return { page, text: decoded(names.join('/')) }
     case 'sessions':
@@ -42,7 +55,7 @@ export function routeHash(route: Route): string {
     case 'tree':
     case 'history':
     case 'changes':
-      return `#/${route.page}${route.path.split('/').map(encodeURIComponent).join('/')}`
+      return `#/${route.page}${route.path.split('/').map(encodeURIComponent).join('/')}${route.jobs ? jobListQuery(route.jobs) : ''}`
     case 'search':
       return `#/search/${encodeURIComponent(route.text)}`
     case 'sessions':
@@ -53,6 +66,10 @@ export function routeHash(route: Route): string {
     case 'configuration':
       return `#/${route.page}`
   }
+}
+
+function jobListQuery({ state, cursors }: JobListChoice): string {
+  return `?jobs=${state}${cursors.map((name) => `&after=${encodeURIComponent(name)}`).join('')}`
 }
 
 /** Percent-decodes the text, or returns it unchanged if it is malformed, as a URL typed by hand can be. */

@@ -5,6 +5,8 @@ test.each<readonly [Route, string]>([
   [{ page: 'overview' }, '#/'],
   [{ page: 'tree', path: '/' }, '#/tree/'],
   [{ page: 'tree', path: '/a b/c%d/ü?#' }, '#/tree/a%20b/c%25d/%C3%BC%3F%23'],
+  [{ page: 'tree', path: '/q', jobs: { state: 'failed', cursors: ['a&b', 'c'] } }, '#/tree/q?jobs=failed&after=a%26b&after=c'],
+  [{ page: 'tree', path: '/q?jobs=failed' }, '#/tree/q%3Fjobs%3Dfailed'],
   [{ page: 'search', text: 'a/b c' }, '#/search/a%2Fb%20c'],
   [{ page: 'sessions', id: null }, '#/sessions'],
   [{ page: 'sessions', id: '0x1a2b' }, '#/sessions/0x1a2b'],

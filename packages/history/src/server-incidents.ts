@@ -38,6 +38,18 @@ export function incidentsFromJournal(entries: readonly ServerEntry[]): ServerTro
     if (incident !== undefined) incident.toMs = ms
     return open.delete(key)
   }
+  const lastPauses = new Map<number | null, ServerTrouble>()
+  // Each timer that was due during a pause records it, so overlapping periods are one pause.
+  const pause = (server: number | null, fromMs: number, toMs: number): void => {
+    const last = lastPauses.get(server)
+    if (last !== undefined && fromMs < (last.toMs ?? fromMs)) {
+      Object.assign(last, { fromMs: Math.min(last.fromMs, fromMs), toMs })
+      return
+    }
+    const incident: ServerTrouble = { type: 'paused', server, fromMs, toMs, why: null }
+    lastPauses.set(server, incident)
+    incidents.push(incident)
+  }
   for (const entry of entries) {
     const { ms, writer: server } = entry
     switch (entry.event) {
@@ -64,7 +76,7 @@ export function incidentsFromJournal(entries: readonly ServerEntry[]): ServerTro
           incidents.push({ type: 'killed', server, fromMs: entry.lastSignMs, toMs: ms, why: null })
         break
       case 'paused':
-        incidents.push({ type: 'paused', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })
+        pause(server, ms - entry.durationMs, ms)
         break
       case 'slow-disk':
         incidents.push({ type: 'slow disk', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })

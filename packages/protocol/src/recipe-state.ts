@@ -94,7 +94,7 @@ export interface QueueReading {
 }
 
 export interface JobPageRequest {
-  readonly state: 'waiting' | 'delayed' | 'running'
+  readonly state: 'waiting' | 'delayed' | 'running' | 'failed'
   /** The last job of the previous page, which need not exist any more. */
   readonly after: layouts.EntryName | null
 }
@@ -109,9 +109,11 @@ export interface JobPage {
 
 /** The fields of the claim are null unless the job runs. */
 export interface PagedJob extends RunningJob {
-  /** When the job was put, or put back by a retry. Null if the job may not be read. */
+  /** When the job was put, or put back by a retry. Null if the job has failed or may not be read. */
   readonly queuedAtMs: number | null
   readonly dueMs: number
+  /** Only for a failed job. */
+  readonly failure?: JobFailure
 }
 
 export interface RunningJob {
@@ -167,6 +169,7 @@ const QUEUE_PARTS = new Set([
   layouts.ADMISSIONS_NODE,
   PIN_NAME,
 ])
+const REASONS_DIRECTORY = 'reasons'
 const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
 
 /** Extracts the display `text` from a node's data. `read` returns the data, and `decode` is a lenient UTF-8 decoder. */
@@ -273,9 +276,18 @@ export class RecipeStateReader {
       ...(names.includes(PAUSE_NODE) ? await this.pause(path) : { isPaused: false, pausedAtMs: null }),
       limits: names.includes(LIMITS_NODE) ? await this.limits(path) : layouts.NO_LIMITS,
       runningJobs: hasLists ? await this.runningJobs(path, claims ?? []) : [],
-      failures: hasLists ? await this.failures(childPath(path, DEAD_LETTER_DIRECTORY), failed ?? []) : [],
+      failures: hasLists ? await this.failures(path, failed ?? []) : [],
     }
-    return { state, page: request ? await this.page(path, request.state === 'running' ? claims : open, nowMs, request) : null }
+    const jobsByState = { waiting: open, delayed: open, running: claims, failed }
+    return { state, page: request ? await this.page(path, jobsByState[request.state], nowMs, request) : null }
+  }
+
+  /** Whether the node holds the failed jobs of its parent. It has a queue's layout, and a real queue may have its name. */
+  async isDeadLetterDirectory(path: string, names: readonly string[]): Promise<boolean> {
+    if (nameOf(path) !== layouts.DEAD_LETTER_DIRECTORY || !names.includes(layouts.ENTRIES_DIRECTORY)) return false
+    return (
+      names.includes(REASONS_DIRECTORY) || (await this.facts(childPath(parentPath(path), layouts.ENTRIES_DIRECTORY))) !== null
+    )
   }
 
   async pause(queue: string): Promise<PauseState> {
@@ -299,7 +311,7 @@ export class RecipeStateReader {
     return node?.text === '' && node.childCount === 0 && node.session === null
   }
 
-  /** `entries` are the running jobs for a page of those, and otherwise all other jobs. */
+  /** `entries` are the jobs in the requested state. Waiting and delayed jobs come together. */
   private async page(
     queue: string,
     entries: readonly layouts.EntryName[] | null,
@@ -311,10 +323,16 @@ export class RecipeStateReader {
     const compare = (left: layouts.EntryName, right: layouts.EntryName): number =>
       (state === 'delayed' ? dueMs(left) - dueMs(right) : 0) || layouts.compareEntries(left, right)
     const isListed = (entry: layouts.EntryName): boolean =>
-      (state === 'running' || dueMs(entry) > nowMs === (state === 'delayed')) && (after === null || compare(after, entry) < 0)
+      (state === 'running' || state === 'failed' || dueMs(entry) > nowMs === (state === 'delayed')) &&
+      (after === null || compare(after, entry) < 0)
     const rest = await this.parsed(entries, (entry) => (isListed(entry) ? entry : null))
     const first = await this.firstJobs(rest, this.listedMax, compare)
     const jobs = await this.inWindows(first, async (entry): Promise<PagedJob[]> => {
+      if (state === 'failed') {
+        const failure = await this.failure(queue, entry)
+        if (failure === null) return []
+        return [{ ...unclaimedJob(queue, entry.name), path: failure.path, queuedAtMs: null, dueMs: dueMs(entry), failure }]
+      }
       const job = state === 'running' ? await this.claimedJob(queue, entry.name) : unclaimedJob(queue, entry.name)
       const node = job && (await this.source.node(job.path))
       if (job === null || node === null) return []
@@ -346,22 +364,21 @@ export class RecipeStateReader {
     return (await this.inWindows(byAge.slice(0, this.listedMax), ifPresent)).flat()
   }
 
-  private async failures(failed: string, entries: readonly layouts.EntryName[]): Promise<JobFailure[]> {
-    const jobs = await this.inWindows(await this.firstJobs(entries, this.listedMax), async (entry): Promise<JobFailure[]> => {
-      const job = {
-        id: jobIdOf(entry.name),
-        path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`,
-        failedAtMs: null,
-        reason: null,
-      }
-      const node = await this.source.node(job.path)
-      // Hide the failure reason of an unreadable job, because the reason may quote the job's data.
-      if (node === null || node === 'unreadable') return node === null ? [] : [job]
-      const name = layouts.nameBeforeFailure(entry)
-      const reason = name === null ? null : await this.facts(`${failed}/reasons/${name}`, DATA_BYTES_MAX)
-      return [{ ...job, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }]
-    })
-    return jobs.flat()
+  private async failures(queue: string, entries: readonly layouts.EntryName[]): Promise<JobFailure[]> {
+    const first = await this.firstJobs(entries, this.listedMax)
+    return (await this.inWindows(first, async (entry) => (await this.failure(queue, entry)) ?? [])).flat()
+  }
+
+  /** Null if the job is gone. */
+  private async failure(queue: string, entry: layouts.EntryName): Promise<JobFailure | null> {
+    const failed = childPath(queue, layouts.DEAD_LETTER_DIRECTORY)
+    const job = { id: jobIdOf(entry.name), path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${entry.name}` }
+    const node = await this.source.node(job.path)
+    // Hide the failure reason of an unreadable job, because the reason may quote the job's data.
+    if (node === null || node === 'unreadable') return node && { ...job, failedAtMs: null, reason: null }
+    const name = layouts.nameBeforeFailure(entry)
+    const reason = name === null ? null : await this.facts(`${failed}/${REASONS_DIRECTORY}/${name}`, DATA_BYTES_MAX)
+    return { ...job, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }
   }
 
   private async jobsIn(queue: string, directory: string): Promise<layouts.EntryName[] | null> {

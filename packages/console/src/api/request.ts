@@ -10,6 +10,11 @@ export class RequestError extends Error {
     this.name = 'RequestError'
     this.code = code
   }
+
+  /** Whether the failure says nothing about the requested data, so that the last reply is still the best knowledge. */
+  get isTransient(): boolean {
+    return this.code === null || this.code === 'not serving' || this.code === 'busy'
+  }
 }
 
 /** Called when the server reports that the user is signed out. */

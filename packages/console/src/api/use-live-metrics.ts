@@ -7,6 +7,7 @@ import { apiGet } from './request.ts'
 
 export interface LiveMetrics {
   readonly samples: readonly Sample[]
+  /** Null until the server has reported, and again from a lost connection until its next report. */
   readonly overview: Overview | null
   /** False while the connection to the server is lost. */
   readonly isConnected: boolean
@@ -15,6 +16,8 @@ export interface LiveMetrics {
 const SAMPLES_MAX = 300
 /** The delay before reconnecting to the server. */
 const RETRY_MS = 2000
+/** A hung server or a network that drops packets closes no connection. A working server sends an event every two seconds. */
+const SILENCE_MS_MAX = 7000
 
 export function useLiveMetrics(): LiveMetrics {
   const [live, setLive] = useState<LiveMetrics>({ samples: [], overview: null, isConnected: true })
@@ -37,6 +40,7 @@ class Feed {
   private readonly update: Update
   private source: EventSource | null = null
   private retry: ReturnType<typeof setTimeout> | undefined
+  private silence: ReturnType<typeof setTimeout> | undefined
   private isWanted = false
 
   constructor(update: Update) {
@@ -48,12 +52,14 @@ class Feed {
     if (this.source !== null) return
     const source = new EventSource('api/live')
     this.source = source
+    this.expectEvent()
     const on = <Name extends keyof LiveEvents>(
       name: Name,
       take: (event: LiveEvents[Name], before: LiveMetrics) => Partial<LiveMetrics>,
     ): void =>
       source.addEventListener(name, ({ data }: MessageEvent<string>) => {
         const event = JSON.parse(data) as LiveEvents[Name]
+        this.expectEvent()
         this.update((before) => ({ ...take(event, before), isConnected: true }))
       })
     on('history', ({ samples }) => ({ samples }))
@@ -68,7 +74,13 @@ class Feed {
     this.drop()
   }
 
+  private expectEvent(): void {
+    clearTimeout(this.silence)
+    this.silence = setTimeout(() => this.lose(), SILENCE_MS_MAX)
+  }
+
   private drop(): void {
+    clearTimeout(this.silence)
     this.source?.close()
     this.source = null
   }
@@ -77,9 +89,9 @@ class Feed {
   private lose(): void {
     this.drop()
     if (!this.isWanted) return
-    this.update(() => ({ isConnected: false }))
+    this.update(() => ({ isConnected: false, overview: null }))
     this.retry = setTimeout(() => {
-      apiGet('visit').then(
+      apiGet('visit', {}, AbortSignal.timeout(SILENCE_MS_MAX)).then(
         () => (this.isWanted ? this.open() : undefined),
         () => this.lose(),
       )

@@ -11,7 +11,7 @@ export function ConfigurationPage(): JSX.Element {
   const [filter, setFilter] = useState('')
   if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
-  const { file, settings, membership, facts } = reply
+  const { file, settings, ignored, membership, facts } = reply
   const wanted = filter.toLowerCase()
   const found = settings.filter(({ key, doc }) => `${key} ${doc}`.toLowerCase().includes(wanted))
   return (
@@ -22,6 +22,7 @@ export function ConfigurationPage(): JSX.Element {
       </header>
       <div class="configuration-columns">
         <div>
+          {ignored.length > 0 && <Ignored lines={ignored} />}
           <section class="panel">
             <form class="filters" onSubmit={(event) => event.preventDefault()}>
               <label>
@@ -63,19 +64,37 @@ export function ConfigurationPage(): JSX.Element {
   )
 }
 
+function Ignored({ lines }: { readonly lines: ConfigurationReply['ignored'] }): JSX.Element {
+  return (
+    <section class="panel" aria-label="Ignored">
+      <h2>Ignored</h2>
+      <dl class="settings">
+        {lines.map(({ origin, reason }) => (
+          <div key={origin}>
+            <dt>
+              <code>{origin}</code>
+            </dt>
+            <dd>{reason}</dd>
+          </div>
+        ))}
+      </dl>
+    </section>
+  )
+}
+
 function Settings({ settings }: { readonly settings: readonly SettingView[] }): JSX.Element {
   if (settings.length === 0) return <p class="nothing">None.</p>
   return (
     <dl class="settings">
-      {settings.map(({ key, value, doc }) => (
+      {settings.map(({ key, value, written, doc }) => (
         <div key={key}>
           <dt>
             <code>{key}</code>
           </dt>
           <dd>
-            <code>{value ?? 'not set'}</code>
+            <code>{value ?? 'not set'}</code> {written !== null && <b class="tag written">written as {written === '' ? 'empty' : written}</b>}
           </dd>
-          <dd class="meaning">{doc.replaceAll('`', '')}</dd>
+          <dd class="meaning">{doc}</dd>
         </div>
       ))}
     </dl>

@@ -6,27 +6,28 @@ import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
-import { jsonErrorIntroducedByEdit, toEditorText, fromEditorText } from './editor-text.ts'
+import type { Draft, NodeText } from './drafts.tsx'
+import { jsonErrorIntroducedByEdit, fromEditorText } from './editor-text.ts'
 
 interface DataEditorProps {
   readonly path: string
   /** The node's current data. It can change while the user types. */
-  readonly text: string
-  readonly version: number
-  readonly czxid: number
+  readonly current: NodeText
+  readonly draft: Draft
+  /** Null closes the editor. */
+  readonly onDraft: (draft: Draft | null) => void
   readonly onSaved: () => void
-  readonly onClose: () => void
 }
 
 /** Edits text data in three steps: type, review the diff, save. */
-export function DataEditor({ path, text, version, czxid, onSaved, onClose }: DataEditorProps): JSX.Element {
-  const [base, setBase] = useState({ text, version, czxid })
-  const [draft, setDraft] = useState(() => toEditorText(text))
+export function DataEditor({ path, current, draft: { base, typed }, onDraft, onSaved }: DataEditorProps): JSX.Element {
+  const { text, version, czxid } = current
+  const onClose = (): void => onDraft(null)
   const [isReviewing, setReviewing] = useState(false)
   const { isSending, problem, send } = useMutation<unknown>()
   // A node that was deleted and created again can have the same version.
   const hasChangedMeanwhile = version !== base.version || czxid !== base.czxid || text !== base.text
-  const edited = useMemo(() => (isReviewing ? fromEditorText(draft, base.text) : base.text), [isReviewing, draft, base])
+  const edited = useMemo(() => (isReviewing ? fromEditorText(typed, base.text) : base.text), [isReviewing, typed, base])
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
   const jsonProblem = useMemo(() => jsonErrorIntroducedByEdit(base.text, edited), [base, edited])
   const save = (): void => {
@@ -46,8 +47,8 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
           autofocus
           spellcheck={false}
           rows={12}
-          value={draft}
-          onInput={({ currentTarget }) => setDraft(currentTarget.value)}
+          value={typed}
+          onInput={({ currentTarget }) => onDraft({ base, typed: currentTarget.value })}
         />
       )}
       {jsonProblem !== null && (
@@ -61,7 +62,7 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
           <button
             type="button"
             onClick={() => {
-              setBase({ text, version, czxid })
+              onDraft({ base: current, typed })
               setReviewing(true)
             }}
           >

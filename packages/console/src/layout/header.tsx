@@ -24,6 +24,7 @@ const PAGES: readonly (readonly [name: string, start: Route])[] = [
 
 export function Header({ route, visit, live, onVisitChanged, onSignOut }: HeaderProps): JSX.Element {
   const { hostName, serverId } = visit
+  const mode = modeText(live)
   const current = route.page === 'search' || 'path' in route ? 'tree' : route.page
   return (
     <header class="top">
@@ -31,7 +32,7 @@ export function Header({ route, visit, live, onVisitChanged, onSignOut }: Header
         <Mark />
         <strong>{serverId === null ? 'tskeeper' : `Server ${serverId}`}</strong>
         <span>
-          {hostName} {live.overview !== null && `· ${modeText(live)}`}
+          {hostName} {mode !== null && `· ${mode}`}
         </span>
       </p>
       <nav aria-label="Pages">
@@ -56,9 +57,10 @@ export function Header({ route, visit, live, onVisitChanged, onSignOut }: Header
   )
 }
 
-function modeText({ overview }: LiveMetrics): string {
-  const server = overview?.server
-  return server === undefined || server.state !== 'serving' ? (server?.state ?? '') : server.mode
+function modeText({ overview, isConnected }: LiveMetrics): string | null {
+  if (!isConnected) return 'not responding'
+  if (overview === null) return null
+  return overview.server.state === 'serving' ? overview.server.mode : overview.server.state
 }
 
 /** The logo: a tree of three nodes. */

@@ -11,6 +11,12 @@ export interface HealthSummary {
   readonly consequence: string
 }
 
+export const NOT_RESPONDING: HealthSummary = {
+  tone: 'bad',
+  headline: 'This server is not responding',
+  consequence: 'It is down, hung or unreachable. In an ensemble, the console of another member shows the current state.',
+}
+
 export function healthSummary({ server, quorum }: Overview): HealthSummary {
   if (quorum !== null) return quorumSentence(quorum, server.state === 'serving')
   if (server.state !== 'serving')

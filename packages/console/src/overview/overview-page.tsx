@@ -6,7 +6,7 @@ import { SeriesCharts } from '../chart/series-charts.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { bytesText, pluralize, countText, durationText } from '../text/quantities.ts'
-import { healthSummary } from './health-summary.ts'
+import { type HealthSummary, healthSummary, NOT_RESPONDING } from './health-summary.ts'
 import { MemberTable } from './member-table.tsx'
 
 const REFRESH_MS = 2000
@@ -19,8 +19,8 @@ interface OverviewPageProps {
 export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element {
   const { overview, samples } = live
   const { reply, servers, chosen, choice } = useAllMembersQuery('samples', {}, REFRESH_MS)
+  if (!live.isConnected) return <Headline summary={NOT_RESPONDING} />
   if (overview === null) return <p class="waiting">Querying the servers…</p>
-  const { tone, headline, consequence } = healthSummary(overview)
   const { server, members } = overview
   const charted = chosen.map(({ server: id, reply: gathered }) => ({
     name: `server ${id}`,
@@ -30,10 +30,7 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
   }))
   return (
     <>
-      <section class={`headline ${tone}`} aria-live="polite">
-        <h1>{headline}</h1>
-        <p>{consequence}</p>
-      </section>
+      <Headline summary={healthSummary(overview)} />
       <section class="panel">
         <MemberTable members={members} mayEdit={editing === 'on'} />
       </section>
@@ -54,5 +51,14 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
       </section>
       <OldestRestorePointPanel />
     </>
+  )
+}
+
+function Headline({ summary: { tone, headline, consequence } }: { readonly summary: HealthSummary }): JSX.Element {
+  return (
+    <section class={`headline ${tone}`} aria-live="polite">
+      <h1>{headline}</h1>
+      <p>{consequence}</p>
+    </section>
   )
 }

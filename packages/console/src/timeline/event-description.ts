@@ -27,7 +27,7 @@ export function describeEvent(event: EnsembleEvent): EventDescription {
       return words(
         'bad',
         `${who} was killed, or its machine failed`,
-        `Its last journal entry before the failure is from ${timeText(event.fromMs)}.`,
+        `The time is an estimate: its last journal entry is from ${timeText(event.fromMs)}, and it started again at ${timeText(event.toMs ?? event.fromMs)}.`,
       )
     case 'paused':
       return words('warning', `${who} did not run ${span}`, 'Its process was paused, or got no processor time.')

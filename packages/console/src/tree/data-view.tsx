@@ -2,6 +2,8 @@ import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { DataEditor } from '../edit/data-editor.tsx'
+import { StrandedDraft, useDraft } from '../edit/drafts.tsx'
+import { toEditorText } from '../edit/editor-text.ts'
 import { RadioGroup } from '../layout/radio-group.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -31,13 +33,15 @@ interface DataViewProps {
 
 export function DataView({ path, data, length, version, czxid, editing, onWantAll, onChanged }: DataViewProps): JSX.Element {
   const [chosen, setChosen] = useState<Form | null>(null)
-  const [isEditing, setEditing] = useState(false)
+  const [draft, setDraft] = useDraft(path)
   const bytes = useMemo(() => bytesOfBase64(data ?? ''), [data])
   const isComplete = bytes.length === length
   const text = useMemo(() => textOfBytes(bytes, isComplete), [bytes, isComplete])
   const json = useMemo(() => (text === null || !isComplete ? null : layOutJson(text)), [text, isComplete])
   const forms: Form[] = [...(json === null ? [] : ['json' as const]), ...(text === null ? [] : ['text' as const]), 'hex']
   const form = chosen !== null && forms.includes(chosen) ? chosen : (forms[0] ?? 'hex')
+  const current = text !== null && isComplete ? { text, version, czxid } : null
+  const isEditing = draft !== null && current !== null
   const readOnlyReason = whyNotEditable(editing, isComplete, text !== null)
   return (
     <section class="data" aria-label="Data">
@@ -52,8 +56,8 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
             </button>
           </>
         )}
-        {readOnlyReason === null && !isEditing && (
-          <button type="button" onClick={() => setEditing(true)}>
+        {readOnlyReason === null && current !== null && !isEditing && (
+          <button type="button" onClick={() => setDraft({ base: current, typed: toEditorText(current.text) })}>
             Edit
           </button>
         )}
@@ -62,8 +66,8 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
         )}
       </header>
       {isComplete && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
-      {isEditing && text !== null && isComplete ? (
-        <DataEditor path={path} text={text} version={version} czxid={czxid} onSaved={onChanged} onClose={() => setEditing(false)} />
+      {isEditing ? (
+        <DataEditor path={path} current={current} draft={draft} onDraft={setDraft} onSaved={onChanged} />
       ) : length === 0 ? (
         <p class="data-empty">{data === null ? 'The data is null.' : 'The data is empty.'}</p>
       ) : (
@@ -86,6 +90,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           </button>
         </p>
       )}
+      {!isEditing && <StrandedDraft path={path} />}
       {readOnlyReason !== null && <p class="hint">{readOnlyReason}</p>}
     </section>
   )

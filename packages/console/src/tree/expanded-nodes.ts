@@ -82,14 +82,13 @@ export function treeRowIndent(level: number): number {
 const FULL_STEPS = 6
 const FURTHER_STEPS_MAX = 4
 
-/** Adds a page of children. The first page replaces the loaded children; later pages are appended. */
-export function withChildrenPage(branches: ExpandedNodes, reply: ChildrenReply, filter: string, isFirst: boolean): ExpandedNodes {
+/** Expands a node, or replaces its loaded children. */
+export function withChildren(branches: ExpandedNodes, reply: ChildrenReply, filter: string): ExpandedNodes {
   const { path, total, children, hasMore, wanted: onWay } = reply
-  const before = isFirst ? [] : (branches.get(path)?.children ?? [])
-  return new Map(branches).set(path, { total, children: [...before, ...children], hasMore, filter, onWay })
+  return new Map(branches).set(path, { total, children, hasMore, filter, onWay })
 }
 
 /** Collapses a node and its descendants. */
-export function collapseBranch(branches: ExpandedNodes, path: string): ExpandedNodes {
+export function collapseBranch<Branch>(branches: ReadonlyMap<string, Branch>, path: string): Map<string, Branch> {
   return new Map([...branches].filter(([open]) => open !== path && !open.startsWith(path === '/' ? '/' : `${path}/`)))
 }

@@ -1,10 +1,12 @@
 import type { NodeReply, QuotaLimitView, QuotaView, StatView, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import type { RequestError } from '../api/request.ts'
 import { useQuery } from '../api/use-query.ts'
+import { StrandedDraft, useDraft } from '../edit/drafts.tsx'
 import { NodeActions } from '../edit/node-actions.tsx'
 import { ErrorMessage } from '../layout/error-message.tsx'
-import { routeHash } from '../route.ts'
+import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesText, countText, durationText } from '../text/quantities.ts'
 import { AclPanel } from './acl-panel.tsx'
@@ -22,37 +24,42 @@ const DATA_BYTES = 64 * 1024
 
 interface NodeViewProps {
   readonly path: string
+  readonly jobs: JobListChoice | undefined
   readonly editing: VisitReply['editing']
   /** Called after the first load, and whenever the node's children change. */
   readonly onChildren: (stat: Pick<StatView, 'cversion' | 'childCount'>) => void
 }
 
 /** Shows the current data, ACL, watches, quota and Stat of a node. */
-export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Element {
+export function NodeView({ path, jobs, editing, onChildren }: NodeViewProps): JSX.Element {
   const [isWatched, setWatched] = useState(false)
-  const [dataBytes, setDataBytes] = useState(DATA_BYTES)
+  const [draft] = useDraft(path)
+  // The editor needs the whole data. A character has at most three bytes per UTF-16 unit.
+  const [dataBytes, setDataBytes] = useState(Math.max(DATA_BYTES, 3 * (draft?.base.text.length ?? 0)))
   const { reply, error, refresh } = useQuery<NodeReply>('node', { path, bytes: dataBytes }, REFRESH_MS)
   const cversion = reply?.stat.cversion ?? null
   useEffect(() => {
     if (reply !== null) onChildren(reply.stat)
   }, [cversion])
-  if (error?.code === 'no such node') {
+  // The view stays during an outage, because its forms may hold the user's input.
+  if (error !== null && (reply === null || !error.isTransient)) {
     return (
-      <p class="problem-box" role="alert">
-        {error.message} <a href={routeHash({ page: 'history', path })}>Show its history</a>
-      </p>
+      <>
+        <Unavailable path={path} error={error} />
+        <StrandedDraft path={path} />
+      </>
     )
   }
-  if (error !== null) return <ErrorMessage error={error} hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const { kind, ttlMs, stat, data, acl, quota } = reply
   return (
     <>
+      {error !== null && <ErrorMessage error={error} hint="This is the node’s last known state." />}
       <p class="node-kind">
         <NodeIcon kind={kind} /> {kind}
         {ttlMs !== null && `, ${durationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
-      <RecipeView key={path} path={path} childCount={stat.childCount} />
+      <RecipeView key={path} path={path} jobs={jobs} childCount={stat.childCount} />
       <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} />
       {isWatched && <ChangesPanel path={path} />}
       <DataView
@@ -75,6 +82,15 @@ export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Elem
         <StatTable stat={stat} />
       </section>
     </>
+  )
+}
+
+function Unavailable({ path, error }: { readonly path: string; readonly error: RequestError }): JSX.Element {
+  if (error.code !== 'no such node') return <ErrorMessage error={error} hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''} />
+  return (
+    <p class="problem-box" role="alert">
+      {error.message} <a href={routeHash({ page: 'history', path })}>Show its history</a>
+    </p>
   )
 }
 

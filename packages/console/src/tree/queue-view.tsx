@@ -1,48 +1,42 @@
-// Shows a queue with its jobs and commands, and the list of the queues below a node.
+// Shows a queue with its jobs and commands, and a table of several queues.
 
-import { type JobPageView, type JobState, type JobView, type QueueState, type QueuesReply, shellQuote } from '@tskeeper/server/internal/admin/console/api'
+import { type CommandTarget, type JobPageView, type JobView, type QueueState, shellQuote } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
-import { useQuery } from '../api/use-query.ts'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { RadioGroup } from '../layout/radio-group.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
+import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
 import { bytesText, countText, durationText, timeText } from '../text/quantities.ts'
-import { ago, Head, HIDDEN, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
+import { ago, Head, HIDDEN, knownCount, NodeLink, Session, useAddresses } from './recipe-parts.tsx'
 
-/** Longer than for one queue, because each request searches the subtree. */
-const SEARCH_REFRESH_MS = 5000
 const PAYLOAD_CHARACTERS_MAX = 200
 const LISTS = [
   [null, 'Overview'],
   ['waiting', 'Waiting'],
   ['delayed', 'Delayed'],
   ['running', 'Running'],
+  ['failed', 'Failed'],
 ] as const
 
-/** The list that the user has chosen. Without a state, it is the overview, for which no payloads are read. */
-export interface JobListChoice {
-  readonly state: JobState | null
-  /** For each earlier page, the name of its last job. */
-  readonly cursors: readonly string[]
-}
-
-interface QueueViewProps {
+interface QueueViewProps extends CommandTarget {
   readonly queue: QueueState
   /** Undefined until the chosen page has arrived. */
   readonly page: JobPageView | null | undefined
   readonly nowMs: number
-  readonly choice: JobListChoice
-  readonly onChoose: (choice: JobListChoice) => void
+  /** Undefined for the overview, for which no payloads are read. */
+  readonly choice: JobListChoice | undefined
 }
 
-export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewProps): JSX.Element {
+export function QueueView({ queue, page, nowMs, choice, connectOptions }: QueueViewProps): JSX.Element {
   const { path, waiting, running, delayed, failed, total, isPaused, pausedAtMs, limits } = queue
-  const { state, cursors } = choice
+  const { state = null, cursors = [] } = choice ?? {}
+  // The choice is part of the URL, so that Back returns to it from a job.
+  const choose = (chosen: typeof state, after: readonly string[]): void =>
+    location.assign(routeHash({ page: 'tree', path, ...(chosen && { jobs: { state: chosen, cursors: after } }) }))
   const counts = waiting === null ? { 'In the queue': total, Running: running, Failed: failed } : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
-  const command = (options: string): string => `tskeeper queue ${shellQuote(path)} ${options}`
+  const command = (options: string): string => queueCommand(path, options, connectOptions)
   const next = page?.next ?? null
   return (
     <>
@@ -70,14 +64,14 @@ export function QueueView({ queue, page, nowMs, choice, onChoose }: QueueViewPro
       {limits !== null && limitsText(limits) !== '' && <Command purpose="remove the limits" text={command('--running-max none --rate none')} />}
       {(failed ?? 0) > 0 && <Command purpose="retry the failed jobs" text={command('--requeue all')} />}
       <div class="job-lists">
-        <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => onChoose({ state: chosen, cursors: [] })} />
+        <RadioGroup label="Jobs to list" options={LISTS} value={state} onChoose={(chosen) => choose(chosen, [])} />
         {(cursors.length > 0 || next !== null) && (
           <p class="recipe-parts">
-            <button type="button" disabled={cursors.length === 0} onClick={() => onChoose({ state, cursors: cursors.slice(0, -1) })}>
+            <button type="button" disabled={cursors.length === 0} onClick={() => choose(state, cursors.slice(0, -1))}>
               Previous
             </button>
             Page {cursors.length + 1}
-            <button type="button" disabled={next === null} onClick={() => onChoose({ state, cursors: [...cursors, next ?? ''] })}>
+            <button type="button" disabled={next === null} onClick={() => choose(state, [...cursors, next ?? ''])}>
               Next
             </button>
           </p>
@@ -104,21 +98,26 @@ function Overview({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs
     <>
       <JobTable columns={['Running job', 'Worker', 'Started']} count={running} jobs={runningJobs} cellsOf={(job) => [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]} />
       {runningJobs.length > 0 && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
-      <JobTable
-        columns={['Failed job', 'Reason', 'Failed']}
-        count={failed}
-        jobs={failures}
-        cellsOf={({ reason, failedAtMs }) => [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]}
-      />
+      <JobTable columns={['Failed job', 'Reason', 'Failed']} count={failed} jobs={failures} cellsOf={(failure) => failureCells(failure, nowMs)} />
     </>
   )
+}
+
+function failureCells({ reason, failedAtMs }: QueueState['failures'][number], nowMs: number): JSX.Element[] {
+  return [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]
 }
 
 function JobList({ page: { state, jobs }, nowMs, isFirst }: { readonly page: JobPageView; readonly nowMs: number; readonly isFirst: boolean }): JSX.Element {
   const addresses = useAddresses(jobs)
   if (jobs.length === 0) return <p class="nothing">{`No ${isFirst ? '' : 'more '}${state} jobs.`}</p>
-  const columns = { waiting: ['Waiting job', 'Payload', 'Queued'], delayed: ['Delayed job', 'Payload', 'Due'], running: ['Running job', 'Payload', 'Worker', 'Started'] }
+  const columns = {
+    waiting: ['Waiting job', 'Payload', 'Queued'],
+    delayed: ['Delayed job', 'Payload', 'Due'],
+    running: ['Running job', 'Payload', 'Worker', 'Started'],
+    failed: ['Failed job', 'Payload', 'Reason', 'Failed'],
+  }
   const detailsOf = (job: JobView): JSX.Element[] => {
+    if (job.failure !== undefined) return failureCells(job.failure, nowMs)
     if (state === 'running') return [<Worker job={job} addresses={addresses} />, ago(job.startedAtMs, nowMs)]
     return [state === 'waiting' ? ago(job.queuedAtMs, nowMs) : <time title={timeText(job.dueMs)}>in {durationText(Math.max(0, job.dueMs - nowMs))}</time>]
   }
@@ -204,13 +203,7 @@ function JobTable<Job extends { readonly id: string; readonly path: string }>({ 
   )
 }
 
-/** Searches once, and repeats the search only if there are queues. */
-export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | null {
-  const [hadQueues, setHadQueues] = useState(false)
-  const { reply, error } = useQuery<QueuesReply>('queues', { path }, hadQueues ? SEARCH_REFRESH_MS : null)
-  const queues = error === null ? (reply?.queues ?? []) : []
-  useEffect(() => setHadQueues((before) => before || queues.length > 0), [queues.length])
-  if (queues.length === 0) return null
+export function QueueTable({ queues, connectOptions }: CommandTarget & { readonly queues: readonly QueueState[] }): JSX.Element {
   return (
     <section class="panel recipe" aria-label="Queues">
       <h2>Queues</h2>
@@ -228,22 +221,21 @@ export function QueuesBelow({ path }: { readonly path: string }): JSX.Element | 
               <td data-label="Failed">{knownCount(failed)}</td>
               <td data-label="Limits">{limits === null ? HIDDEN : limitsText(limits) || 'none'}</td>
               <td data-label="Command">
-                <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={`tskeeper queue ${shellQuote(each)} ${isPaused === false ? '--pause' : '--resume'}`} />
+                <CopyButton label={isPaused === false ? 'Copy --pause' : 'Copy --resume'} text={queueCommand(each, isPaused === false ? '--pause' : '--resume', connectOptions)} />
               </td>
             </tr>
           ))}
         </tbody>
       </table>
-      {reply?.isIncomplete === true && <p class="nothing">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>}
     </section>
   )
+}
+
+function queueCommand(path: string, options: string, connectOptions: string): string {
+  return `tskeeper queue ${shellQuote(path)} ${options} ${connectOptions}`
 }
 
 function limitsText({ runningMax, rate }: NonNullable<QueueState['limits']>): string {
   const parts = [runningMax && `${countText(runningMax)} running`, rate && `${countText(rate.count)} per ${durationText(rate.windowMs)}`]
   return parts.filter((part) => part !== null).join(', ')
-}
-
-function knownCount(count: number | null): string {
-  return count === null ? 'unknown' : countText(count)
 }

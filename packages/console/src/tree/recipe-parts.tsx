@@ -5,7 +5,7 @@ import type { JSX } from 'preact'
 import { useAllMembersQuery } from '../members/use-all-members-query.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { agoText, timeText } from '../text/quantities.ts'
+import { agoText, countText, timeText } from '../text/quantities.ts'
 
 export const REFRESH_MS = 2000
 export const HIDDEN: JSX.Element = <i>hidden by its ACL</i>
@@ -22,6 +22,10 @@ export function Head({ columns }: { readonly columns: readonly string[] }): JSX.
       </tr>
     </thead>
   )
+}
+
+export function knownCount(count: number | null): string {
+  return count === null ? 'unknown' : countText(count)
 }
 
 export function ago(timeMs: number | null, nowMs: number): JSX.Element {

@@ -1,44 +1,54 @@
 // Shows the state of a recipe: its holders and wait queue, its shards by owner, its jobs, or a service's instances.
 
-import type { Contender, LineState, PartitionerState, RecipeReply, ServiceView } from '@tskeeper/server/internal/admin/console/api'
+import type { CommandTarget, Contender, LineState, PartitionerState, RecipeReply, RecipeSearchReply, ServiceView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useQuery } from '../api/use-query.ts'
 import { AbsentMembers } from '../members/absent-members.tsx'
+import { type JobListChoice, routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { pluralize, countText, durationText } from '../text/quantities.ts'
-import { type JobListChoice, QueuesBelow, QueueView } from './queue-view.tsx'
-import { ago, Head, HIDDEN, NodeLink, REFRESH_MS, Session, useAddresses } from './recipe-parts.tsx'
+import { QueueTable, QueueView } from './queue-view.tsx'
+import { ago, Head, HIDDEN, knownCount, NodeLink, REFRESH_MS, Session, useAddresses } from './recipe-parts.tsx'
 
 /** A node with more children than this is polled only if it is a recipe, because each poll lists all children. */
 const POLLED_CHILDREN_MAX = 1000
+/** Longer than for one recipe, because each request searches the subtree. Most subtrees never have a recipe. */
+const SEARCH_REFRESH_MS = 5000
+const FRUITLESS_SEARCH_REFRESH_MS = 20_000
 
 const TITLES = { lock: 'Lock', election: 'Election', semaphore: 'Semaphore', shard: 'Shard', partitioner: 'Partitioner', queue: 'Queue' }
 
-export function RecipeView({ path, childCount }: { readonly path: string; readonly childCount: number }): JSX.Element | null {
+interface RecipeViewProps {
+  readonly path: string
+  readonly jobs: JobListChoice | undefined
+  readonly childCount: number
+}
+
+export function RecipeView({ path, jobs, childCount }: RecipeViewProps): JSX.Element | null {
   const [wasRecipe, setWasRecipe] = useState(false)
-  const [choice, setChoice] = useState<JobListChoice>({ state: null, cursors: [] })
-  const after = choice.cursors.at(-1) ?? ''
-  const query = choice.state === null ? { path } : { path, jobs: choice.state, after }
-  const { reply, error } = useQuery<RecipeReply>('recipe', query, wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null)
+  const after = jobs?.cursors.at(-1) ?? ''
+  const query = jobs === undefined ? { path } : { path, jobs: jobs.state, after }
+  const { reply, error } = useQuery<RecipeReply & CommandTarget>('recipe', query, wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null)
   const recipe = error === null ? (reply?.recipe ?? null) : null
   useEffect(() => setWasRecipe((before) => before || recipe !== null), [recipe])
   if (reply === null) return null
   if (recipe === null) {
+    if (reply.failedJobsOf !== undefined) return <FailedJobsHint queue={reply.failedJobsOf} />
     if (error === null && reply.service !== undefined) return <Service service={reply.service} nowMs={reply.nowMs} />
     if (reply.exceededChildren !== null) return <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>
-    return childCount > 0 ? <QueuesBelow path={path} /> : null
+    return childCount > 0 ? <RecipesBelow path={path} /> : null
   }
   // The previous reply stays until the next one arrives, and may be for another page.
-  const isChosen = reply.jobs?.state === choice.state && reply.jobs.after === after
-  const title = 'schedule' in recipe ? 'Schedule' : TITLES[recipe.kind]
+  const isChosen = reply.jobs?.state === jobs?.state && reply.jobs?.after === after
+  const title = titleOf(recipe)
   return (
     <section class="panel recipe" aria-label={title}>
       <h2>
         {title} {recipe.path !== path && <NodeLink path={recipe.path} text={recipe.path} />}
       </h2>
       {recipe.kind === 'queue' ? (
-        <QueueView queue={recipe} page={isChosen ? reply.jobs?.page : undefined} nowMs={reply.nowMs} choice={choice} onChoose={setChoice} />
+        <QueueView queue={recipe} page={isChosen ? reply.jobs?.page : undefined} nowMs={reply.nowMs} choice={jobs} connectOptions={reply.connectOptions} />
       ) : recipe.kind === 'partitioner' ? (
         <Shards partitioner={recipe} />
       ) : (
@@ -46,6 +56,65 @@ export function RecipeView({ path, childCount }: { readonly path: string; readon
       )}
       {reply.isPartlyHidden && <p class="nothing">ACLs hide a part of it from you.</p>}
       {reply.exceededChildren !== null && <p class="nothing">A part is left out: this view lists at most {countText(reply.exceededChildren)} nodes.</p>}
+    </section>
+  )
+}
+
+function titleOf(recipe: NonNullable<RecipeReply['recipe']>): string {
+  return 'schedule' in recipe ? 'Schedule' : TITLES[recipe.kind]
+}
+
+function FailedJobsHint({ queue }: { readonly queue: string }): JSX.Element {
+  return (
+    <p class="panel">
+      This node holds the{' '}
+      <a href={routeHash({ page: 'tree', path: queue, jobs: { state: 'failed', cursors: [] } })}>
+        failed jobs of the queue <EscapedText text={queue} />
+      </a>
+      .
+    </p>
+  )
+}
+
+function RecipesBelow({ path }: { readonly path: string }): JSX.Element | null {
+  const [hasFound, setFound] = useState(false)
+  const { reply, error } = useQuery<RecipeSearchReply & CommandTarget>('recipes', { path }, hasFound ? SEARCH_REFRESH_MS : FRUITLESS_SEARCH_REFRESH_MS)
+  const isEmpty = error !== null || reply === null || reply.queues.length + reply.locks.length === 0
+  useEffect(() => setFound((before) => before || !isEmpty), [isEmpty])
+  if (isEmpty) return null
+  return (
+    <>
+      {reply.queues.length > 0 && <QueueTable queues={reply.queues} connectOptions={reply.connectOptions} />}
+      {reply.locks.length > 0 && <LockTable locks={reply.locks} />}
+      {reply.isIncomplete && <p class="hint">There may be more: the search left out nodes that are protected or too many. Open a deeper path.</p>}
+    </>
+  )
+}
+
+function LockTable({ locks }: { readonly locks: readonly LineState[] }): JSX.Element {
+  return (
+    <section class="panel recipe" aria-label="Locks">
+      <h2>Locks</h2>
+      <table class="cards locks">
+        <Head columns={['Path', 'Kind', 'Holder', 'Waiting']} />
+        <tbody>
+          {locks.map((lock) => (
+            <tr key={lock.path}>
+              <th scope="row">
+                <NodeLink path={lock.path} text={lock.path} />
+              </th>
+              <td data-label="Kind">{titleOf(lock)}</td>
+              <td data-label="Holder">
+                <span>
+                  {lock.holders[0] === undefined ? '–' : <Name contender={lock.holders[0]} />}
+                  {(lock.holderCount ?? 0) > 1 && ` and ${countText((lock.holderCount ?? 0) - 1)} more`}
+                </span>
+              </td>
+              <td data-label="Waiting">{knownCount(lock.waitingCount)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
     </section>
   )
 }

@@ -47,7 +47,7 @@ export function TreePage({ route, editing }: TreePageProps): JSX.Element {
                 </a>
               ))}
             </nav>
-            {route.page === 'tree' && <NodeView key={path} path={path} editing={editing} onChildren={(stat) => tree.compare(path, stat)} />}
+            {route.page === 'tree' && <NodeView key={path} path={path} jobs={route.jobs} editing={editing} onChildren={(stat) => tree.compare(path, stat)} />}
             {route.page === 'history' && (
               <NodeHistory key={path} path={path} editing={editing} onRestored={() => tree.open(pathsFromRoot(path).at(-2) ?? '/')} />
             )}

@@ -8,7 +8,7 @@ import {
   pathsFromRoot,
   treeRowIndent,
   visibleTreeRows,
-  withChildrenPage,
+  withChildren,
 } from '../../src/tree/expanded-nodes.ts'
 
 function child(name: string): ChildView {
@@ -27,20 +27,20 @@ function shown(branches: ExpandedNodes): string[] {
 }
 
 test('expanded nodes are flattened into rows', () => {
-  let branches = withChildrenPage(new Map(), reply('/', ['a', 'b']), '', true)
-  branches = withChildrenPage(branches, reply('/a', ['x'], true), '', true)
+  let branches = withChildren(new Map(), reply('/', ['a', 'b']), '')
+  branches = withChildren(branches, reply('/a', ['x'], true), '')
   expect(shown(branches)).toEqual(['/', ' a', '  x', '  more of /a', ' b'])
-  branches = withChildrenPage(branches, reply('/a', ['y']), '', false)
+  branches = withChildren(branches, reply('/a', ['x', 'y']), '')
   expect(shown(branches)).toEqual(['/', ' a', '  x', '  y', ' b'])
-  branches = withChildrenPage(branches, reply('/a', ['z']), '', true)
+  branches = withChildren(branches, reply('/a', ['z']), '')
   expect(shown(branches)).toEqual(['/', ' a', '  z', ' b'])
 })
 
 test('the path to the selected node is shown even if it is on a later page', () => {
-  let branches = withChildrenPage(new Map(), reply('/', ['a', 'b'], true, 'y'), '', true)
+  let branches = withChildren(new Map(), reply('/', ['a', 'b'], true, 'y'), '')
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' more of /', ' y'])
   expect(['b', 'y', 'z'].map((name) => isChildLoaded(branches.get('/'), name))).toEqual([true, true, false])
-  branches = withChildrenPage(branches, reply('/', ['y', 'z'], false, 'y'), '', false)
+  branches = withChildren(branches, reply('/', ['a', 'b', 'y', 'z'], false, 'y'), '')
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' y', ' z'])
   expect([
     childNameOnPathTo('/', '/a/b'),
@@ -52,7 +52,7 @@ test('the path to the selected node is shown even if it is on a later page', () 
 
 test('collapsing a node collapses its descendants, but not its siblings', () => {
   let branches: ExpandedNodes = new Map()
-  for (const path of ['/', '/a', '/a/b', '/ab']) branches = withChildrenPage(branches, reply(path, []), '', true)
+  for (const path of ['/', '/a', '/a/b', '/ab']) branches = withChildren(branches, reply(path, []), '')
   expect([...collapseBranch(branches, '/a').keys()]).toEqual(['/', '/ab'])
   expect([...collapseBranch(branches, '/').keys()]).toEqual([])
 })

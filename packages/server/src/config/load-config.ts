@@ -161,7 +161,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   }
 
   const autopurgePurgeIntervalHours = settings.hours('autopurge.purgeInterval')
-  const config: ServerConfig = {
+  const read: Omit<ServerConfig, 'report'> = {
     configPath: origin.path,
     configText: origin.text,
     systemProperties: settings.systemProperties,
@@ -261,6 +261,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     pauseWarnThresholdMs: settings.long('jvm.pause.warn-threshold.ms'),
   }
   settings.checkUnread()
+  const config: ServerConfig = { ...read, report: settings.report(isDistributed) }
   rejectIgnoredSecuritySettings(settings, config)
   rejectDroppedInheritance(origin.repeated)
   checkIneffectiveSecuritySettings(settings, config, logger)

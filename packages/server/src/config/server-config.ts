@@ -3,6 +3,7 @@ import type { LogFormat } from '../runtime/node/console-logger.ts'
 import type { AdminSettings, MetricsEndpointSettings } from './admin-settings.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
 import type { SaslSettings } from './sasl-settings.ts'
+import type { SettingsReport } from './settings.ts'
 import type { ClientTlsSettings, PeerTlsSettings } from './tls-settings.ts'
 import type { TracingSettings } from './tracing-settings.ts'
 
@@ -20,6 +21,7 @@ export interface ServerConfig {
   readonly systemProperties: ReadonlyMap<string, string>
   /** Every key of the file as written, known or not. */
   readonly fileProperties: ReadonlyMap<string, string>
+  readonly report: SettingsReport
 
   // Time.
   readonly tickTimeMs: number

@@ -35,6 +35,14 @@ export interface IgnoredKey {
   readonly isFromFile: boolean
 }
 
+/** How the server has understood its settings, for display. It contains no secret. */
+export interface SettingsReport {
+  /** By table key, or by full key for a pattern. `given` is the text as written; null if the setting is not set. */
+  readonly values: ReadonlyMap<string, { readonly value: string | null; readonly given: string | null }>
+  /** The lines and flags without effect. */
+  readonly ignored: readonly { readonly origin: string; readonly reason: string }[]
+}
+
 /**
  * Typed access to all settings by their table keys. An invalid value throws `ConfigError` if the setting is marked `isField`, and
  * otherwise causes a warning.
@@ -50,6 +58,11 @@ export class Settings {
   private readonly values: ReadonlyMap<string, Given>
   private readonly patterned: ReadonlyMap<string, ReadonlyMap<string, string>>
   private readonly logger: Logger
+  /** The result of parsing, which differs from the text if that is invalid or out of range. */
+  private readonly parsed = new Map<string, string | number | boolean | null>()
+  private readonly overridden: SettingsReport['ignored'][number][] = []
+  /** The given settings that nothing reads in this configuration. */
+  private readonly unused = new Set<string>()
 
   constructor(file: ReadonlyMap<string, string>, fileName: string, properties: ReadonlyMap<string, string>, logger: Logger) {
     this.logger = logger
@@ -71,13 +84,13 @@ export class Settings {
       if (earlier !== undefined && entry.key === 'acceptLoss')
         given.set(entry.key, { ...earlier, text: `${earlier.text},${text}` })
       else if (earlier === undefined || earlier.isFromFile !== isFromFile) {
-        if (earlier !== undefined) this.logger.warn(`${origin} wins over ${earlier.origin}`)
+        if (earlier !== undefined) this.override(origin, earlier.origin)
         given.set(entry.key, { text, origin, name, isFromFile })
       } else if (name === entry.key || name === entry.property) {
         // If one source has two spellings of a setting, the documented name wins.
-        this.logger.warn(`${origin} wins over ${earlier.origin}`)
+        this.override(origin, earlier.origin)
         given.set(entry.key, { text, origin, name, isFromFile })
-      } else this.logger.warn(`${earlier.origin} wins over ${origin}`)
+      } else this.override(earlier.origin, origin)
       if (given.get(entry.key) !== earlier) this.written.set(entry.key, written)
     }
     for (const [name, text] of properties) {
@@ -106,7 +119,7 @@ export class Settings {
 
   /** A 32-bit integer; null if the setting is not set and has no default. */
   optionalInteger(key: string): number | null {
-    return this.integerValue(key, JAVA_INTEGER_MIN, JAVA_INTEGER_MAX)
+    return this.keep(key, this.integerValue(key, JAVA_INTEGER_MIN, JAVA_INTEGER_MAX))
   }
 
   /** A 32-bit integer, or the default. */
@@ -116,17 +129,18 @@ export class Settings {
 
   /** An integer up to 2^53, or the default. */
   long(key: string): number {
-    return defined(key, this.integerValue(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))
+    return defined(key, this.keep(key, this.integerValue(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)))
   }
 
   /** A decimal fraction, or the default. */
   ratio(key: string): number {
-    return defined(key, this.ratioOrNull(key))
+    return defined(key, this.keep(key, this.ratioOrNull(key)))
   }
 
   /** A time in hours, see `hoursOf`. */
   hours(key: string): number {
-    return hoursOf(this.read(key).text ?? '', this.originOf(key), (warning) => this.logger.warn(warning))
+    const hours = hoursOf(this.read(key).text ?? '', this.originOf(key), (warning) => this.logger.warn(warning))
+    return this.keep(key, hours)
   }
 
   /** A port; null when none was set or it is 0. */
@@ -151,11 +165,10 @@ export class Settings {
   boolean(key: string): boolean {
     const { entry, text } = this.read(key)
     const word = (text ?? '').toLowerCase()
-    if (word === 'true') return true
-    if (word === 'false') return false
+    if (word === 'true' || word === 'false') return this.keep(key, word === 'true')
     if (entry.isField) throw new ConfigError(`Invalid option ${text} for ${key}. Choose 'true' or 'false.'`, this.originOf(key))
     this.logger.warn(`${this.originOf(key)} counts as false: write true or false`)
-    return false
+    return this.keep(key, false)
   }
 
   /**
@@ -167,7 +180,7 @@ export class Settings {
     const usual = entry.defaultText
     const other = usual === 'yes' ? 'no' : 'yes'
     if (text !== usual && text !== other) this.logger.warn(`${this.originOf(key)} counts as ${usual}: write yes or no`)
-    return (text === other ? other : usual) === 'yes'
+    return this.keep(key, text === other ? other : usual) === 'yes'
   }
 
   /** The text as written, or else the default, which may be null. */
@@ -178,7 +191,7 @@ export class Settings {
     const remedy = `${this.originOf(key)} must be one of: ${choices.filter(Boolean).join(', ')}`
     if (entry.isField) throw new ConfigError(`Invalid option ${text} for ${key}`, remedy)
     this.logger.warn(`${remedy}. ${entry.defaultText === null ? 'It has no effect' : `Using the default, ${entry.defaultText}`}`)
-    return entry.defaultText
+    return this.keep(key, entry.defaultText)
   }
 
   /** Like `text`, for settings that have a default. */
@@ -223,12 +236,48 @@ export class Settings {
       const given = this.values.get(entry.key)
       const isPatternSet = this.patterned.has(entry.key)
       if (given === undefined && !isPatternSet) continue
-      if (!this.keysRead.has(entry.key) && entry.status !== 'no effect') this.checkUnused(entry)
+      if (!this.keysRead.has(entry.key)) this.unused.add(entry.key)
+      if (this.unused.has(entry.key) && entry.status !== 'no effect') this.checkUnused(entry)
       if (entry.status === 'not yet' && asksForSomething(entry, given?.text ?? null)) {
         this.logger.warn(`${given?.origin ?? entry.key} has no effect: ${entry.note ?? ''}`)
       }
       if (entry.status === 'no effect') this.logger.debug(`${given?.origin ?? entry.key} has no effect: ${entry.note ?? ''}`)
     }
+  }
+
+  /** Call it after `checkUnread`. */
+  report(isDistributed: boolean): SettingsReport {
+    const values = new Map<string, { value: string | null; given: string | null }>()
+    const unknown = this.ignored.filter(({ name, isFromFile }) => isFromFile || isServerProperty(name))
+    const ignored = [
+      ...unknown.map(({ origin }) => ({ origin, reason: 'The server reads no setting by this name.' })),
+      ...this.overridden,
+    ]
+    for (const entry of configEntries.filter((each) => !isIgnoredSetting(each))) {
+      const { key } = entry
+      const shown = (text: string | undefined): string | null => (text === undefined ? null : shownValue(entry, text))
+      const given = this.values.get(key)
+      const reason = whyIneffective(entry, isDistributed, this.unused.has(key))
+      if (reason !== null) {
+        if (given !== undefined) ignored.push({ origin: given.origin, reason })
+      } else if (entry.type === 'pattern') {
+        for (const [name, text] of this.patterned.get(key) ?? []) values.set(name, { value: shown(text), given: shown(text) })
+      } else {
+        const value = this.parsed.has(key) ? this.parsed.get(key) : (given?.text ?? entry.defaultText)
+        values.set(key, { value: shown(value?.toString()), given: shown(given?.text) })
+      }
+    }
+    return { values, ignored }
+  }
+
+  private keep<Value extends string | number | boolean | null>(key: string, value: Value): Value {
+    this.parsed.set(key, value)
+    return value
+  }
+
+  private override(winner: string, loser: string): void {
+    this.logger.warn(`${winner} wins over ${loser}`)
+    this.overridden.push({ origin: loser, reason: `${winner} wins.` })
   }
 
   /**
@@ -316,9 +365,8 @@ export class Settings {
     )
   }
 
-  /** Warns only about properties with the `zookeeper.` prefix. Others belong to the runtime or to other programs. */
   private warnAboutUnknownProperty(name: string): void {
-    if (!name.startsWith(PROPERTY_PREFIX) || LAUNCH_SCRIPT_PROPERTIES.has(name)) return
+    if (!isServerProperty(name)) return
     const key = name.slice(PROPERTY_PREFIX.length)
     if (entryOfFileKey(key) !== null) {
       this.logger.warn(`-D${redactFlagName(name)} has no effect: ${key} can only be set in the configuration file`)
@@ -332,6 +380,20 @@ export class Settings {
 /** True for an unknown key, and for one that only matches a catch-all row such as `metricsProvider.*`. */
 export function isIgnoredSetting(entry: ConfigEntry | null): boolean {
   return entry === null || (entry.type === 'pattern' && entry.status === 'no effect')
+}
+
+/** Other properties belong to the runtime, the launch scripts or other programs. */
+function isServerProperty(name: string): boolean {
+  return name.startsWith(PROPERTY_PREFIX) && !LAUNCH_SCRIPT_PROPERTIES.has(name)
+}
+
+/** Why a setting has no effect on this server; null if it has one. */
+function whyIneffective({ key, status, note }: ConfigEntry, isDistributed: boolean, isUnused: boolean): string | null {
+  if (status === 'no effect' || status === 'not yet') return `No effect: ${note ?? ''}`
+  // A standalone server takes its admin port's certificates from `ssl.quorum.*`, and may take its client port from the dynamic file.
+  const isShared = key.startsWith('ssl.quorum.') || key === 'dynamicConfigFile'
+  if (status === 'ensemble' && !isDistributed && !isShared) return 'It applies only to a member of an ensemble.'
+  return isUnused ? 'It belongs to a feature that is turned off.' : null
 }
 
 /** The name of the system property that a file key is exported as. */

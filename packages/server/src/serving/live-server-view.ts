@@ -97,10 +97,12 @@ export class LiveServerView implements ServerView, MetricReadings {
   private stack: ServingStack | null = null
   /** The monotonic time at which the server began to serve. */
   private servingSinceMs = 0
+  private readonly startedMs: number
   private madeInstanceId: string | null = null
 
   constructor(deps: LiveServerViewDeps) {
     this.deps = deps
+    this.startedMs = this.monotonicMs()
     this.whitelist = new FourLetterWordWhitelist(deps.config.fourLetterWordWhitelist.join(','), deps.config.isReadOnlyModeEnabled)
   }
 
@@ -239,6 +241,10 @@ export class LiveServerView implements ServerView, MetricReadings {
 
   get localSessionCount(): number {
     return this.stack?.local?.tracker.size ?? 0
+  }
+
+  get runningMs(): number {
+    return this.monotonicMs() - this.startedMs
   }
 
   get uptimeMs(): number {

@@ -58,6 +58,8 @@ export interface ServerView {
   readonly clientAddress: string
   /** The bound TLS client port; -1 for none. */
   readonly secureClientPort: number
+  /** The time since the server started, in whatever roles. */
+  readonly runningMs: number
   /** Every client port accepts connections. The admin port opens before them, and a reconfiguration can move them. */
   readonly areClientPortsOpen: boolean
   /** The server has its role, but admits no client until it has been restored. */

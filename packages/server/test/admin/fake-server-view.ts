@@ -37,6 +37,7 @@ export class FakeServerView implements ServerView {
   readonly readings: FakeReadings = new FakeReadings()
   lastZxid: number = 0
   clientPort: number = 2181
+  runningMs = 300_000
   secureClientPort: number = -1
   clientAddress: string = '0.0.0.0:2181'
   ensemble: EnsembleView | null = null

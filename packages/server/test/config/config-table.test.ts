@@ -139,6 +139,7 @@ const OTHER_VALUES: Readonly<Record<string, string>> = {
 function content(text: string): object {
   const {
     configText: _text,
+    report: _report,
     fileProperties: _file,
     systemProperties: _properties,
     ...rest

@@ -6,7 +6,8 @@
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { isAnyAddress, isArchive, type Member, makeQuorumVerifier } from '@tskeeper/core'
-import { addressText, epochOf } from '@tskeeper/protocol/basics'
+import { addressText, epochOf, shellQuote } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../../config/server-config.ts'
 import { VERSION_TEXT } from '../../config/version.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { EnsembleView, ServerView } from '../../status/server-view.ts'
@@ -62,7 +63,7 @@ function localState(view: ServerView): OwnState {
     id: view.ensemble?.serverId ?? null,
     mode: view.mode,
     state: view.servingState,
-    uptimeMs: readings.uptimeMs,
+    uptimeMs: view.runningMs,
     nodeCount: readings.znodeCount,
     dataBytes: readings.approximateDataSizeBytes,
     ephemeralCount: readings.ephemeralCount,
@@ -201,6 +202,17 @@ function endpointOf({ clientPort }: ServerView, { membership, serverId }: Ensemb
   // Older configurations omit the client port. Guess this server's own port, unless both members are on the same host.
   const localHosts = membership.members.get(serverId)?.addresses.map((address) => address.host) ?? []
   return localHosts.includes(host) || clientPort <= 0 ? null : { host, port: clientPort, isGuess: true }
+}
+
+/** The options with which a `tskeeper` command reaches this server. The browser's address would not do: it may be a tunnel's. */
+export function connectOptionsOf(view: ServerView, config: ServerConfig): string {
+  const isTls = config.clientPort === null
+  const [bound, port] = isTls
+    ? [config.secureClientPortAddress, view.secureClientPort]
+    : [config.clientPortAddress, view.clientPort]
+  const peerHost = view.ensemble?.membership.members.get(view.ensemble.serverId)?.addresses[0]?.host ?? ''
+  const host = [bound, peerHost].find((each) => each !== '' && !isAnyAddress(each)) ?? view.environment().hostName
+  return `--server ${shellQuote(addressText({ host, port }))}${isTls ? ' --require-tls' : ''}`
 }
 
 /** Summarises the quorum. `up` has the ids of serving members, and `unknown` those of members that cannot be queried. */

@@ -7,13 +7,14 @@ import {
   isQueuePartName,
   isRecipeLeafName,
   type JobPageRequest,
+  type LineState,
   type QueueState,
   type RecipeNodeInfo,
   type RecipeNodeSource,
   RecipeStateReader,
 } from '@tskeeper/protocol/recipe-state'
-import { baseName, childPath } from '@tskeeper/protocol/server'
-import type { JobView, QueuesReply, RecipeReply, ServiceView } from './api.ts'
+import { baseName, childPath, parentPath } from '@tskeeper/protocol/server'
+import type { JobView, RecipeReply, RecipeSearchReply, ServiceView } from './api.ts'
 import { Refused } from './refused-error.ts'
 import { isInstanceEnabled, serviceAddressOf } from './service-address.ts'
 import type { TreeSearchDeps } from './tree-search.ts'
@@ -21,12 +22,13 @@ import type { TreeSearchDeps } from './tree-search.ts'
 /** The most holders that the page lists. The same limit applies to waiters, the jobs of each state, and instances. */
 const LISTED_MAX = 50
 const SHARDS_MAX = 500
-const QUEUES_MAX = 200
+/** The most queues that a search lists, and the most locks. */
+const FOUND_MAX = 200
 /** Enough for the 200 characters that the page shows. */
 const PAYLOAD_BYTES_MAX = 800
 /** The most child names that one request lists. An open page repeats its request, so each must be cheap. */
 const NAMES_MAX = 100_000
-/** The part of `NAMES_MAX` that a search for queues spends on finding them. */
+/** The part of `NAMES_MAX` that a search spends on finding queues and locks. */
 const SEARCHED_MAX = 10_000
 /** The nodes that a search visits between two pauses. */
 const SLICE_VISITS = 200
@@ -44,7 +46,8 @@ export async function describeRecipe(
   const reader = new RecipeStateReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
   const other = (await reader.line(path, names)) ?? (await reader.partitioner(path, names, SHARDS_MAX))
-  const queue = other === null ? await reader.queue(path, names, nowMs, list) : null
+  const isDeadLetters = await reader.isDeadLetterDirectory(path, names)
+  const queue = other === null && !isDeadLetters ? await reader.queue(path, names, nowMs, list) : null
   const recipe = other ?? queue?.state ?? null
   const page = queue?.page && {
     ...queue.page,
@@ -57,6 +60,7 @@ export async function describeRecipe(
     recipe,
     ...(jobs && { jobs }),
     ...(service && { service }),
+    ...(isDeadLetters && { failedJobsOf: parentPath(path) }),
     nowMs,
     isPartlyHidden: source.isPartlyHidden,
     exceededChildren: source.isTooLarge ? NAMES_MAX : null,
@@ -82,24 +86,32 @@ async function describeService(path: string, names: readonly string[], source: T
 }
 
 /** Searches the subtree level by level. Searching and counting have separate limits, so that a long queue hides no other. */
-export async function findQueues(top: string, nowMs: number, deps: TreeSearchDeps): Promise<QueuesReply> {
+export async function findRecipes(top: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeSearchReply> {
   const [searching, counting] = [new TreeSource(top, deps, SEARCHED_MAX), new TreeSource(top, deps, NAMES_MAX - SEARCHED_MAX)]
-  const reader = new RecipeStateReader(counting, 0)
+  const [queueReader, lockReader] = [new RecipeStateReader(counting, 0), new RecipeStateReader(counting, 1)]
   const [paths, queues] = [[top], [] as QueueState[]]
+  // Each directory of a semaphore yields the same semaphore.
+  const locks = new Map<string, LineState>()
   // The loop also visits the paths that it appends.
   for (const [index, path] of paths.entries()) {
     if (index % SLICE_VISITS === SLICE_VISITS - 1) await searching.pause()
     const names = (await searching.list(path)) ?? []
-    const queue = await reader.queue(path, names, nowMs)
-    if (queue !== null && queues.push(queue.state) > QUEUES_MAX) break
-    if (queue !== null) await searching.pause()
+    const queue = await queueReader.queue(path, names, nowMs)
+    if (queue !== null && queues.push(queue.state) > FOUND_MAX) break
+    const lock = locks.size > FOUND_MAX ? null : await lockReader.line(path, names)
+    if (lock !== null) locks.set(lock.path, lock)
+    if (queue !== null || lock !== null) await searching.pause()
     for (const name of names)
       if (!isRecipeLeafName(name) && (queue === null || !isQueuePartName(name))) paths.push(childPath(path, name))
   }
   await searching.checkAgain()
   await counting.checkAgain()
-  const isIncomplete = queues.length > QUEUES_MAX || searching.isTooLarge || searching.isPartlyHidden
-  return { queues: queues.slice(0, QUEUES_MAX).sort((left, right) => (left.path < right.path ? -1 : 1)), isIncomplete }
+  const isIncomplete = Math.max(queues.length, locks.size) > FOUND_MAX || searching.isTooLarge || searching.isPartlyHidden
+  return { queues: firstByPath(queues), locks: firstByPath([...locks.values()]), isIncomplete }
+}
+
+function firstByPath<Found extends { readonly path: string }>(found: readonly Found[]): Found[] {
+  return found.slice(0, FOUND_MAX).sort((left, right) => (left.path < right.path ? -1 : 1))
 }
 
 function decode(bytes: Uint8Array): string {

@@ -9,7 +9,7 @@ import { TreeReader } from './tree-reader.ts'
 export function treeReaderFor(deps: ConsoleDeps, { identities, remoteAddress }: ReadOnlyCall): TreeReader {
   const { view, accessControl, database, connections } = deps
   if (view.servingState === 'not serving')
-    throw new Refused('not serving', 'The server has no leader at the moment: its tree may be stale and is not shown.')
+    throw new Refused('not serving', 'The server has no leader at the moment, so it cannot read the current tree.')
   return new TreeReader({
     database: database(),
     access: accessControl.of(identities, remoteAddress),

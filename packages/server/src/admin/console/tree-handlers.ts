@@ -3,7 +3,7 @@
 import { parseEntryName } from '@tskeeper/protocol/layouts'
 import type { JobPageRequest } from '@tskeeper/protocol/recipe-state'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { ChildrenReply, NodeReply, SearchReply } from './api.ts'
+import type { ChildrenReply, CommandTarget, NodeReply, SearchReply } from './api.ts'
 import {
   type ApiCall,
   type ApiHandlers,
@@ -13,7 +13,8 @@ import {
   pathParameter,
   readOnlyCallOf,
 } from './api-call.ts'
-import { describeRecipe, findQueues } from './recipe-view.ts'
+import { connectOptionsOf } from './ensemble-status.ts'
+import { describeRecipe, findRecipes } from './recipe-view.ts'
 import { Refused } from './refused-error.ts'
 import { eventStreamResponse, response } from './responses.ts'
 import { streamSubtreeChanges } from './subtree-feed.ts'
@@ -30,11 +31,17 @@ const SEARCHES_MAX = 4
 
 export function treeHandlers(deps: ConsoleDeps): ApiHandlers {
   const searches = { count: 0 }
+  const withTarget = async (reply: Promise<object>): Promise<CommandTarget> => ({
+    ...(await reply),
+    connectOptions: connectOptionsOf(deps.view, deps.config),
+  })
   return {
     'GET children': jsonHandler((call) => readChildren(deps, call)),
     'GET node': jsonHandler((call) => readNode(deps, call)),
-    'GET recipe': jsonHandler((call) => describeRecipe(...recipeArguments(deps, call), jobPageParameters(call.query))),
-    'GET queues': jsonHandler((call) => findQueues(...recipeArguments(deps, call))),
+    'GET recipe': jsonHandler((call) =>
+      withTarget(describeRecipe(...recipeArguments(deps, call), jobPageParameters(call.query))),
+    ),
+    'GET recipes': jsonHandler((call) => withTarget(findRecipes(...recipeArguments(deps, call)))),
     'GET search': jsonHandler((call) => search(deps, call, searches)),
     'GET changes': (call) => openSubtreeFeed(deps, call),
     'GET export': (call) => download(deps, call),
@@ -81,8 +88,8 @@ function recipeArguments(deps: ConsoleDeps, call: ApiCall): [path: string, nowMs
 function jobPageParameters(query: ApiCall['query']): JobPageRequest | undefined {
   const [state, name] = [query.get('jobs'), query.get('after') ?? '']
   if (state === null) return undefined
-  if (state !== 'waiting' && state !== 'delayed' && state !== 'running')
-    throw new Refused('bad request', 'The parameter jobs must be waiting, delayed or running.')
+  if (state !== 'waiting' && state !== 'delayed' && state !== 'running' && state !== 'failed')
+    throw new Refused('bad request', 'The parameter jobs must be waiting, delayed, running or failed.')
   const after = parseEntryName(name)
   if (after === null && name !== '') throw new Refused('bad request', "The parameter after must be the name of a job's node.")
   return { state, after }

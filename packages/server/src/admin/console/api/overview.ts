@@ -16,7 +16,7 @@ export interface OwnState {
   readonly id: number | null
   readonly mode: ServerMode
   readonly state: ServingState
-  /** The time since the server began to serve in its current role. */
+  /** The time since the server started. Unlike the metric `uptime`, an election does not reset it. */
   readonly uptimeMs: number
   readonly nodeCount: number
   readonly dataBytes: number

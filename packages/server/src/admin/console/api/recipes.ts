@@ -1,8 +1,14 @@
 // The state of a recipe: a lock, an election, a semaphore, a partitioner, a queue or a service.
 
-import type { JobPage, PagedJob, QueueState, RecipeState } from '@tskeeper/protocol/recipe-state'
+import type { JobPage, LineState, PagedJob, QueueState, RecipeState } from '@tskeeper/protocol/recipe-state'
 
 export type { Contender, LineState, PartitionerState, QueueState } from '@tskeeper/protocol/recipe-state'
+
+/** Accompanies every reply from which the page builds commands. */
+export interface CommandTarget {
+  /** The options with which a `tskeeper` command reaches this server, quoted for a shell. */
+  readonly connectOptions: string
+}
 
 export interface RecipeReply {
   /** Null if the node is not a recipe, or if no client holds it or waits. */
@@ -11,6 +17,8 @@ export interface RecipeReply {
   readonly jobs?: { readonly state: JobState; readonly after: string; readonly page: JobPageView | null }
   /** Only if the node is no other recipe, and has instances of a service as children. */
   readonly service?: ServiceView
+  /** Only if the node holds the failed jobs of a queue: the path of that queue. */
+  readonly failedJobsOf?: string
   /** The server's time, because the browser's clock may differ. */
   readonly nowMs: number
   /** Whether a directory was left out because of its ACL. */
@@ -42,9 +50,11 @@ export interface ServiceView {
   readonly unlistedCount: number
 }
 
-export interface QueuesReply {
+export interface RecipeSearchReply {
   /** The queues at or below the path, sorted by path, without their lists of jobs. */
   readonly queues: readonly QueueState[]
+  /** The locks, elections, semaphores and shards that are held, sorted by path, each with its first holder. */
+  readonly locks: readonly LineState[]
   /** Whether the search left out nodes that are protected or too many. */
   readonly isIncomplete: boolean
 }

@@ -1,5 +1,6 @@
 // The log and the configuration of one server.
 
+import type { SettingsReport } from '../../../config/settings.ts'
 import type { LogLine } from '../../recent-log-buffer.ts'
 
 export interface LogReply {
@@ -10,6 +11,7 @@ export interface LogReply {
 export interface ConfigurationReply {
   readonly file: string | null
   readonly settings: readonly SettingView[]
+  readonly ignored: SettingsReport['ignored']
   /** The active configuration of the ensemble, as in `/zookeeper/config`; null for a standalone server. */
   readonly membership: string | null
   readonly facts: readonly { readonly name: string; readonly value: string }[]
@@ -17,8 +19,10 @@ export interface ConfigurationReply {
 
 export interface SettingView {
   readonly key: string
-  /** Null if the setting has no value. Secrets are masked. */
+  /** The value in effect, with its unit; null if there is none. Secrets are masked. */
   readonly value: string | null
+  /** The configured text, if it differs from the value. */
+  readonly written: string | null
   readonly isSet: boolean
   readonly doc: string
 }

@@ -64,7 +64,9 @@ function belongsTo(event: Draft, server: number, timeMs: number): boolean {
 function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draft> {
   const drafts = new Map<ServerTrouble, Draft>()
   let leaderless: { readonly event: Draft; readonly toMs: number | null } | null = null
-  for (const incident of withoutShutdowns(incidentsFromJournal(entries))) {
+  const incidents = withoutShutdowns(incidentsFromJournal(entries))
+  const joins = entries.filter((entry) => entry.event === 'joined')
+  for (const incident of incidents) {
     const { server, ...kind } = incident
     const { type, fromMs, toMs } = kind
     const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < MERGE_WINDOW_MS
@@ -73,11 +75,30 @@ function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Dra
       drafts.set(incident, leaderless.event)
       continue
     }
-    const event = draft(kind, type === 'killed' ? (toMs ?? fromMs) : fromMs, server ?? 0)
+    const event = draft(kind, type === 'killed' ? killTimeMs(incident, incidents, joins) : fromMs, server ?? 0)
     if (type === 'no leader') leaderless = { event, toMs }
     drafts.set(incident, event)
   }
   return drafts
+}
+
+/**
+ * Estimates the time of a kill, which no journal records. A leader died just before its followers lost it. Of any other server
+ * it is only known that it died after its last journal entry.
+ */
+function killTimeMs(
+  { server, fromMs, toMs }: ServerTrouble,
+  incidents: readonly ServerTrouble[],
+  joins: readonly (ServerEntry & { readonly event: 'joined' })[],
+): number {
+  const role = joins.findLast(({ writer, ms }) => writer === server && ms <= fromMs)
+  if (role?.leader !== server) return fromMs + 1
+  const electedMs = joins.find(({ epoch, ms }) => ms > fromMs && epoch > role.epoch)?.ms ?? Number.POSITIVE_INFINITY
+  // A follower that joined this leader again had a problem of its own.
+  const loss = incidents.find(
+    (each) => each.type === 'no leader' && each.fromMs > fromMs && (each.toMs ?? electedMs) >= electedMs,
+  )
+  return loss !== undefined && loss.fromMs < Math.min(toMs ?? electedMs, electedMs) ? loss.fromMs - 1 : fromMs + 1
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */

@@ -58,6 +58,27 @@ test('expired sessions of a leader that is still down are attributed to the loss
   expect(told([joined(1, 1, 2), looking(100, 1), joined(101, 1, 3, 2)])).toEqual(['no leader 1 *', 'elected 1'])
 })
 
+test('a killed leader comes before the election of its successor, and after earlier problems of a follower', () => {
+  const before = [joined(1, 2, 2), joined(1, 1, 2), looking(60, 1), joined(61, 1, 2)]
+  const after = [looking(150, 1), joined(151, 1, 3, 2), { ...RESTART, lastSignMs: 1000 }]
+  const events = told([...before, ...after]).map((event) => event.replace(' *', ''))
+  expect(events.filter((event) => event !== 'expired')).toEqual([
+    'no leader 1',
+    'joined 1',
+    'killed 2',
+    'no leader 1',
+    'elected 1',
+    'started 2',
+  ])
+})
+
+test('a pause that several timers have recorded is one event', () => {
+  const paused = (second: number, writer: number, durationMs: number): ServerEntry =>
+    at(second, writer, { event: 'paused', durationMs })
+  const entries = [paused(70, 1, 5000), paused(70, 3, 4000), paused(70.01, 1, 9000), paused(80, 1, 5000)]
+  expect(told(entries)).toEqual(['paused 1', 'paused 3', 'paused 1', 'expired *'])
+})
+
 test('frequent slow-disk events do not displace an election', () => {
   const events = told([joined(60, 3), ...Array.from({ length: 1000 }, (_, index) => slow(200 + index, 1, 1000))])
   expect([events[0], events.length]).toEqual(['elected 3', 102])
