@@ -151,10 +151,12 @@ function partsNamed(name: string | undefined): Suite[] {
   return refuse(`${problem}\n\nFor each change: ${namesOf(CHANGE_SUITES)}\n\nEach night: ${namesOf(NIGHTLY_SUITES)}`)
 }
 
-function namesOf(suites: readonly NightlySuite[]): string {
-  return suites
-    .map(({ name, command }) => `'${name}'${typeof command === 'string' ? '' : ` (${command.length} parts)`}`)
-    .join(', ')
+function namesOf(suites: readonly (Suite | NightlySuite)[]): string {
+  return suites.map((suite) => `'${suite.name}'${'minutes' in suite ? ` (${durationOf(suite)})` : ''}`).join(', ')
+}
+
+function durationOf({ command, minutes }: NightlySuite): string {
+  return `${typeof command === 'string' ? '' : `${command.length} parts of `}${minutes} min`
 }
 
 function refuse(message: string): never {

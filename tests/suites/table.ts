@@ -23,6 +23,8 @@ export interface ChangeSuite extends Suite {
 export interface NightlySuite extends Omit<Suite, 'command'> {
   /** One command, or one for each part. Each must finish within an hour on two cores: see README.md. */
   readonly command: string | readonly string[]
+  /** About how long one part takes on two cores. */
+  readonly minutes: number
   /** The result depends on the runtime, so the workflow runs the suite on each supported version of Node, and not only on 24. */
   readonly onEachNode?: true
 }
@@ -213,90 +215,119 @@ function roundsOf(suite: string, partCount: number, rounds: number): string[] {
 
 /** These run each night with new seeds. Servers have I/O threads only with TLS or `node: 'threads'`. */
 export const NIGHTLY_SUITES: readonly NightlySuite[] = [
-  { name: 'new seeds for all tests', command: 'npm run test:all' },
+  { name: 'new seeds for all tests', minutes: 20, command: 'npm run test:all' },
   {
     name: 'long simulation',
+    minutes: 30,
     command: bySeed(2, SEEDS_PER_NIGHT, (seed, share) => `npm run sim -- --minutes 30 --jobs 4 --from ${seed} --seeds ${share}`),
   },
-  { name: 'fault matrix', command: byShard(2, (shard) => `npm run sim:matrix -- --seed "$TSKEEPER_SEED" --shard ${shard}`) },
-  { name: 'all lasting states', command: 'npm run sim:states' },
-  { name: 'storms of clients', command: 'npm run sim -- --storms 20 --jobs 2 --from "$TSKEEPER_SEED"' },
-  { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --jobs 2 --from "$TSKEEPER_SEED"' },
-  { name: 'new thread races', command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },
+  {
+    name: 'fault matrix',
+    minutes: 13,
+    command: byShard(2, (shard) => `npm run sim:matrix -- --seed "$TSKEEPER_SEED" --shard ${shard}`),
+  },
+  { name: 'all lasting states', minutes: 3, command: 'npm run sim:states' },
+  { name: 'storms of clients', minutes: 1, command: 'npm run sim -- --storms 20 --jobs 2 --from "$TSKEEPER_SEED"' },
+  { name: 'lost ensembles', minutes: 8, command: 'npm run sim -- --disasters 1000 --jobs 2 --from "$TSKEEPER_SEED"' },
+  { name: 'new thread races', minutes: 2, command: 'npm run sim -- --races 200 --jobs 2 --from "$TSKEEPER_SEED"' },
   {
     name: 'planted bugs from scratch',
+    minutes: 4,
     command: byShard(3, (shard) => `npm run sim:mutants -- --shard ${shard}`),
   },
   {
     name: 'elections and Zab',
+    minutes: 20,
     command: `npm run sim:consensus -- --minutes 20 --jobs 2 --from "$TSKEEPER_SEED" --seeds ${SEEDS_PER_NIGHT}`,
   },
-  { name: 'planted bugs of elections and Zab', command: 'npm run sim:consensus -- --mutants --seeds 100000 --jobs 2' },
+  {
+    name: 'planted bugs of elections and Zab',
+    minutes: 24,
+    command: 'npm run sim:consensus -- --mutants --seeds 100000 --jobs 2',
+  },
   {
     name: 'large models',
+    minutes: 4,
     packages: 'spin gcc libc6-dev',
     command: byShard(2, (shard) => `npm run test:models -- --nightly --shard ${shard}`),
   },
-  { name: 'unreached branches', command: 'npm run sim:coverage' },
+  { name: 'unreached branches', minutes: 20, command: 'npm run sim:coverage' },
   {
     name: 'history',
+    minutes: 12,
     command: bySeed(
       4,
       2000,
       (seed, share) => `TSKEEPER_SEED=${seed} TSKEEPER_HISTORIES=${share} npx vitest run packages/simulator/test/history`,
     ),
   },
-  { name: 'changed directories', command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },
-  { name: 'whole client', onEachNode: true, packages: APACHE, command: 'npm run test:client' },
+  { name: 'changed directories', minutes: 8, command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },
+  { name: 'whole client', minutes: 4, onEachNode: true, packages: APACHE, command: 'npm run test:client' },
   {
     name: 'compatibility',
+    minutes: 6,
     packages: NIGHTLY_PACKAGES,
     command: byShard(3, (shard) => `${COMPAT} --except configuration --shard ${shard}`),
   },
   {
     name: 'compatibility with 3.9',
+    minutes: 10,
     packages: NIGHTLY_PACKAGES,
     command: byShard(2, (shard) => `${COMPAT} --only configuration,mixed,admin-server,tls,sasl --apache 3.9 --shard ${shard}`),
   },
   {
     name: 'compatibility with 3.10',
+    minutes: 7,
     packages: NIGHTLY_PACKAGES,
     command: byShard(2, (shard) => `${COMPAT} --except mixed,configuration --apache 3.10 --shard ${shard}`),
   },
-  { name: 'mixed ensembles with 3.10', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --only mixed --apache 3.10` },
-  { name: 'recipes with 3.4 and 3.5', packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
+  { name: 'mixed ensembles with 3.10', minutes: 6, packages: NIGHTLY_PACKAGES, command: `${COMPAT} --only mixed --apache 3.10` },
+  { name: 'recipes with 3.4 and 3.5', minutes: 1, packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
   // This includes `scale`, which compares measured speeds and therefore does not gate a change.
   {
     name: 'faults',
+    minutes: 20,
     packages: NIGHTLY_PACKAGES,
     command: byShard(3, (shard) => `${FAULTS} --except ${LONG_FAULTS} --shard ${shard}`),
   },
   {
     name: 'faults with threads',
+    minutes: 23,
     node: 'threads',
     packages: NIGHTLY_PACKAGES,
     command: byShard(3, (shard) => `${FAULTS} --except ${LONG_FAULTS},scale --shard ${shard}`),
   },
-  { name: 'memory under faults', onEachNode: true, command: `${FAULTS} --only non-reader,fuzz` },
-  { name: 'long storm', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
-  { name: 'long storm with threads', node: 'threads', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
-  { name: 'long pauses', packages: DISKS, command: roundsOf('ensemble-pauses', 2, 2600) },
-  { name: 'operators', packages: DISKS, command: roundsOf('ensemble-operators', 3, 50) },
-  { name: 'loss of all voters', packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
-  { name: 'bad day', packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
-  { name: 'drawn sites', node: 'threads', packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 150` },
-  { name: 'drawn sites with 3.9', packages: `${SWITCH_PACKAGES} maven`, command: `${SWITCH} --sites 150 --apache 3.9` },
-  { name: 'migration', packages: APACHE, command: 'npm run demo:migrate' },
-  { name: 'playground', packages: 'chromium', command: 'npm run test:playground' },
-  { name: 'site', packages: 'chromium', command: 'npm run test:site' },
-  { name: 'newest Node', node: 'newest', command: 'npx vitest run packages/{cli,client,server,storage,history,testing}' },
-  { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
-  { name: 'image', packages: 'buildah debootstrap iproute2', command: 'npm run test:image' },
-  { name: 'git dependencies', command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
-  { name: 'other installs', onEachNode: true, command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
-  { name: 'whole integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
+  { name: 'memory under faults', minutes: 2, onEachNode: true, command: `${FAULTS} --only non-reader,fuzz` },
+  { name: 'long storm', minutes: 20, packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
+  { name: 'long storm with threads', minutes: 25, node: 'threads', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
+  { name: 'long pauses', minutes: 30, packages: DISKS, command: roundsOf('ensemble-pauses', 2, 2600) },
+  { name: 'operators', minutes: 19, packages: DISKS, command: roundsOf('ensemble-operators', 3, 50) },
+  { name: 'loss of all voters', minutes: 5, packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
+  { name: 'bad day', minutes: 8, packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
+  { name: 'drawn sites', minutes: 22, node: 'threads', packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 150` },
+  {
+    name: 'drawn sites with 3.9',
+    minutes: 24,
+    packages: `${SWITCH_PACKAGES} maven`,
+    command: `${SWITCH} --sites 150 --apache 3.9`,
+  },
+  { name: 'migration', minutes: 1, packages: APACHE, command: 'npm run demo:migrate' },
+  { name: 'playground', minutes: 4, packages: 'chromium', command: 'npm run test:playground' },
+  { name: 'site', minutes: 4, packages: 'chromium', command: 'npm run test:site' },
+  {
+    name: 'newest Node',
+    minutes: 5,
+    node: 'newest',
+    command: 'npx vitest run packages/{cli,client,server,storage,history,testing}',
+  },
+  { name: 'Kerberos over time', minutes: 4, packages: KERBEROS, command: 'npm run test:kerberos' },
+  { name: 'image', minutes: 6, packages: 'buildah debootstrap iproute2', command: 'npm run test:image' },
+  { name: 'git dependencies', minutes: 7, command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
+  { name: 'other installs', minutes: 4, onEachNode: true, command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
+  { name: 'whole integration with threads', minutes: 22, node: 'threads', command: 'npx vitest run tests/integration' },
   {
     name: 'jobs and schedules',
+    minutes: 4,
     command: bySeed(
       2,
       100,
@@ -306,21 +337,25 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   },
   {
     name: 'recipes in trouble',
+    minutes: 10,
     command: 'TSKEEPER_RECIPE_SEEDS=3 TSKEEPER_RECIPE_CYCLES=1000 npx vitest run packages/simulator/test/recipes',
   },
   {
     name: 'many names',
+    minutes: 6,
     command: byShard(6, (shard) => `TSKEEPER_NAMES=100000 TSKEEPER_SHARD=${shard} npx vitest run many-names`),
   },
-  { name: 'whole upgrade', command: 'npm run test:upgrade' },
-  { name: 'performance regressions', command: [COMPARE_SPEED, `${COMPARE_SPEED} --ensemble 3`] },
+  { name: 'whole upgrade', minutes: 1, command: 'npm run test:upgrade' },
+  { name: 'performance regressions', minutes: 20, command: [COMPARE_SPEED, `${COMPARE_SPEED} --ensemble 3`] },
   {
     name: 'applications',
+    minutes: 24,
     packages: `${NIGHTLY_PACKAGES} postgresql-15 clickhouse-common python3-venv krb5-kdc krb5-admin-server krb5-user`,
     command: 'npm run test:applications',
   },
   {
     name: 'Kubernetes',
+    minutes: 23,
     packages: 'iproute2',
     setUp: 'tests/operations/install.sh /usr/local/bin helm kubernetes',
     command: 'npm run test:kubernetes',
@@ -328,7 +363,7 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
 ]
 
 /** The parts of a suite, with names such as `history 2/4`. A suite of one part keeps its name. */
-export function partsOf(suite: NightlySuite): Suite[] {
+export function partsOf(suite: Suite | NightlySuite): Suite[] {
   const { name, command } = suite
   if (typeof command === 'string') return [{ ...suite, command }]
   return command.map((each, index) => ({ ...suite, name: `${name} ${index + 1}/${command.length}`, command: each }))

@@ -24,11 +24,11 @@ function missingIn(lines: readonly string[], rules: readonly string[]): string[]
   return rules.filter((rule) => !words.has(rule))
 }
 
-const manual = [read('docs/internals/zab.md')]
+const manual = ['zab', 'disks', 'sessions'].map((page) => read(`docs/internals/${page}.md`))
 const code = linesIn('packages/core/src', 'packages/storage/src', 'packages/server/src')
 const tests = linesIn('packages/core/test', 'packages/server/test', 'packages/simulator/test', 'tests/integration')
 
-test.each(MODELS)('zab.md and the code name each rule that %s can switch off', (model) => {
+test.each(MODELS)('the manual and the code name each rule that %s can switch off', (model) => {
   const macros = new Set(read('models', model).match(/(?<=\bWITHOUT_)\w+/g))
   const rules = [...macros].map((macro) => macro.toLowerCase().replaceAll('_', '-'))
   expect(rules).not.toEqual([])

@@ -69,7 +69,8 @@ test('a series that is bounded by minutes stays within the seeds of its night', 
   }
 })
 
-test('each nightly suite has a row with its duration and its last pass', () => {
-  const rows = [...read('tests/suites/README.md').matchAll(/^\| (.+?) \| .+ \| .+ \|$/gm)].map(([, name]) => name)
-  expect(rows.slice(1).sort()).toEqual(NIGHTLY_SUITES.map(({ name }) => name).sort())
+test('the list of suites gives the minutes of each nightly one', () => {
+  const { stderr } = spawnSync(process.execPath, [...TSX, 'tests/suites/run.ts', 'run'], { cwd, encoding: 'utf8' })
+  const listed = [...stderr.matchAll(/'([^']+)' \((?:\d+ parts of )?(\d+) min\)/g)].map(([, name, time]) => [name, Number(time)])
+  expect(listed).toEqual(NIGHTLY_SUITES.map(({ name, minutes }) => [name, minutes]))
 })

@@ -1,4 +1,4 @@
-// Runs schedules of elections and Zab from seeds. See docs/internals/consensus-schedules.md, or --help.
+// Runs schedules of elections and Zab from seeds. See docs/internals/simulator.md#schedules-of-elections-and-zab, or --help.
 
 import { fileURLToPath } from 'node:url'
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'

@@ -1,4 +1,4 @@
-// Runs every event and every ordered pair of events. See docs/internals/fault-matrix.md, or --help.
+// Runs every event and every ordered pair of events. See docs/internals/simulator.md#the-fault-matrix, or --help.
 
 import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
 import { availableParallelism } from 'node:os'

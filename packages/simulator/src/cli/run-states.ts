@@ -1,4 +1,4 @@
-// Compares the pauses of the table of lasting states with the stored ones. See docs/internals/lasting-states.md, or --help.
+// Compares the pauses of the table of lasting states with the stored ones. See docs/internals/simulator.md#lasting-states, or --help.
 
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
