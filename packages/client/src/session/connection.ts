@@ -18,6 +18,7 @@ import { formatHost, type HostPort } from '../connect-string.ts'
 import { errorFromWire, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
+import { canProbeThrough, ReachabilityProbe, type ServerList } from '../servers/reachability-probe.ts'
 import type { Stat } from '../stat.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
 import { FrameSplitter, FrameTooLongError } from './frame-splitter.ts'
@@ -26,7 +27,6 @@ import type { LastZxid } from './last-zxid.ts'
 import { OutputBuffer } from './output-buffer.ts'
 import { ReplyEventSequencer } from './reply-event-sequencer.ts'
 import { type AnyRequest, type NoReplyErrorCode, RequestStatus, requestEncodingError, requestTooLargeError } from './request.ts'
-import { canProbeThrough, type ServerList, SilentServerProbe } from './silent-server-probe.ts'
 
 /** Servers keep a result of up to 128 KiB, which holds this many operations of a transaction with a Stat and a short path each. */
 const KEPT_RESULTS_MAX = 1_000
@@ -140,7 +140,7 @@ export class Connection implements TransportHandler {
   #lastHeardMs = 0
   #isReadOnly = false
   /** Null unless the client may leave this server before the read timeout. */
-  #probe: SilentServerProbe | null = null
+  #probe: ReachabilityProbe | null = null
   /** The send times of the unanswered pings, oldest first. All pings have one xid, so only their order identifies them. */
   readonly #pingsSentMs: number[] = []
   #unansweredAuthCount = 0
@@ -206,7 +206,7 @@ export class Connection implements TransportHandler {
   allowProbes(): void {
     const { runtime, servers } = this.#context
     if (servers !== undefined && this.target !== null && !this.#isReadOnly && canProbeThrough(runtime.transport))
-      this.#probe ??= new SilentServerProbe(runtime, servers, this, this.target)
+      this.#probe ??= new ReachabilityProbe(runtime, servers, this, this.target)
   }
 
   /** Sets the timeout for DNS lookup, connect and handshake to `limitMs` from now. */

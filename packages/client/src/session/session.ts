@@ -1,4 +1,4 @@
-// A client's session: its state, its connections one after the other, and its end. `server-selector.ts` finds the servers.
+// A client's session: its state, its connections one after the other, and its end. `servers/` finds the servers.
 //
 //   attempt -> connection -> grant -> [name, SASL] -> auth, watches, requests ---> connected
 //      ^                        |                                                     |
@@ -21,11 +21,13 @@ import { closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
+import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from '../servers/connect-errors.ts'
+import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from '../servers/server-selector.ts'
+import { expiredError, SessionLossDetector, type SessionLossOwner } from '../servers/session-loss-detector.ts'
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import { warnOfIncident } from '../warning-logger.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, defaultXidRange, retryWritesXidRange } from './connection.ts'
 import { CredentialList } from './credential-list.ts'
 import { DeferredCalls } from './deferred-calls.ts'
@@ -48,9 +50,7 @@ import {
 } from './request.ts'
 import { isRefusal, RequestRecovery } from './request-recovery.ts'
 import { SaslLogin } from './sasl-login.ts'
-import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from './server-selector.ts'
 import { SessionLiveness } from './session-liveness.ts'
-import { expiredError, SessionLossDetector, type SessionLossOwner } from './session-loss-detector.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
 import { UnsentRequestQueue } from './waiting-requests.ts'

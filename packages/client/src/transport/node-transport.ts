@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions, checkServerIdentity, TLSSocket } from 'node:tls'
 import { isCertificateFor, isIpAddress, serverNameOption } from '@tskeeper/protocol/basics'
 import { asError, inspected, messageOf } from '../callback-errors.ts'
-import { DIRECT_CONNECT } from '../session/silent-server-probe.ts'
+import { DIRECT_CONNECT } from '../servers/reachability-probe.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transport, TransportConnection, TransportHandler, TransportTarget } from './transport.ts'
 

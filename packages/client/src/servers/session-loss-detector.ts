@@ -11,7 +11,7 @@
 //                 or one has been behind for a session timeout
 //                 or one that was behind grants the session, or has it while another grants it
 //
-// The session's own attempts supply the refusals. Probes (`server-probe.ts`) add what a refusal omits: the server's zxid, its id,
+// The session's own attempts supply the refusals. Probes (`refusal-probe.ts`) add what a refusal omits: the server's zxid, its id,
 // whether it has local sessions, and whether it accepts the ensemble's name. Each probe costs a session, so they wait until every server
 // has been tried.
 
@@ -21,12 +21,12 @@ import { ZooKeeperError } from '../errors.ts'
 import type { SessionCredentials } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
+import type { Connection } from '../session/connection.ts'
+import type { CredentialList } from '../session/credential-list.ts'
+import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
-import type { Connection } from './connection.ts'
-import type { CredentialList } from './credential-list.ts'
-import { type ProbeResult, ServerProbe } from './server-probe.ts'
+import { type ProbeResult, RefusalProbe } from './refusal-probe.ts'
 import type { ServerSelector } from './server-selector.ts'
-import type { SessionSettings } from './session-settings.ts'
 
 const PROBE_PAUSE_MS_MIN = 1_000
 /** How often a server is checked for local sessions. A write at the wrong moment hides them from one probe. */
@@ -65,7 +65,7 @@ class Evidence {
   /** The result of the latest probe since the address began to answer "expired". */
   probed: ProbeResult | null = null
   behind: BehindProof | null = null
-  probe: ServerProbe | null = null
+  probe: RefusalProbe | null = null
   /** How many probes have followed an answer of "expired". */
   probeCount = 0
   /** Whether the latest attempt was refused, and no probe has followed it. */
@@ -262,7 +262,7 @@ export class SessionLossDetector {
       logsIn: this.#logsIn,
     }
     evidence.isProbeDue = false
-    evidence.probe = new ServerProbe(this.#settings, this.#auth, request, (result) => {
+    evidence.probe = new RefusalProbe(this.#settings, this.#auth, request, (result) => {
       evidence.probe = null
       if (behind !== null && session !== null) behind.hasSession = result.isGranted
       else this.#record(evidence, result)

@@ -15,14 +15,14 @@
 import { exists, sync } from '../operations/read-operations.ts'
 import { closeSession, noOpWriteOperation } from '../operations/session-operations.ts'
 import type { SessionCredentials } from '../options.ts'
+import { Connection, type ConnectionOwner, defaultXidRange } from '../session/connection.ts'
+import { CredentialList } from '../session/credential-list.ts'
+import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from '../session/handshake.ts'
+import { LastZxid } from '../session/last-zxid.ts'
+import { type AnyRequest, internalRequest, Request } from '../session/request.ts'
+import { SaslLogin } from '../session/sasl-login.ts'
+import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
-import { Connection, type ConnectionOwner, defaultXidRange } from './connection.ts'
-import { CredentialList } from './credential-list.ts'
-import { EMPTY_SESSION_PASSWORD, type HandshakeReply } from './handshake.ts'
-import { LastZxid } from './last-zxid.ts'
-import { type AnyRequest, internalRequest, Request } from './request.ts'
-import { SaslLogin } from './sasl-login.ts'
-import type { SessionSettings } from './session-settings.ts'
 
 const BYTES_MAX = 1024 * 1024
 /** Timeout of the probe's connection and session. Normally the probe closes the session itself. */
@@ -55,7 +55,7 @@ export interface ProbeResult {
 
 type Done = (result: ProbeResult) => void
 
-export class ServerProbe implements ConnectionOwner {
+export class RefusalProbe implements ConnectionOwner {
   readonly #isResuming: boolean
   readonly #seenEpoch: bigint
   readonly #connection: Connection

@@ -70,7 +70,7 @@ function sharedChecksOf(runtime: ClientRuntime, { address, port }: TransportTarg
   return shared
 }
 
-export class SilentServerProbe {
+export class ReachabilityProbe {
   readonly #runtime: ClientRuntime
   readonly #servers: ServerList
   readonly #connection: ProbedConnection

@@ -1,6 +1,6 @@
 import { Op, OUTCOMES_END_ALLOWING_PROBES } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { canProbeThrough, DIRECT_CONNECT } from '../../src/session/silent-server-probe.ts'
+import { canProbeThrough, DIRECT_CONNECT } from '../../src/servers/reachability-probe.ts'
 import { nodeTransport } from '../../src/transport/node-transport.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 

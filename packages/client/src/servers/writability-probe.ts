@@ -13,7 +13,7 @@ const ISRO_REQUEST = encode('isro')
  * Looks for a writable server while the client is connected to a read-only one. Sends `isro` to the other servers in turn, with
  * delays that double from 100 ms to a minute.
  */
-export class WritableServerProbe {
+export class WritabilityProbe {
   readonly #runtime: ClientRuntime
   readonly #dialer: AddressResolver
   readonly #servers: readonly HostPort[]

@@ -1,5 +1,14 @@
-// Chooses the server and address for each connection attempt, the delay before it, and its timeout. The session (`session.ts`)
-// gets the result of each attempt and decides whether to continue.
+// Chooses the server and address for each connection attempt, the delay before it, and its timeout. The session gets the result of
+// each attempt and decides whether to continue. This folder finds and judges servers:
+//
+//   host-list -> address-resolver -> pending-connects -> attempt
+//       ^                                                   |
+//       +-- failed (connect-errors) <-----------------------+
+//       +-- refused: why? <---------------------------------+   refusal-probe
+//       |      +-> session-loss-detector -> expired         v
+//       |                                               connected
+//       +-- silent: is the host reachable? <----------------+   reachability-probe
+//       +-- read-only: does another accept writes? <--------+   writability-probe
 //
 // Each regular attempt looks up and dials afresh, because an earlier lookup or handshake may be lost, or deep in SYN backoff. It
 // may also be merely slow, so the oldest continues in the background, and the first result wins.
@@ -12,14 +21,14 @@
 import { type ConnectString, formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import type { ClientRuntime, Random, Resolver, TimerHandle } from '../runtime/runtime.ts'
+import type { Connection } from '../session/connection.ts'
+import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { AddressResolver } from './address-resolver.ts'
-import type { Connection } from './connection.ts'
 import { HostList, isSameServer } from './host-list.ts'
 import { DnsLookupRace, type LookupCallback, ReattachableSocket } from './pending-connects.ts'
-import type { SessionSettings } from './session-settings.ts'
-import type { ServerList } from './silent-server-probe.ts'
-import { WritableServerProbe } from './writable-server-probe.ts'
+import type { ServerList } from './reachability-probe.ts'
+import { WritabilityProbe } from './writability-probe.ts'
 
 /** The servers of a connect string. */
 export type ConnectStringServers = Pick<ConnectString, 'hosts' | 'service'>
@@ -105,7 +114,7 @@ export class ServerSelector {
   /** How many of the next attempts begin without a pause. */
   #hurriedCount = 0
   #pause: TimerHandle | null = null
-  #probe: WritableServerProbe | null = null
+  #probe: WritabilityProbe | null = null
 
   constructor({ hosts, service }: ConnectStringServers, user: ServerSelectorOwner, settings: SessionSettings) {
     const { runtime } = settings
@@ -223,7 +232,7 @@ export class ServerSelector {
   /** Looks for a writable server while the client is connected to a read-only one. */
   probeForWritableServer(connection: Connection): void {
     const others = this.#hosts.others(connection.server)
-    this.#probe = new WritableServerProbe(this.#settings.runtime, this.#dialer, others, (server) => {
+    this.#probe = new WritabilityProbe(this.#settings.runtime, this.#dialer, others, (server) => {
       this.#hosts.prefer(server)
       connection.close(new Error(`${formatHost(server)} accepts writes`))
     })
