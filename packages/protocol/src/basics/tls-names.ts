@@ -26,7 +26,11 @@ interface NamedCertificate {
 
 /** Whether the certificate lists the address or host name. OpenSSL compares a final dot, which certificates rarely have. */
 export function isCertificateFor(certificate: NamedCertificate | undefined, host: string): boolean {
-  if (isIpAddress(host)) return certificate?.checkIP(host) !== undefined
+  try {
+    if (isIpAddress(host)) return certificate?.checkIP(host) !== undefined
+  } catch {
+    // `checkIP` throws for any form but the standard one, such as `127.1`. Only a name in the certificate can match that.
+  }
   return (certificate?.checkHost(host) ?? certificate?.checkHost(withoutFinalDot(host))) !== undefined
 }
 

@@ -70,6 +70,15 @@ function setUp(hosts: string[], answers: Record<string, Answer>) {
   return { asked, cache, configure, verify }
 }
 
+test.each(['127.1', '10.0.0.1.', '123456789012', '1::2::3'])(
+  'the host %s, which is no standard address, does not end the check',
+  async (host) => {
+    const { verify } = setUp([ZK1], { [ZK1]: [PEER] })
+    expect(await verify('zk1', PEER, true, host)).toBeNull()
+    expect(await verify('zk2', PEER, true, host)).toMatch(BLAMED)
+  },
+)
+
 test("only a certificate for a configured member whose last good lookup gave the peer's address passes", async () => {
   const ANSWERS: Answer[] = [[PEER], [OTHER], [OTHER, PEER], 'fails', 'hangs']
   const histories = ANSWERS.flatMap((first) => ANSWERS.map((second) => [first, second] as const))
