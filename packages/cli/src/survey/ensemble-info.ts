@@ -216,7 +216,7 @@ export function notServingReason(member: MemberInfo): string {
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'
-  if (client.kind === 'not serving') return 'It is looking for a leader, or still starting.'
+  if (client.kind === 'not serving') return client.reason ?? 'It is looking for a leader, or still starting.'
   if (client.kind === 'foreign') return 'Something other than a ZooKeeper server answers on its client port.'
   if (client.kind === 'silent') return `Its client port does not answer: ${client.problem}.`
   if (adminProblem !== null) return `Its admin port gives no diagnosis: ${adminProblem}.`

@@ -1,4 +1,4 @@
-import { parseMembershipText } from '@tskeeper/server/internal/tools'
+import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { DNS_PROBLEM } from '../../src/connect/four-letter-client.ts'
 import type { ConfigFileInfo } from '../../src/connect/local-config.ts'
@@ -44,6 +44,29 @@ test('without a quorum each missing voter is named with its reason', () => {
 Server 1 (zk1:2181): ${reason}
 Server 2 (zk2:2181): Its client port does not answer: connection refused.
 Server 3 (zk3:2181): Its client port does not answer: connection refused.`,
+  ])
+})
+
+test("the choices of a member with another cluster's data are the remedy, with or without a quorum", () => {
+  const cause = 'Server 1 waits for an operator: its data belongs to another cluster than that of servers 2 and 3.'
+  const address = 'Another ensemble (cluster ID 7) answers at 10.0.0.2, the address of server 2.'
+  const choices = ['This server keeps its data.', 'To take theirs, run `mv a. b`.', 'To replace it, run `c`.', 'See "D".']
+  const reason = [cause, address, ...choices].join(' ')
+  const waiting = exampleMember(1, {}, { serving_state: 'not serving', reason, leader_id: null })
+  expect(checkQuorum(exampleEnsembleInfo([waiting, exampleMember(2), exampleMember(3)]))).toMatchObject([
+    { problem: `Server 1 (zk1:2181) serves no clients. ${cause}`, remedy: choices.join('\n') },
+  ])
+  const [finding] = checkQuorum(exampleEnsembleInfo([waiting, unreachableMember(2), unreachableMember(3)]))
+  expect(finding?.problem.split('\n')[1]).toBe(`Server 1 (zk1:2181): ${cause}`)
+  expect(finding?.remedy).toBe(`For server 1: ${choices.join('\n')}`)
+})
+
+test('a member without an admin server gives its reason on the client port', () => {
+  const reason = 'Server 1 waits for the end of an election.'
+  const client = parseSrvrAnswer(`This ZooKeeper instance is not currently serving requests\n${reason}\n`)
+  const members = [exampleMember(1, { diagnosis: null, client }), exampleMember(2), exampleMember(3)]
+  expect(checkQuorum(exampleEnsembleInfo(members))).toMatchObject([
+    { problem: `Server 1 (zk1:2181) serves no clients. ${reason}` },
   ])
 })
 

@@ -138,6 +138,11 @@ export class LearnerController {
       this.shell.end('this server connects again, to tell its leader of the approval')
   }
 
+  /** Whether this server is joining a winner that has run standalone. */
+  get hasStandaloneLeader(): boolean {
+    return this.keepsLeader
+  }
+
   /** Call with LEADERINFO before `packet`. `extension` is null for an Apache leader. Returns false if this server refuses the leader. */
   leaderGreeted(zxid: number, extension: Pick<Extension, 'identity' | 'historyId' | 'hasRunStandalone'> | null): boolean {
     if (this.refuses(this.context.neighbours.whyLeaderRefused(extension, epochOf(zxid), this.elected))) {

@@ -90,6 +90,8 @@ export class EpochAckDiskTracker {
 
   /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */
   explain(missing: string): string {
+    if (this.local.disk.kind === 'standalone')
+      return `${missing}, since this server has run standalone, and they may have writes that it lacks. Start them, and let them reach this server's quorum port`
     if (mayHaveForgottenAcks(this.local.disk))
       return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
     if (this.with('new').size === 0) return missing

@@ -1259,7 +1259,7 @@ test('a member that has run standalone leads only if all voters, or one from eve
   const bench = new Bench({ use: 'standalone' })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('promises')
-  expect(bench.leader.waitReason).toContain("since this server's disk is from elsewhere")
+  expect(bench.leader.waitReason).toContain('since this server has run standalone')
   bench.promise(bench.greet(3), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('newLeader')
 })

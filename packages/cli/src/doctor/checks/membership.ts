@@ -35,6 +35,11 @@ export function checkMembership(info: EnsembleInfo): readonly Finding[] {
   )
   if (first === undefined) return []
   const isKnownOnlyToEmpty = info.members.some(({ diagnosis }) => diagnosis?.reason?.includes(NEWER_LIST_ADVICE))
+  // Equal lists would merge a neighbour with this ensemble.
+  const caution =
+    otherEnsembleWarnings(info.members).length === 0
+      ? ''
+      : "Change no list while one of these servers may be a neighbour's at a reused address.\n"
   return others.flatMap((other): Finding[] => {
     const differences = membershipDifferences(first, other)
     if (differences.length === 0) return []
@@ -45,7 +50,7 @@ export function checkMembership(info: EnsembleInfo): readonly Finding[] {
         meaning: 'They may fail to connect to each other, or disagree on what a majority is.',
         remedy: isKnownOnlyToEmpty
           ? `${NEWER_LIST_ADVICE}.`
-          : 'Give all members the same server.N lines and restart them one after the other. After a reconfiguration the list is in the file that dynamicConfigFile names.',
+          : `${caution}Give all members the same server.N lines and restart them one after the other. After a reconfiguration the list is in the file that dynamicConfigFile names.`,
       },
     ]
   })

@@ -39,17 +39,31 @@ export function checkQuorum({ members, membership }: EnsembleInfo): readonly Fin
   }))
 }
 
+/** The reason of a member that waits for a decision: the cause, the addresses that `checkOtherEnsembles` reports, and the choices. */
+const DECISION = /^(Server \d+ waits for an operator: .*?\.) (?:Another ensemble .*?server \d+\. )*(.+)$/
+
+/** `choices` is null unless the member waits for an operator's decision. It has a line for each command. */
+function explain(member: MemberInfo): { readonly cause: string; readonly choices: string | null } {
+  const reason = notServingReason(member)
+  const [, cause = reason, choices] = DECISION.exec(reason) ?? []
+  return { cause, choices: choices?.replaceAll(/\. (?=To take|To replace|See ")/g, '.\n') ?? null }
+}
+
+function remedyFor(member: MemberInfo): string {
+  return explain(member).choices ?? `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`
+}
+
 function aloneAndAway(member: MemberInfo): Finding {
   return {
     severity: 'error',
-    problem: `${capitalize(member.name)} serves no clients. ${notServingReason(member)}`,
+    problem: `${capitalize(member.name)} serves no clients. ${explain(member).cause}`,
     meaning: 'Clients can neither read nor write here.',
-    remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
+    remedy: remedyFor(member),
   }
 }
 
 function reasonLine(member: MemberInfo): string {
-  return `${capitalize(member.name)} (${member.address}): ${notServingReason(member)}`
+  return `${capitalize(member.name)} (${member.address}): ${explain(member).cause}`
 }
 
 function quorumHidden(away: readonly MemberInfo[]): Finding {
@@ -58,6 +72,10 @@ function quorumHidden(away: readonly MemberInfo[]): Finding {
 
 function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberInfo[]): Finding {
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
+  const decisions = away.flatMap((member) => {
+    const { choices } = explain(member)
+    return choices === null ? [] : `For ${member.name}: ${choices}`
+  })
   return {
     severity: 'error',
     problem: [
@@ -66,7 +84,10 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
     ].join('\n'),
     meaning:
       'Clients cannot write, and most cannot read. Nothing that was acknowledged is lost, unless disks are lost or corrupt.',
-    remedy: `Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost or incomplete, see docs/operating/recovery.md.${tlsHint(away)}`,
+    remedy:
+      decisions.length > 0
+        ? decisions.join('\n')
+        : `Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost or incomplete, see docs/operating/recovery.md.${tlsHint(away)}`,
   }
 }
 
@@ -74,11 +95,11 @@ function oneAway(member: MemberInfo, isFragile: boolean): Finding {
   if (isHiddenByDns(member)) return { severity: 'warning', problem: reasonLine(member), ...DNS_OUTAGE }
   return {
     severity: 'warning',
-    problem: `${capitalize(member.name)} (${member.address}) serves no clients. ${notServingReason(member)}`,
+    problem: `${capitalize(member.name)} (${member.address}) serves no clients. ${explain(member).cause}`,
     meaning: isFragile
       ? 'The ensemble is serving, but will stop if one more voter fails.'
       : 'The ensemble is serving. The clients of this member have moved to other members.',
-    remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
+    remedy: remedyFor(member),
   }
 }
 

@@ -14,13 +14,15 @@ import type { MemberReport } from './api.ts'
 
 export type SrvrAnswer =
   | { readonly kind: 'report'; readonly report: Omit<MemberReport, 'lag'> }
-  | { readonly kind: 'not serving' }
+  /** Only our ensemble members give a reason. */
+  | { readonly kind: 'not serving'; readonly reason?: string | undefined }
   /** The server's whitelist excludes `srvr`. */
   | { readonly kind: 'refused' }
   | { readonly kind: 'foreign' }
 
 export function parseSrvrAnswer(text: string): SrvrAnswer {
-  if (text.includes('not currently serving requests')) return { kind: 'not serving' }
+  if (text.includes('not currently serving requests'))
+    return { kind: 'not serving', reason: /^Server \d+ \P{Cc}*$/mu.exec(text)?.[0] }
   if (text.includes('not in the whitelist')) return { kind: 'refused' }
   const field = (name: string): string => new RegExp(`^${name}: (.*)$`, 'm').exec(text)?.[1]?.trim() ?? ''
   const mode = field('Mode')

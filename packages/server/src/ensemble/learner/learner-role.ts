@@ -114,7 +114,10 @@ export class LearnerRole implements Role, QuorumLinkHandler, LearnerShell, Learn
   // --- Role ------------------------------------------------------------------------------------
 
   readonly leadership = null
-  readonly obstacle = null
+  get obstacle(): string | null {
+    if (!this.controller.hasStandaloneLeader || this.progress !== 'discovery') return null
+    return `its leader, server ${this.deps.leaderId}, which has run standalone and so needs more voters than a quorum. Start absent voters, and see the status of that server`
+  }
 
   get observerMasterId(): string | null {
     const { masterId } = this.masterConnector
