@@ -117,8 +117,8 @@ export class RecoveryLab implements AsyncDisposable {
     return printed
   }
 
-  /** Waits until the member's log, `status` and `doctor` print the same command after these words, and runs it unchanged. */
-  async runAdvice(id: number, words: string): Promise<void> {
+  /** Waits until the member's log, `status` and `doctor` print the same command after these words, and returns it. */
+  async advice(id: number, words: string): Promise<string> {
     const pattern = new RegExp(`${words}, run \`([^\`]+)\``)
     await this.untilLog(id, pattern)
     const [, command = ''] = pattern.exec(this.log(id)) ?? []
@@ -126,6 +126,11 @@ export class RecoveryLab implements AsyncDisposable {
       const output = await this.outputOf(id, `tskeeper ${tool}`)
       if (!output.includes(command)) throw new FaultFound(`${tool} does not print "${command}": ${output}`)
     }
+    return command
+  }
+
+  /** Runs a printed command unchanged. */
+  async paste(id: number, command: string): Promise<void> {
     await this.succeed(id, command, command)
   }
 

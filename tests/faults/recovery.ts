@@ -310,9 +310,9 @@ const cases: FaultCase[] = Object.entries(scenarios).map(([heading, scenario]) =
 }))
 
 /** A standalone server is started as a member after the new servers have formed an ensemble. */
-function lateServerCase(members: readonly number[], choice: 'take' | 'keep', hasLogsApart: boolean): FaultCase {
+function lateServerCase(members: readonly number[], choice: 'take' | 'keep', hasLogsApart: boolean, stopped?: number): FaultCase {
   return {
-    name: `the printed commands, ${choice}, ${members.length} voters${hasLogsApart ? ', with a dataLogDir' : ''}`,
+    name: `the printed commands, ${choice}, ${members.length} voters${hasLogsApart ? ', with a dataLogDir' : ''}${stopped === undefined ? '' : ', one down'}`,
     only: 'ours',
     async run() {
       await using lab = await RecoveryLab.open()
@@ -333,11 +333,20 @@ function lateServerCase(members: readonly number[], choice: 'take' | 'keep', has
       for (const id of members) lab.writeConfig(id, 'zoo.cfg', members, id === 1 ? logs : {})
       if (others.length === 1) await lab.run('# zk2\nzkServer.sh restart')
       await lab.run('# zk1\nzkServer.sh start')
-      await lab.runAdvice(1, choice === 'take' ? "To take the others' data" : "with this server's instead")
+      const command = await lab.advice(1, choice === 'take' ? "To take the others' data" : "with this server's instead")
+      if (stopped !== undefined) await lab.run(`# zk${stopped}\nzkServer.sh stop`)
+      // The first paste of a restore is declined, so the second must still find the member's former files.
+      await lab.paste(1, choice === 'take' ? command : `${command} < /dev/null | grep 'Nothing was changed'`)
+      await lab.paste(1, command)
+      await lab.whenServing([1])
+      await lab.create(1, '/later')
+      await lab.paste(1, command)
+      if (stopped !== undefined) await lab.run(`# zk${stopped}\nzkServer.sh start`)
       await lab.whenServing(members)
       for (const id of members) {
         const isKept = await lab.has(id, '/own')
         expect(isKept === (choice === 'keep') && isKept !== (await lab.has(id, '/theirs')), `server ${id} has the wrong tree`)
+        expect(await lab.has(id, '/later'), `a repeated command has removed a later write from server ${id}`)
       }
       return 'the log, status and doctor agree'
     },
@@ -351,6 +360,7 @@ export const recoverySuite: FaultSuite = {
     lateServerCase([1, 2, 3], 'take', true),
     lateServerCase([1, 2, 3], 'keep', true),
     lateServerCase([1, 2], 'keep', false),
+    lateServerCase([1, 2, 3], 'keep', false, 2),
     {
       name: 'every procedure in recovery.md has a test case',
       only: 'ours',

@@ -86,6 +86,9 @@ test.each([1, 2, 3, 4])("server %i keeps another cluster's disk until an operato
   expect([1, 2, 3, 4].filter((each) => !serves(trio, each))).toEqual([id])
   expect(clusterIdOf(trio, id)).toBe('12345')
   expect(trio.node(id).view?.ensemble?.waitingFor).toContain(`mv ${DATA} ${DATA}.cluster-12345 &&`)
+  // These servers have no admin server, which a restore needs.
+  expect(trio.node(id).view?.ensemble?.waitingFor).toMatch(/use neither.*instead, set admin.enableServer=true/)
+  expect(trio.node(id).view?.ensemble?.waitingFor).not.toContain('tskeeper restore')
 
   removeData(trio.node(id))
   trio.node(id).start()
@@ -197,6 +200,19 @@ test.each([
 })
 
 const TRIO = [1, 2, 3].map((id) => ({ id, list: [1, 2, 3] }))
+
+test('a winner that has run standalone, and its follower, say why they wait and how to go on', async () => {
+  const { node, start, serveWithin, runOnce, runAlone } = placeServers(...TRIO)
+  await runOnce(1, 2, 3)
+  await runAlone(3, '/alone')
+  start(3, 2)
+  expect(await serveWithin(1500, 3)).toBe(false)
+  const [follower, winner] = [2, 3].map((machine) => node(machine).view?.ensemble?.waitingFor)
+  expect(follower).toContain('its leader, server 3, which has run standalone')
+  expect(winner).toMatch(/^server 1, since this server has run standalone.*quorum port.*create the file \S+initialize$/)
+  start(1)
+  expect(await serveWithin(10_000, 1, 2, 3)).toBe(true)
+})
 
 test("a member keeps its tree although a neighbour serves at a quorum of its voters' addresses", async () => {
   const { node, start, serveWithin, runOnce, ask } = placeServers(...TRIO)

@@ -20,8 +20,11 @@ export function podDiskChoices(pod: PodSettings): DiskChoices {
     id === pod.id ? [] : `${podHostName(pod, id)}:${podClientPort(pod)}`,
   )
   const restore = `tskeeper restore ${directories.join(' --logs ')} --server ${others.join(',')} --end-sessions`
+  const look = `${kubectl} exec ${name} -- tskeeper shell --server ${others.join(',')} ls /`
+  // Once the pod has joined, a repeated line would overwrite the only copy of its former files, or restore its new ones.
+  const isWaiting = `${kubectl} exec ${name} -- tskeeper status | grep -q 'Server ${pod.id} waits for an operator'`
   return {
-    takeOthers: `${kubectl} exec ${name} -- tar c ${directories.join(' ')} > ${name}.tar && ${replace}`,
-    keepOwn: `${kubectl} exec -i ${name} -- ${restore} && ${replace}`,
+    takeOthers: `${isWaiting} && ${kubectl} exec ${name} -- tar c ${directories.join(' ')} > ${name}.tar && ${replace}`,
+    keepOwn: `${isWaiting} && ${look} && ${kubectl} exec -i ${name} -- ${restore} && ${replace}`,
   }
 }

@@ -158,7 +158,11 @@ export class QuorumPeerComponents implements MemberRuntimeState {
     this.joinState = new JoinStatusReporter({
       timers: runtime.timers,
       logger,
-      diskChoices: () => diskChoicesText({ config, directories, supervisor: runtime.supervisor }, this.localHistory.id),
+      diskChoices: () =>
+        diskChoicesText(
+          { config, directories, supervisor: runtime.supervisor, permissionPath: this.newDiskPermission.path },
+          this.localHistory.id,
+        ),
       permission: this.newDiskPermission,
       port: this.leadingPort,
       election: () => this.election,
