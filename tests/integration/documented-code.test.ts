@@ -206,7 +206,7 @@ test.for<[string, unknown[]]>([
     zk,
     writeReport: () => did('report'),
     runNextJob: () => did('job'),
-    computeStep: () => did('step'),
+    computeStep: async () => did('step'),
     consume: () => (++shards < 3 ? console.log('shard') : did('shard')),
     sendMail: (to: string) => did(`mail to ${to}`),
     call: (address: string, port: number) => did(`call ${address}:${port}`),
