@@ -352,6 +352,54 @@ test.each(Object.keys(LIBRARIES).flatMap((library) => ['at once', 'node by node'
   },
 )
 
+test.each(['--discard all', '--discard ID', '--requeue all', '--empty', '--cancel ID', '--run-now ID'])(
+  'no job returns that has run or was removed on purpose after queue %s',
+  async (action) => {
+    await using stage = await start()
+    const queue = new DelayQueue(stage.zk, '/app/mails')
+    const isFailed = /discard|requeue/.test(action)
+    const ids: string[] = []
+    for (const job of 'abc') ids.push(jobIdOf(await queue.put(job, { delayMs: isFailed ? 0 : 3_600_000 })))
+    if (isFailed) await (await queue.take()).fail({ reason: 'before' })
+    const to = await stage.mistake()
+    if (isFailed) for (const _ of 'bc') await (await queue.take()).fail({ reason: 'after' })
+    const [option = '', value] = action.split(' ')
+    const words = value === 'ID' ? ids.flatMap((id) => [option, id]) : action.split(' ')
+    expect((await stage.run(['queue', '/app/mails', ...words, '--yes'])).code).toBe(0)
+    if (/requeue|run-now/.test(action)) {
+      await (await queue.take()).release()
+      const taken = [await queue.take(), await queue.take(), await queue.take()]
+      await Promise.all(taken.map((job) => job.acknowledge()))
+    }
+    const { code, out, effects } = await stage.run(stage.argsOf('/app', to))
+    expect([code, effects, await jobsOf(stage.zk, '/app/mails')]).toEqual([0, [], []])
+    expect(out).not.toMatch(/may have run|were deleted/)
+  },
+)
+
+test.each([
+  ['exists', 4, []],
+  ['was deleted', 1, ['brings back 3 deleted jobs of /app/jobs that may have run']],
+])('the plan counts the jobs without claims whose ending is unknown, if their queue %s', async (state, leftCount, returned) => {
+  await using stage = await start()
+  await using other = await connect(stage.address)
+  const paths = [0, 1, 2, 3, 4].map((number) => `/app/jobs/entry-100-000000000${number}`)
+  for (const path of paths.slice(0, state === 'exists' ? 5 : 4)) await stage.zk.create(path, 'job', { withParents: true })
+  const to = await stage.mistake()
+  // A worker takes one job, and a `deleteall` is interrupted after its first batch.
+  await other.delete(paths[0] ?? '')
+  await other.multi(paths.slice(1, 3).map((path) => ({ type: 'delete', path })))
+  await stage.zk.delete(paths[3] ?? '')
+  if (state !== 'exists') await stage.zk.delete('/app/jobs')
+  const { out, effects } = await stage.run(stage.argsOf('/app', to))
+  expect(effects).toEqual(returned)
+  expect(out).toMatch(new RegExp(`^Left out ${leftCount} jobs? that may have run or been deleted, in: /app/jobs$`, 'm'))
+  expect(await stage.zk.children('/app/jobs')).toHaveLength(state === 'exists' ? 1 : 3)
+  const again = await stage.run(stage.argsOf('/app', to, ...wordsOf(/newer ones, add (.*)$/m.exec(out)?.[1])))
+  expect(again.out).not.toContain('Left out')
+  expect(await stage.zk.children('/app/jobs')).toHaveLength(state === 'exists' ? 5 : 4)
+})
+
 test.each([
   ['waits', false, ['a', 'b']],
   ['has finished', true, ['b']],

@@ -74,8 +74,14 @@ export class RecipeHistory {
   /** Transactions arrive newest first. */
   add(changes: readonly Change[]): void {
     const deleted = new Set(changes.filter(({ deed }) => deed.type === 'deleted').map(({ path }) => path))
+    const made = new Set(changes.filter(({ deed }) => deed.type === 'created').map(({ path }) => path))
     // A worker deletes a job together with its claim. So does a recursive delete, but that also takes their directories.
     const isRecursive = [...deleted].some((path) => [CLAIMS_DIRECTORY, ENTRIES_DIRECTORY].includes(baseName(path)))
+    // `changeAllFailedJobs` claims all jobs at once, by creating and deleting the claims' directory.
+    const isFinished = (claim: string): boolean =>
+      (deleted.has(claim) && !isRecursive) || (made.has(parentPath(claim)) && deleted.has(parentPath(claim)))
+    // The workers of kazoo and Curator take one job at a time, while `deleteall` deletes many.
+    const isBatch = [...deleted].filter((path) => jobNodeAt(path, this.trees)?.entry === null).length > 1
     for (const { path, deed, sessionId, timeMs } of changes) {
       if (deed.type === 'created') this.recursiveDeletes.delete(path)
       else if (deed.type === 'deleted' && deed.by === 'request' && jobNodeAt(path, this.trees) === null)
@@ -95,11 +101,14 @@ export class RecipeHistory {
       if (deed.by === 'servers' && past !== undefined) this.drained.add(path)
       else this.drained.delete(path)
       if (deed.by !== 'servers' && deed.by !== 'session' && !this.deletions.has(path)) this.deletions.set(path, zxid)
-      const goesWithQueue = job?.entry === null && this.extendRecursiveDelete(job.queue, change)
+      // An earlier run of `deleteall` has another session, and may be long ago.
+      const goesWithQueue =
+        job?.entry === null &&
+        (this.extendRecursiveDelete(job.queue, change) || (isBatch && this.recursiveDeletes.has(job.queue)))
       if (job === null || this.endings.has(job.identity)) continue
       if (job.entry === null) this.endings.set(job.identity, goesWithQueue ? 'deleted' : 'removed')
       else if (this.trees.includes(claimOf(path)))
-        this.endings.set(job.identity, deleted.has(claimOf(path)) && !isRecursive ? 'finished' : 'deleted')
+        this.endings.set(job.identity, isFinished(claimOf(path)) ? 'finished' : 'deleted')
     }
   }
 

@@ -14,6 +14,8 @@ const STATES = ['waiting', 'waiting or running', 'delayed', 'running', 'failed']
 
 interface Job {
   readonly identity: string
+  /** Without claims, the history only suggests that a job was deleted before it had run. */
+  readonly hasClaims: boolean
   readonly state: (typeof STATES)[number]
 }
 
@@ -31,7 +33,11 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
     if (job !== null) {
       const own = queues.get(job.queue) ?? { create: [], delete: [], set: [] }
       queues.set(job.queue, own)
-      own[step.type].push({ identity: job.identity, state: stateOf(step.path, job, found.trees, nowMs) })
+      own[step.type].push({
+        identity: job.identity,
+        hasClaims: job.entry !== null,
+        state: stateOf(step.path, job, found.trees, nowMs),
+      })
       continue
     }
     if (recipe === undefined) continue
@@ -50,7 +56,7 @@ export function effectsText(steps: readonly RevertStep[], found: SparedRecipes, 
 /** Says what a revert leaves out, cannot bring back or cannot recognise. Options are relative to `chroot`, which is `/` if there is none. */
 export function adviceText(
   steps: readonly RevertStep[],
-  { leftOut, displaced, replaced, laterLosses, recipes }: SparedRecipes,
+  { leftOut, displaced, replaced, uncertain, laterLosses, recipes }: SparedRecipes,
   scope: RevertScope,
   chroot: string,
 ): string {
@@ -70,6 +76,10 @@ export function adviceText(
       leftOut.filter((recipe) => recipe.kind === kind),
     )
   if (leftOut[0] !== undefined) lines.push(`To revert one of them too, add --include ${argument(leftOut[0].path)}`)
+  const queues = uncertain.map((path) => recipes.get(path) ?? { path })
+  list(`Left out ${queues.length} ${queues.length === 1 ? 'job' : 'jobs'} that may have run or been deleted, in`, queues)
+  if (queues[0] !== undefined)
+    lines.push(`To bring back a queue's jobs, and delete its newer ones, add --include ${argument(queues[0].path)}`)
   list(
     'Deleted jobs that do not return, since new jobs have their names (read them with get --at)',
     displaced.map((path) => ({ path })),
@@ -115,10 +125,11 @@ function jobsText(queue: string, jobs: JobSteps, { history }: SparedRecipes): st
   const presentStates = new Map(jobs.delete.map(({ identity, state }) => [identity, state]))
   const counts = new Map<string, number>()
   const count = (phrase: string): void => void counts.set(phrase, (counts.get(phrase) ?? 0) + 1)
-  for (const { identity, state } of jobs.create) {
+  for (const { identity, hasClaims, state } of jobs.create) {
     const [present, ending] = [presentStates.get(identity), history.endings.get(identity)]
     if (present === undefined && (ending ?? 'removed') === 'removed') count('brings back # @ that may have run or been deleted')
-    else if (present === undefined && ending === 'deleted') count('brings back # deleted @')
+    else if (present === undefined && ending === 'deleted')
+      count(`brings back # deleted @${hasClaims ? '' : ' that may have run'}`)
     else if (present === undefined)
       count(`brings back # ${state === 'failed' ? 'failed @ that had been discarded or rerun' : 'finished or cancelled @'}`)
     else if (present === 'failed' && state !== 'failed') count('requeues # failed @')

@@ -42,6 +42,8 @@ export interface SparedRecipes {
   readonly displaced: readonly string[]
   /** The deleted jobs that do not come back, because newer jobs stand for them. */
   readonly replaced: readonly string[]
+  /** The jobs that do not come back, although the history does not tell whether they had finished. */
+  readonly uncertain: readonly string[]
   /** Sorted by zxid. */
   readonly laterLosses: readonly LaterLoss[]
   readonly trees: RevertedTrees
@@ -71,7 +73,7 @@ function findSpared(trees: RevertedTrees, history: RecipeHistory, source: Revert
   const recipes = findRecipeNodes(trees, source.reapablePaths ?? new Set(), history.marked)
   const isProtected = (path: string, recipe: Recipe): boolean => !isAtOrBelow(scope.root, recipe.path) && !scope.isIncluded(path)
   const isReplaced = findReplacements(trees, history)
-  const { returning, displaced, replaced } = findDeletedJobs(trees, history, isReplaced)
+  const { returning, displaced, replaced, uncertain } = findDeletedJobs(trees, history, isReplaced)
   const target = new Map(trees.past)
   const [spared, staying] = [new Set<string>(), new Set<string>()]
   for (const [path, recipe] of recipes) {
@@ -105,6 +107,7 @@ function findSpared(trees: RevertedTrees, history: RecipeHistory, source: Revert
     leftOut: [...leftOut.keys()].sort().flatMap((key) => leftOut.get(key) ?? []),
     displaced: displaced.filter((path) => spared.has(path)),
     replaced: [...replaced].filter((path) => spared.has(path)),
+    uncertain: uncertain.filter((path) => spared.has(path)),
     laterLosses: findLaterLosses(trees, history, isProtected, isReplaced),
     trees,
     recipes,
@@ -126,23 +129,28 @@ function findReplacements(trees: RevertedTrees, { created, endings }: RecipeHist
   return (job) => aliasesOf(job).some((alias) => aliases.has(alias))
 }
 
-/** Finds the past jobs that were deleted before they had finished. `returning` includes their ancestors. */
+/** Finds the past jobs that were deleted before they had finished, or may have been. `returning` includes their ancestors. */
 function findDeletedJobs(
   trees: RevertedTrees,
   { endings }: RecipeHistory,
   isReplaced: (job: JobNode) => boolean,
-): { returning: Set<string>; displaced: string[]; replaced: Set<string> } {
+): { returning: Set<string>; displaced: string[]; replaced: Set<string>; uncertain: string[] } {
   const [returning, replaced, displaced] = [new Set<string>(), new Set<string>(), [] as string[]]
+  const uncertain: string[] = []
   const present = jobIdentities(trees.now, trees)
   for (const path of trees.past.keys()) {
     const job = jobNodeAt(path, trees)
-    if (job === null || endings.get(job.identity) !== 'deleted') continue
+    const ending = job === null ? undefined : endings.get(job.identity)
+    if (job === null || ending === 'finished') continue
     if (present.has(job.identity)) {
-      if (trees.now.has(path) && differs(path, trees)) displaced.push(path)
-    } else if (isReplaced(job)) replaced.add(path)
+      if (ending === undefined || !trees.now.has(path) || !differs(path, trees)) continue
+      if (ending === 'deleted') displaced.push(path)
+      else uncertain.push(path)
+    } else if (ending !== 'deleted') uncertain.push(path)
+    else if (isReplaced(job)) replaced.add(path)
     else for (let above = path; !returning.has(above); above = parentPath(above)) returning.add(above)
   }
-  return { returning, displaced, replaced }
+  return { returning, displaced, replaced, uncertain }
 }
 
 function findLaterLosses(
