@@ -81,11 +81,15 @@ export async function* walkTreeWithFetcher<T extends Fetched>(
   /** The nodes still to visit, with the next one at the end. */
   const stack = [visitOf(root)]
   let inFlight = 0
+  /** The moving average of the nodes' data sizes, which stands for a node that has not arrived yet. */
+  let usualBytes = 0
   const request = async (visit: Visit<T>): Promise<Outcome<T>> => {
     inFlight++
     visit.outcome = await settle(fetch(visit.path))
     inFlight--
-    if ('value' in visit.outcome) visit.below = visit.outcome.value.children.map(visitOf).reverse()
+    if ('error' in visit.outcome) return visit.outcome
+    visit.below = visit.outcome.value.children.map(visitOf).reverse()
+    usualBytes += ((visit.outcome.value.data?.length ?? 0) - usualBytes) / 8
     return visit.outcome
   }
   /** Requests nodes in the order of the walk, also below those that have arrived. Returns what is left of `allowance`. */
@@ -94,7 +98,7 @@ export async function* walkTreeWithFetcher<T extends Fetched>(
     for (let index = visits.length - 1; index >= 0 && left > 0 && inFlight < WINDOW; index--) {
       const visit = visits[index] as Visit<T>
       visit.request ??= request(visit)
-      const bytes = visit.outcome !== null && 'value' in visit.outcome ? (visit.outcome.value.data?.length ?? 0) : 0
+      const bytes = visit.outcome !== null && 'value' in visit.outcome ? (visit.outcome.value.data?.length ?? 0) : usualBytes
       left = readAhead(visit.below, left - 1 - Math.floor(bytes / NODE_BYTES))
     }
     return left

@@ -78,10 +78,13 @@ test.each([
   expect(heldMax).toBeLessThan(2048)
 })
 
-test('a walk holds few nodes if they are large', async () => {
-  const { heldMax } = await measureWalk((path) => [200, 1, 3][path.split('/').length - 1] ?? 0, new Uint8Array(1_000_000))
-  expect(heldMax).toBeLessThan(200)
-})
+test.each([[[2000]], [[200, 1, 3]], [[40, 40]], [[10, 10, 10]], [[4, 4, 4, 4, 4]], [[70, 70, 2]]])(
+  'a walk holds few nodes if they are large (widths %j)',
+  async (widths) => {
+    const { heldMax } = await measureWalk((path) => widths[path.split('/').length - 1] ?? 0, new Uint8Array(1_000_000))
+    expect(heldMax).toBeLessThan(100)
+  },
+)
 
 test('an error at the root is thrown', async () => {
   const walking = walkTreeWithFetcher('/', async (): Promise<Node> => {
