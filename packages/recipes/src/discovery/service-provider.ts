@@ -109,7 +109,8 @@ export class ServiceProvider<P> implements AsyncDisposable {
   choose(): ServiceInstance<P> | null {
     const instances = this.#currentCandidates()
     const view = { random: this.#zk.runtime.random, callsOf: (instance: ServiceInstance) => this.#calls.get(instance.id) ?? 0 }
-    return instances.length === 0 ? null : (this.#balancer.choose(instances, view) ?? null)
+    // A custom balancer may sort or shorten its list.
+    return instances.length === 0 ? null : (this.#balancer.choose(instances.slice(), view) ?? null)
   }
 
   /** Chooses an instance, waiting until there is one. */
@@ -158,7 +159,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
     const [all, nowMs] = [this.instances, this.#zk.runtime.clock.monotonicMs()]
     if (this.#candidates?.all === all && nowMs < this.#candidates.untilMs) return this.#candidates.instances
     const down = new Map([...this.#downUntilMs].filter(([, untilMs]) => untilMs > nowMs))
-    const up = down.size === 0 ? all.slice() : all.filter(({ id }) => !down.has(id))
+    const up = down.size === 0 ? all : all.filter(({ id }) => !down.has(id))
     const untilMs = [...down.values()].reduce((first, other) => Math.min(first, other), Number.POSITIVE_INFINITY)
     this.#candidates = { all, instances: up.length === 0 ? all : up, untilMs }
     return this.#candidates.instances

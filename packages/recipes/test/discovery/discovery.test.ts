@@ -108,6 +108,22 @@ test('each built-in balancer follows its strategy', () => {
   expect(choices(balancers.sticky(balancers.roundRobin()), 3)).toEqual(['a', 'a', 'a'])
 })
 
+test.each([
+  ['alone', (balancer: LoadBalancer) => balancer],
+  ['below sticky', balancers.sticky],
+])('a custom balancer that modifies its list does not change the provider (%s)', async (_, wrap) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await registerAll(zk, ['a', 'b', 'c'])
+  const balancer = wrap({ choose: (instances) => (instances as (typeof instances)[number][]).pop() })
+  await using provider = new ServiceRegistry(zk, '/services').provider('billing', { ...noPayload, balancer })
+  await until(() => provider.instances.length === 3)
+  const choices = (): string => Array.from({ length: 4 }, () => provider.choose()?.id).join('')
+  expect(choices()).toBe('cccc')
+  for (const instance of provider.instances) provider.markDown(instance)
+  expect([choices(), provider.instances.length]).toEqual(['cccc', 3])
+})
+
 test('a call counts as load until it resolves or rejects', async () => {
   await using world = await World.start()
   const zk = await world.client()
