@@ -1,4 +1,4 @@
-// Draws docs/pictures/throughput.svg from the recorded results of `npm run bench:compare`. Run it after new measurements:
+// Draws docs/pictures/throughput.svg from the recorded results of `npm run bench -- compare`. Run it after new measurements:
 //
 //   npm run docs:chart
 //

@@ -24,7 +24,7 @@ import { LOADS, ONE_WRITE, WARMING_LOADS } from './links/loads.ts'
 import { printOutages } from './links/outages.ts'
 import { type Comparison, lineOf, missesOf, tableOf } from './links/verdict.ts'
 
-const USAGE = `Usage: npm run bench:links -- [options]
+const USAGE = `Usage: npm run bench -- links [options]
 
   --only PATTERN    measures the cells whose names match, such as 'sync 600 ms, temporary: steady' or 'Mbit.*burst';
                     'interruptions' selects the single requests during stalled links and elections

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { LOCK_NAME, runningHolder } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
@@ -18,7 +18,9 @@ test('the script of npm start runs in the shell of this system, and gets its sig
   const { start } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8')).scripts
   const port = await freePortPair()
   const script = `${start.replace(/packages\/\S+/, (path: string) => `"${ROOT}${path}"`)} --port ${port}`
-  const shell = spawn(script, { cwd, shell: true, stdio: 'ignore' })
+  // npm runs the script in the repository, where cmd.exe finds exec.cmd.
+  const env = { ...process.env, PATH: ROOT + delimiter + process.env['PATH'] }
+  const shell = spawn(script, { cwd, env, shell: true, stdio: 'ignore' })
   const exited = once(shell, 'exit')
   onTestFinished(async () => {
     const server = runningHolder(join(cwd, `data-${port}`, 'version-2', LOCK_NAME))

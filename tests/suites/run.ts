@@ -4,6 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { quoteShellArguments } from '../../packages/bench/src/command-line.ts'
 import { installRuntime, NEWEST_NODE, NODE_24, SOURCES } from '../runtimes/runtimes.ts'
 import { forwardSignals, type Outcome, runShell } from './shell.ts'
 import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_JOBS, NIGHTLY_SUITES, type NightlySuite, partsOf, type Suite } from './table.ts'
@@ -12,8 +13,8 @@ const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
 
   list change|nightly   prints the jobs as JSON, for the matrix of a workflow
   install [NAME]        installs what a suite needs; without a name, what all suites of a change need (Debian, root)
-  run NAME              runs one suite, or one part of it such as 'history 2/4'; \`npm run suite NAME\` does the same,
-                        and lists the names without one
+  run NAME [ARGUMENTS]  runs one suite, or one part of it such as 'history 2/4', and adds the arguments to its command;
+                        \`npm run suite NAME -- ARGUMENTS\` does the same, and lists the names without one
   all                   runs all suites of a change
 
 TSKEEPER_SEED sets the seed (default: 1). A suite or part that exceeds its time limit is ended, and fails.`
@@ -128,17 +129,27 @@ function printSummary(results: readonly Result[]): void {
 }
 
 /** A failed part does not stop the others. */
-async function runParts(parts: readonly Suite[]): Promise<boolean> {
+async function runParts(parts: readonly Suite[], words: readonly string[]): Promise<boolean> {
   const failed: string[] = []
+  const added = words.length === 0 ? '' : ` ${quoteShellArguments(words)}`
   for (const part of parts) {
+    const command = withArguments(part.command, added)
+    console.log(`== ${part.name}: ${command}`)
     const startMs = performance.now()
-    const outcome = await run(part.command, environmentOf(part), limitMinutesOf(part))
+    const outcome = await run(command, environmentOf(part), limitMinutesOf(part))
     if (outcome === 'timed out') console.error(timeoutLine(part))
     if (outcome !== 'passed') failed.push(part.name)
     console.log(`== ${part.name}: ${outcome} after ${Math.round((performance.now() - startMs) / 1000)} s`)
   }
-  for (const name of failed) console.log(`FAILED. To repeat it: TSKEEPER_SEED=${SEED} npm run suite '${name}'`)
+  for (const name of failed)
+    console.log(`FAILED. To repeat it: TSKEEPER_SEED=${SEED} npm run suite '${name}'${added === '' ? '' : ` --${added}`}`)
   return failed.length === 0
+}
+
+/** `npm run` keeps options for itself, unless they follow `--`. */
+function withArguments(command: string, added: string): string {
+  const endsWithScript = /\bnpm run (--silent )?\S+$/.test(command)
+  return command + (endsWithScript && added !== '' ? ' --' : '') + added
 }
 
 /** All parts of a suite, or the one part with this name. */
@@ -165,9 +176,9 @@ function refuse(message: string): never {
 }
 
 async function main([command, argument, ...rest]: readonly string[]): Promise<boolean> {
+  if (command === 'run') return runParts(partsNamed(argument), rest)
   if (rest.length > 0) refuse(USAGE)
   if (command === 'all' && argument === undefined) return runAll()
-  if (command === 'run') return runParts(partsNamed(argument))
   if (command === 'install') {
     if (argument !== undefined) return install(partsNamed(argument))
     for (const source of SOURCES) installRuntime(source)

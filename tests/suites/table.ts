@@ -67,8 +67,8 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'threads',
     command: `npx vitest run ${THREAD_TESTS}`,
   },
-  { stage: 1, lane: 1, name: 'lessons', command: 'npm run --silent test:lessons' },
-  { stage: 1, lane: 1, name: 'runtimes', command: 'npm run --silent test:runtimes' },
+  { stage: 1, lane: 1, name: 'lessons', command: 'npx vitest run --project lessons' },
+  { stage: 1, lane: 1, name: 'runtimes', command: 'npx vitest run --project runtimes' },
 
   // `release` and `operations` both write the directory `release`, so they share a lane.
   {
@@ -77,7 +77,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'release',
     packages: 'iproute2',
     // Other package managers and other ways to install than the README's need more builds, so they run at night.
-    command: `npm run --silent test:release -- --exclude tests/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
+    command: `npx vitest run --project release --exclude tests/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
   },
   {
     stage: 2,
@@ -85,16 +85,16 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'operations',
     packages: 'prometheus systemd python3 python3-pip rpm libgssapi-krb5-2',
     setUp: 'tests/operations/install.sh',
-    command: 'npm run --silent test:operations',
+    command: 'npx vitest run --project operations',
   },
   {
     stage: 2,
     lane: 2,
     name: 'previous release',
-    command: "npm run --silent test:upgrade -- -t '^(?!.*the leader first)'",
+    command: "npx vitest run --project upgrade -t '^(?!.*the leader first)'",
   },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
-  { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },
+  { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npx vitest run --project console --reporter verbose' },
   { stage: 2, lane: 1, name: 'models', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
 
   // These spend much of their time waiting. The simulator takes the processor time that they leave.
@@ -103,7 +103,8 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'client',
     packages: APACHE,
-    command: 'TSKEEPER_OPERATIONS=15000 TSKEEPER_GRANTS=500 TSKEEPER_TERMS=75 npm run --silent test:client',
+    command:
+      'TSKEEPER_OPERATIONS=15000 TSKEEPER_GRANTS=500 TSKEEPER_TERMS=75 npx vitest run --project client --project client-apache',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   // All planted bugs together would come close to a suite's time limit.
@@ -124,7 +125,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'Kerberos',
     node: 'threads',
     packages: KERBEROS,
-    command: 'npm run --silent test:kerberos -- --exclude tests/kerberos/long-life.test.ts',
+    command: 'npx vitest run --project kerberos --reporter verbose --exclude tests/kerberos/long-life.test.ts',
   },
   // A whole pass has used this seed, so a failure comes from the change.
   {
@@ -149,7 +150,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'threads',
     packages: 'python3-venv',
     setUp: 'tests/applications/install-chdb.sh',
-    command: 'npm run --silent test:applications -- chdb',
+    command: 'npx vitest run --project applications --reporter verbose chdb',
   },
   {
     stage: 3,
@@ -199,7 +200,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'restore from an archive',
     packages: CURATOR_AND_KAZOO,
-    command: 'TSKEEPER_NODES=1000 npm run --silent test:drill',
+    command: 'TSKEEPER_NODES=1000 npx vitest run --project drill',
   },
   { stage: 4, lane: 1, name: 'retried writes', command: `${QUICK_FAULTS} --only retried-writes` },
 ]
@@ -262,7 +263,13 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     ),
   },
   { name: 'changed directories', minutes: 8, command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },
-  { name: 'whole client', minutes: 4, onEachNode: true, packages: APACHE, command: 'npm run test:client' },
+  {
+    name: 'whole client',
+    minutes: 4,
+    onEachNode: true,
+    packages: APACHE,
+    command: 'npx vitest run --project client --project client-apache',
+  },
   {
     name: 'compatibility',
     minutes: 6,
@@ -282,7 +289,12 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     command: byShard(2, (shard) => `${COMPAT} --except mixed,configuration --apache 3.10 --shard ${shard}`),
   },
   { name: 'mixed ensembles with 3.10', minutes: 6, packages: NIGHTLY_PACKAGES, command: `${COMPAT} --only mixed --apache 3.10` },
-  { name: 'recipes with 3.4 and 3.5', minutes: 1, packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
+  {
+    name: 'recipes with 3.4 and 3.5',
+    minutes: 1,
+    packages: NIGHTLY_PACKAGES,
+    command: 'npx vitest run --project old-servers-3.4 --project old-servers-3.5',
+  },
   // This includes `scale`, which compares measured speeds and therefore does not gate a change.
   {
     name: 'faults',
@@ -302,8 +314,13 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
   { name: 'long storm with threads', minutes: 25, node: 'threads', packages: DISKS, command: roundsOf('ensemble-storm', 3, 300) },
   { name: 'long pauses', minutes: 30, packages: DISKS, command: roundsOf('ensemble-pauses', 2, 2600) },
   { name: 'operators', minutes: 19, packages: DISKS, command: roundsOf('ensemble-operators', 3, 50) },
-  { name: 'loss of all voters', minutes: 5, packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
-  { name: 'bad day', minutes: 8, packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
+  { name: 'loss of all voters', minutes: 5, packages: CURATOR_AND_KAZOO, command: 'npx vitest run --project drill' },
+  {
+    name: 'bad day',
+    minutes: 8,
+    packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`,
+    command: 'npx vitest run --project bad-day --disable-console-intercept',
+  },
   { name: 'drawn sites', minutes: 22, node: 'threads', packages: SWITCH_PACKAGES, command: `${SWITCH} --sites 150` },
   {
     name: 'drawn sites with 3.9',
@@ -312,18 +329,27 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     command: `${SWITCH} --sites 150 --apache 3.9`,
   },
   { name: 'migration', minutes: 1, packages: APACHE, command: 'npm run demo:migrate' },
-  { name: 'playground', minutes: 4, packages: 'chromium', command: 'npm run test:playground' },
-  { name: 'site', minutes: 4, packages: 'chromium', command: 'npm run test:site' },
+  { name: 'playground', minutes: 4, packages: 'chromium', command: 'npx vitest run --project playground --reporter verbose' },
+  { name: 'site', minutes: 4, packages: 'chromium', command: 'npx vitest run --project site --reporter verbose' },
   {
     name: 'newest Node',
     minutes: 5,
     node: 'newest',
     command: 'npx vitest run packages/{cli,client,server,storage,history,testing}',
   },
-  { name: 'Kerberos over time', minutes: 4, packages: KERBEROS, command: 'npm run test:kerberos' },
-  { name: 'image', minutes: 6, packages: 'buildah debootstrap iproute2', command: 'npm run test:image' },
-  { name: 'git dependencies', minutes: 7, command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
-  { name: 'other installs', minutes: 4, onEachNode: true, command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
+  { name: 'Kerberos over time', minutes: 4, packages: KERBEROS, command: 'npx vitest run --project kerberos --reporter verbose' },
+  { name: 'image', minutes: 6, packages: 'buildah debootstrap iproute2', command: 'npx vitest run --project image' },
+  {
+    name: 'git dependencies',
+    minutes: 7,
+    command: 'TSKEEPER_GIT_DEPENDENCIES=1 npx vitest run --project release package-managers',
+  },
+  {
+    name: 'other installs',
+    minutes: 4,
+    onEachNode: true,
+    command: `npx vitest run --project release repository -t '${OTHER_INSTALLS}'`,
+  },
   { name: 'whole integration with threads', minutes: 22, node: 'threads', command: 'npx vitest run tests/integration' },
   {
     name: 'jobs and schedules',
@@ -345,20 +371,20 @@ export const NIGHTLY_SUITES: readonly NightlySuite[] = [
     minutes: 6,
     command: byShard(6, (shard) => `TSKEEPER_NAMES=100000 TSKEEPER_SHARD=${shard} npx vitest run many-names`),
   },
-  { name: 'whole upgrade', minutes: 1, command: 'npm run test:upgrade' },
+  { name: 'whole upgrade', minutes: 1, command: 'npx vitest run --project upgrade' },
   { name: 'performance regressions', minutes: 20, command: [COMPARE_SPEED, `${COMPARE_SPEED} --ensemble 3`] },
   {
     name: 'applications',
     minutes: 24,
     packages: `${NIGHTLY_PACKAGES} postgresql-15 clickhouse-common python3-venv krb5-kdc krb5-admin-server krb5-user`,
-    command: 'npm run test:applications',
+    command: 'npx vitest run --project applications --reporter verbose',
   },
   {
     name: 'Kubernetes',
     minutes: 23,
     packages: 'iproute2',
     setUp: 'tests/operations/install.sh /usr/local/bin helm kubernetes',
-    command: 'npm run test:kubernetes',
+    command: 'npm run --silent build && tests/kubernetes/run.sh',
   },
 ]
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { DOCUMENTED_SCENARIOS, parseScenario } from '../faults/links/failures.ts'
 import { COLUMNS, longestPauseMs, type Outage } from '../faults/links/outage-report.ts'
 
-describe('a scenario of bench:links', () => {
+describe('a scenario of the benchmark of links', () => {
   it('keeps the order, targets and offsets of its failures', () => {
     const { steps } = parseScenario('hung-disk:follower,kill:same@1500')
     expect(steps.map(({ failure, target, offsetMs }) => [failure.name, target, offsetMs])).toEqual([

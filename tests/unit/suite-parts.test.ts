@@ -10,6 +10,7 @@ import { PAUSES } from '../faults/ensemble-pauses.ts'
 import { ROUNDS } from '../faults/ensemble-storm.ts'
 import { bySeed, byShard, SEEDS_PER_NIGHT } from '../suites/parts.ts'
 import { NIGHTLY_JOBS, NIGHTLY_SUITES } from '../suites/table.ts'
+import { isPosix } from '../support/system.ts'
 
 const cwd = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string) => readFileSync(`${cwd}${path}`, 'utf8')
@@ -73,4 +74,11 @@ test('the list of suites gives the minutes of each nightly one', () => {
   const { stderr } = spawnSync(process.execPath, [...TSX, 'tests/suites/run.ts', 'run'], { cwd, encoding: 'utf8' })
   const listed = [...stderr.matchAll(/'([^']+)' \((?:\d+ parts of )?(\d+) min\)/g)].map(([, name, time]) => [name, Number(time)])
   expect(listed).toEqual(NIGHTLY_SUITES.map(({ name, minutes }) => [name, minutes]))
+})
+
+test.runIf(isPosix).each([
+  ['crashes', 'usage: test:faults'],
+  ['models', 'usage: npm run test:models'],
+])("further arguments reach the program of the suite '%s'", (name, usage) => {
+  expect(runNode(...TSX, 'tests/suites/run.ts', 'run', name, '--help')).toContain(usage)
 })

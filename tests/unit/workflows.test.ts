@@ -108,8 +108,9 @@ test('the slow tests follow npm test in every job, and in .ci/run', () => {
   expect(read('.ci/run')).toContain('\nnpm test\nnpm run test:slow\n')
 })
 
-test('a script runs every project of Vitest', () => {
-  const named = [...`${read('package.json')} ${read('tests/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
+test('a suite runs every project of Vitest', () => {
+  const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].flatMap(({ command }) => command).join('\n')
+  const named = [...`${commands} ${read('tests/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
   expect(new Set([...Object.keys(GROUPS), ...named.map(([, name]) => name)])).toEqual(new Set(Object.keys(PROJECTS)))
 })
 
@@ -123,12 +124,12 @@ test('a tag publishes nothing before the checks of a change have passed', () => 
 
 test.each([
   ['a power cut', /test:faults .*--only \S*kill9/],
-  ['a rolling upgrade from the last release', /test:upgrade/],
+  ['a rolling upgrade from the last release', /--project upgrade/],
   ['a mixed ensemble', /test:compat .*--only mixed/],
   ['a failover under Curator and kazoo', /test:faults .*--only leader-changes/],
-  ['a restore from an archive', /test:drill/],
-  ["the README's install", /test:release/],
-  ['the console in a browser', /test:console/],
+  ['a restore from an archive', /--project drill/],
+  ["the README's install", /--project release/],
+  ['the console in a browser', /--project console/],
 ])('every change is tried with %s', (_, command) => {
   expect(CHANGE_SUITES.map((suite) => suite.command)).toContainEqual(expect.stringMatching(command))
 })

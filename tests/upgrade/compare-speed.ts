@@ -1,4 +1,4 @@
-// Fails if this checkout is clearly slower than the last release, or needs more memory. Arguments go to `bench:compare`, and override
+// Fails if this checkout is clearly slower than the last release, or needs more memory. Arguments go to `npm run bench -- compare`, and override
 // the ones here.
 
 import { spawnSync } from 'node:child_process'

@@ -1,4 +1,4 @@
-/** `npm run bench:compare`: two servers side by side, in one run on one machine. See docs/internals/benchmarks.md. */
+/** `npm run bench -- compare`: two servers side by side, in one run on one machine. See docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { quoteShellArguments, runWithUsageErrors, UsageError } from './command-line.ts'
@@ -52,7 +52,7 @@ async function main(): Promise<void> {
       `--directory ${options.directory} is on ${fileSystem}, where syncs cost nothing: choose a directory on a disk`,
     )
   }
-  const command = `npm run bench:compare -- ${quoteShellArguments(argv)}`.replace(/ -- $/, '')
+  const command = `npm run bench -- compare ${quoteShellArguments(argv)}`.trimEnd()
   const result = await compare(options, targets, rows, command).finally(() => {
     if (options.isTemporary) rmSync(options.directory, { recursive: true, force: true })
   })

@@ -1,4 +1,4 @@
-/** `npm run bench:cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
+/** `npm run bench -- cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { integerAtLeast, numberAtLeast, numberOption, parseRegexOption, readCommandLine, UsageError } from './command-line.ts'
@@ -10,7 +10,7 @@ import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
 import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 
-const USAGE = `usage: bench:cost [options]
+const USAGE = `usage: npm run bench -- cost [options]
 
 Runs two servers on the same processor at the same time, and their loads on another one. Noise affects both servers equally, so
 differences of a few percent are visible. The times are higher than those of a server that runs alone. Needs Linux.
@@ -18,7 +18,7 @@ differences of a few percent are visible. The times are higher than those of a s
   --a, --b TARGET            ours (the default), ours:DIRECTORY for another built checkout, or 'cmd:PROGRAM ARGUMENTS {cfg}'
   --a-set, --b-set KEY=VALUE a line for that server's configuration
   --ensemble N               two ensembles of so many servers instead, and the sum of their times
-  --only REGEX               the rows of bench:compare whose name matches (those of gets and sets with 64x32)
+  --only REGEX               the rows of npm run bench -- compare whose name matches (those of gets and sets with 64x32)
   --repeat N                 pairs per row, each with new servers (5)
   --duration S               of each measured interval (5), after --warmup S (10), in which the engine compiles`
 
@@ -45,7 +45,8 @@ function rowsOf(isEnsemble: boolean, pattern = '^[gs]et 64x32'): LoadScenario[] 
   const rows = (isEnsemble ? ensembleScenarios() : standaloneScenarios(false)).filter(
     ({ name, isCounted }) => !isCounted && only.test(name),
   )
-  if (rows.length === 0) throw new UsageError(`--only ${pattern} matches no row: bench:compare --list prints their names`)
+  if (rows.length === 0)
+    throw new UsageError(`--only ${pattern} matches no row: npm run bench -- compare --list prints their names`)
   return rows
 }
 

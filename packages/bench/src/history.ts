@@ -1,4 +1,4 @@
-/** `npm run bench:history`: measures history queries on a large data directory. See docs/internals/benchmarks.md. */
+/** `npm run bench -- history`: measures history queries on a large data directory. See docs/internals/benchmarks.md. */
 import { spawn } from 'node:child_process'
 import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,7 +11,7 @@ import { MeasuredServer } from './compare/measured-server.ts'
 import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from './compare/statistics.ts'
 import { sampleNodePath, writeSampleHistory } from './history/sample-history.ts'
 
-const USAGE = `usage: bench:history [options]
+const USAGE = `usage: npm run bench -- history [options]
 
 Writes a data directory with a long history, about 200 bytes for each transaction, and measures commands that query it. Then it
 compares building a past tree with starting a server on the same files.

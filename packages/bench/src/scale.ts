@@ -1,10 +1,10 @@
-/** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
+/** `npm run bench -- scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
 import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors } from './command-line.ts'
 import { checkTargetInstalled, parseBenchmarkTarget } from './compare/benchmark-target.ts'
 import { createScratchDirectory } from './compare/scratch-directory.ts'
 import { measureReadScaling, type ReadScalingResult } from './scale/measure-read-scaling.ts'
 
-const USAGE = `usage: bench:scale [options]
+const USAGE = `usage: npm run bench -- scale [options]
 
 Loads ensembles of growing size with reads. Each server gets the same small share of one processor, as if it were a small machine of
 its own. Every reply is verified. Needs Linux and root.

@@ -1,5 +1,5 @@
 // Runs every recipe in two special environments: below a root that does not exist yet, and on servers without the newer
-// operations. `npm run test:old-servers` runs this file against Apache ZooKeeper 3.4 and 3.5.
+// operations. `npm run suite 'recipes with 3.4 and 3.5'` runs this file against Apache ZooKeeper 3.4 and 3.5.
 
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

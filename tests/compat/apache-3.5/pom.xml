@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The last server of Apache's release 3.5, for `npm run test:old-servers`. -->
+<!-- The last server of Apache's release 3.5, for `npm run suite 'recipes with 3.4 and 3.5'`. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>tskeeper</groupId>

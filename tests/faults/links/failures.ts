@@ -1,4 +1,4 @@
-// The failures that `bench:links` can inject, and the syntax of a scenario. No failure depends on the kind of server.
+// The failures that `npm run bench -- links` can inject, and the syntax of a scenario. No failure depends on the kind of server.
 
 import { rmSync } from 'node:fs'
 import { UsageError } from '../../../packages/bench/src/command-line.ts'

@@ -10,7 +10,7 @@ import {
   textOption,
 } from '../command-line.ts'
 
-/** The options of `bench:compare`: the two servers to compare, and the number and length of the runs. */
+/** The options of `npm run bench -- compare`: the two servers to compare, and the number and length of the runs. */
 export interface CompareOptions {
   readonly a: string
   readonly b: string
@@ -44,7 +44,7 @@ export interface CompareOptions {
 }
 
 /** The text for `--help`. */
-export const COMPARE_USAGE = `usage: bench:compare [options]
+export const COMPARE_USAGE = `usage: npm run bench -- compare [options]
 
 Runs two servers (or two ensembles) side by side on the loopback, loads them in turn, and prints their ratios with the goals.
 

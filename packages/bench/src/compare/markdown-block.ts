@@ -7,15 +7,15 @@ export interface MarkdownBlock {
 
 /** The Markdown block that holds the results for standalone servers. */
 export const STANDALONE_RESULTS_BLOCK: MarkdownBlock = {
-  begin: '<!-- bench:compare begin -->',
-  end: '<!-- bench:compare end -->',
+  begin: '<!-- comparison begin -->',
+  end: '<!-- comparison end -->',
   heading: '## Figures',
 }
 
 /** The Markdown block that holds the results for ensembles. */
 export const ENSEMBLE_RESULTS_BLOCK: MarkdownBlock = {
-  begin: '<!-- bench:compare ensemble begin -->',
-  end: '<!-- bench:compare ensemble end -->',
+  begin: '<!-- comparison ensemble begin -->',
+  end: '<!-- comparison ensemble end -->',
   heading: '## Figures of ensembles',
 }
 

@@ -1,4 +1,4 @@
-/** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
+/** `npm run bench -- etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
 import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runWithUsageErrors, UsageError } from '../command-line.ts'
 import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
 import { tableWithHeading } from '../compare/comparison-report.ts'
@@ -10,7 +10,7 @@ import { createScratchDirectory } from '../compare/scratch-directory.ts'
 import { compactNumberText, formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 import { EtcdCluster, etcdVersion, type ReadLoadOptions, type ReadLoadResult, VALUE_BYTES } from './etcd-cluster.ts'
 
-const USAGE = `usage: bench:etcd [options]
+const USAGE = `usage: npm run bench -- etcd [options]
 
 Compares linearizable reads of 1 KiB from three members: tskeeper's sync and getData, and etcd's Range.
 

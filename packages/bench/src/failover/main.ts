@@ -1,4 +1,4 @@
-/** `npm run bench:failover`: what clients notice of a failover. docs/internals/benchmarks.md describes the method. */
+/** `npm run bench -- failover`: what clients notice of a failover. docs/internals/benchmarks.md describes the method. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { integerAtLeast, numberAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
@@ -14,7 +14,7 @@ import { EtcdFailoverCluster } from './etcd-failover-cluster.ts'
 import { FAILOVER_TRIGGERS, type FailoverMetrics, type FailoverTrigger, measureFailover } from './measure-failover.ts'
 import { ZooKeeperCluster } from './zookeeper-cluster.ts'
 
-const USAGE = `usage: bench:failover [options]
+const USAGE = `usage: npm run bench -- failover [options]
 
 Changes the leader of three members while 64 clients write, and measures what the clients of running members notice.
 

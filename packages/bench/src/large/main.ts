@@ -1,4 +1,4 @@
-/** `npm run bench:large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
+/** `npm run bench -- large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
 import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
 import { type BenchmarkTarget, checkTargetInstalled, parseBenchmarkTarget, withJavaHeap } from '../compare/benchmark-target.ts'
@@ -15,7 +15,7 @@ import { ensureSeedDataFiles } from './seed-data.ts'
 const PARTS = ['latency', 'small', 'large', 'crowd'] as const
 type Part = (typeof PARTS)[number]
 
-const USAGE = `usage: bench:large [options]
+const USAGE = `usage: npm run bench -- large [options]
 
 Measures ensembles of three: latencies at a steady load, trees of two sizes, and very many clients.
 

@@ -49,7 +49,7 @@ const RAW_WORKLOADS: readonly WorkloadName[] = ['get', 'exists', 'set', 'mix']
 /** The text for `--help`. */
 export function loadGeneratorHelpText(): string {
   const workloads = Object.entries(WORKLOADS).map(([name, operation]) => `  ${name.padEnd(14)} ${operation}`)
-  return `usage: bench:load --workload NAME [options]
+  return `usage: npm run bench -- load --workload NAME [options]
 
 Loads a ZooKeeper server, verifies every reply, prints one JSON object to stdout and a line to stderr.
 Exit status: 0 good, 1 usage or no connection, 3 the server violated a guarantee, 4 it stalled.

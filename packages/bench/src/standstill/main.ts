@@ -1,4 +1,4 @@
-/** `npm run bench:standstill`: how long each operation holds up the main thread of a large server. See docs/operating/sizing.md. */
+/** `npm run bench -- standstill`: how long each operation holds up the main thread of a large server. See docs/operating/sizing.md. */
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -12,7 +12,7 @@ import { freePort } from '../harness/ports.ts'
 import { SESSION_TIMEOUT_MS } from './bulk-client.ts'
 import { runStallScenarios } from './stall-scenarios.ts'
 
-const USAGE = `usage: bench:standstill [options]
+const USAGE = `usage: npm run bench -- standstill [options]
 
 Fills a server, and prints for each operation the longest turn of its event loop, in processor time of the main thread. Needs Linux.
 

@@ -1,12 +1,12 @@
-// The rows of `bench:queue` for locks. Both libraries run in this process and take turns, so that they meet the same load.
+// The benchmark's rows for locks. Both libraries run in this process and take turns, so that they meet the same load.
 
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
-import { processorSecondsOf } from '../packages/bench/src/compare/process-sampler.ts'
-import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../packages/bench/src/compare/statistics.ts'
+import { processorSecondsOf } from '../compare/process-sampler.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
 
 const RUN_MS = 500
 const WARM_UP_RUNS = 4

@@ -2,18 +2,22 @@
 
 import { type ChildProcess, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { loadavg } from 'node:os'
 import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
-import { integerAtLeast, numberOption, readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
-import { processorSecondsOf } from '../packages/bench/src/compare/process-sampler.ts'
-import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../packages/bench/src/compare/statistics.ts'
-import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import { integerAtLeast, numberOption, readCommandLine, UsageError } from '../command-line.ts'
+import { parseBenchmarkTarget } from '../compare/benchmark-target.ts'
+import { MeasuredServer, stopAndDeleteData } from '../compare/measured-server.ts'
+import { processorSecondsOf } from '../compare/process-sampler.ts'
+import { createScratchDirectory } from '../compare/scratch-directory.ts'
+import { formatMedianAndRange, medianAndRangeOf, summarizeRatios } from '../compare/statistics.ts'
+import { freePort } from '../harness/ports.ts'
 import { printLockRates } from './measure-locks.ts'
 
-const USAGE = `usage: bench:queue [options]
+const USAGE = `usage: npm run bench -- queue [options]
 
 Starts one server that syncs its log, and measures a queue with jobs of 100 bytes, an empty handler and a concurrency of 32.
 A job's processor time is that of the workers and the server together. Then it measures locks, on a new server.
@@ -192,24 +196,20 @@ function printTable(heads: readonly string[], rows: readonly (readonly string[])
 }
 
 async function startOurs(): Promise<Running> {
+  const server = await MeasuredServer.create(parseBenchmarkTarget('ours'), join(scratch, 'tskeeper'))
   // Allow the clients' default timeout, because dozens of workers that start together can each wait long for a processor.
-  const server = await startServer({ target: 'ours', config: { maxSessionTimeout: 60_000 } })
-  const stop = async (): Promise<void> => {
-    await server.stop()
-    removeServerDirectory(server.directory)
-  }
-  return { port: server.port, pid: server.pid ?? 0, [Symbol.asyncDispose]: stop }
+  await server.start({ tickTime: 500, maxSessionTimeout: 60_000 })
+  return { port: server.port, pid: server.groupIds[0] ?? 0, [Symbol.asyncDispose]: () => stopAndDeleteData([server]) }
 }
 
 async function startRedis(): Promise<Running> {
-  const [port, directory] = [await freePort(), createServerDirectory('redis')]
+  const [port, directory] = [await freePort(), mkdtempSync(join(scratch, 'redis-'))]
   const settings = `--bind 127.0.0.1 --port ${port} --appendonly yes --appendfsync always`.split(' ')
   const redis = spawn('redis-server', [...settings, '--save', '', '--dir', directory], { stdio: ['ignore', 'pipe', 'inherit'] })
   await new Promise((ready) => redis.stdout.on('data', (text) => String(text).includes('Ready to accept') && ready(null)))
   const stop = async (): Promise<void> => {
     redis.kill()
     await once(redis, 'exit')
-    removeServerDirectory(directory)
   }
   return { port, pid: redis.pid ?? 0, [Symbol.asyncDispose]: stop }
 }
@@ -249,6 +249,7 @@ const { backlogs, workerCounts, repeats, bullmq, folder, only } = readCommandLin
   folder: values.redis,
   only: partOf(values.only),
 }))
+const scratch = createScratchDirectory('bench-queue')
 if (only !== 'locks') {
   await using server = await startOurs()
   const tables = []

@@ -4,9 +4,9 @@
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { startEnsemble, startServer, type TestEnsemble, type TestServer } from '@tskeeper/testing'
-import { numberOption, readCommandLine } from '../packages/bench/src/command-line.ts'
+import { numberOption, readCommandLine } from './command-line.ts'
 
-const USAGE = `usage: bench:testing
+const USAGE = `usage: npm run bench -- testing
 
 Measures how long @tskeeper/testing takes until a server, or an ensemble, can be used. There are no options.`
 
