@@ -283,8 +283,8 @@ test('Members that have lost their data leave the only surviving disk alone, unt
   await expect(reconfigure(stranger, change)).rejects.toThrow(RawReplyError)
   await stranger.close()
   const survivor = await ensemble.launch(3)
-  await until(() => /stays outside the ensemble|FOLLOWING in epoch/.test(survivor.log()), 'server 3 has met the leader')
-  expect(survivor.log()).toContain('stays outside the ensemble')
+  await until(() => /waits for an operator|FOLLOWING in epoch/.test(survivor.log()), 'server 3 has met the others')
+  expect(survivor.log()).toContain('its data belongs to another cluster than that of servers 1 and 2')
   expect(existsSync(`${ensemble.serverDirectory(3)}/data/set-aside`)).toBe(false)
 
   await ensemble.kill(3)

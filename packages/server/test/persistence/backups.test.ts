@@ -7,6 +7,7 @@ import { openAcl, PreparerFixture } from '../../../core/test/txn/preparer-fixtur
 import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
+import { namingNodes } from '../../src/runtime/log-node-paths.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { openReplica } from '../replica-fixtures.ts'
 
@@ -56,7 +57,9 @@ test('a server that starts from a snapshot warns about a sequence counter that i
   const logger = new RecordingLogger()
   const warn = vi.spyOn(logger, 'warn')
   const restarted = await openReplica(disk, false, {}, { logger, metrics: new ServerMetrics() })
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(/^The sequence counter of \/ is at 1073741824 of 2147483647/)]])
+  expect(warn.mock.calls).toEqual([
+    [expect.stringMatching(/^The sequence counter of \/ is at 1073741824 of 2147483647/), namingNodes(['/'])],
+  ])
   restarted.replica.close()
 })
 
