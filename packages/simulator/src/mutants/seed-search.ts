@@ -135,6 +135,7 @@ export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...feat
   'reply-confirms-later-ping': [2],
   'successor-keeps-changes': [51, 'churn'],
   'snapshot-misses-session-end': [105, 'large-session'],
+  'mismatch-refuses-start': [108160, 'standalone', 'large-session'],
   'remembers-abandoned-writes': [2264, 'roaming'],
   'replay-keeps-acl': [51, 'churn'],
   'replay-keeps-order': [58, 'churn'],

@@ -22,7 +22,6 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
   'deaf-leader-stays': deafLeader,
   'elected-without-port': aheadWithoutPort,
   'restore-holds-no-writes': busyRestore,
-  'mismatch-refuses-start': (seed) => scenarioWithFeatures(seed, 'standalone', 'large-session'),
   'ping-confirms-later-ping': holderOnFailingLink,
   'reply-confirms-later-ping': holderOnFailingLink,
   'gives-up-own-name': lateNames,
