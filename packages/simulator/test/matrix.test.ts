@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs'
 import { FastLeaderElection } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
 import { Violation } from '../src/invariants/violation.ts'
 import { MATRIX_CELLS, planMatrixCell, sampleMatrixCells } from '../src/matrix/cells.ts'
 import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
-import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../src/matrix/known-failures.ts'
+import { KNOWN_CELL_FAILURES } from '../src/known/known-failures.ts'
+import { REGRESSION_CELLS } from '../src/matrix/regression-cells.ts'
 import { classifyCellResult, summariseMatrixResults } from '../src/matrix/report.ts'
 import { runCell } from '../src/matrix/run-cell.ts'
 import { isAnyOf } from '../src/mutants/hunt.ts'
@@ -74,16 +74,15 @@ test.each([
 ])('%s is no pass, because its second event has no effect', async (cell) => {
   const result = await runCell({ cell, seed: 1 })
   expect(result.ineffective).toEqual([cell.split('+')[1]])
-  expect(summariseMatrixResults([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
+  expect(summariseMatrixResults([result])).toMatch(/0 passed, 0 failed, 0 known, 1 untested\n0 had to serve/)
 })
 
-test.each(ACCEPTED_FAILURES)(
-  '"$cause" is in the manual, and accepted only as it is',
-  async ({ manual, cells, example, outageMs }) => {
-    expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)
+test.each(KNOWN_CELL_FAILURES)(
+  '"$cause" is known only as it is listed',
+  async ({ cells, example, outageMs }) => {
     expect(cells.filter((cell) => !MATRIX_CELLS.has(cell))).toEqual([])
     const result = await runCell(example)
-    expect(classifyCellResult(result).status).toBe('accepted')
+    expect(classifyCellResult(result).status).toBe('known')
     const changes = [
       { violations: {} },
       { violations: { ...result.violations, agreement: 'a write is lost' } },

@@ -1,6 +1,7 @@
 // Reports the failures of a series, grouped by invariant.
 
 import { Violation } from '../invariants/violation.ts'
+import type { KnownCause } from '../known/recognise.ts'
 
 /** The failures of a group that are printed. Later ones are only counted, so that one common fault cannot flood the log. */
 export const PRINTED_PER_GROUP = 100
@@ -14,6 +15,8 @@ export interface SeedFailure {
   readonly kind: string
   /** One or more lines about the failure. */
   readonly report: string
+  /** The entry of `known-failures.ts` that explains it. */
+  readonly known?: KnownCause | null
 }
 
 /** The broken invariant, or the message of another error without its numbers. */
@@ -21,6 +24,10 @@ export function failureKindOf(error: Error): string {
   if (error instanceof Violation) return error.invariant
   const [line = ''] = error.message.split('\n')
   return `error: ${line.replace(/0x[\da-f]+|\d+/g, 'N').slice(0, KIND_LENGTH_MAX)}`
+}
+
+export function describeKnownCause({ cause, isExcused }: KnownCause): string {
+  return `${isExcused ? 'known' : 'known, but it breaks a safety rule'}: ${cause}`
 }
 
 export class FailureGroups {

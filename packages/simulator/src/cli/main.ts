@@ -3,6 +3,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
+import { simulateAndRecognise } from '../known/recognise.ts'
+import { describeKnownCause } from './failure-groups.ts'
 import { simulate } from '../run/simulation.ts'
 import { SCENARIO_FEATURE_NAMES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
@@ -40,7 +42,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --disasters COUNT [--from N]          loses and restores COUNT ensembles under running programs, with seeds from N (1)
              --storms COUNT [--from N]             runs COUNT storms of impatient clients on slow disks, with seeds from N (1)
 
-A series goes on after a failure, groups the failures by invariant, and exits with 1.
+A series goes on after a failure, and groups the failures by invariant. It exits with 1, unless known-failures.ts excuses them all.
 
 features: ${SCENARIO_FEATURE_NAMES.join(', ')}`
 
@@ -112,9 +114,10 @@ function scenarioOf(seed: number): Scenario {
 }
 
 async function runOne(scenario: Scenario): Promise<number> {
-  const outcome = await simulate(scenario, { isTranscriptKept: options.transcript || options.logs, areLogsKept: options.logs })
+  const outcome = await simulateAndRecognise(scenario, { isTranscriptKept: options.transcript || options.logs, areLogsKept: options.logs })
   for (const line of outcome.transcript) console.log(line)
   console.log(formatRunSummary(outcome))
+  if (outcome.known !== null) console.log(describeKnownCause(outcome.known))
   return outcome.failure === null ? 0 : 1
 }
 

@@ -5,7 +5,8 @@ import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
 import { isAnyOf, type PlantedBug } from '../mutants/hunt.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
-import { failureKindOf } from './failure-groups.ts'
+import { knownCauseOfSchedule } from '../known/recognise.ts'
+import { describeKnownCause, failureKindOf } from './failure-groups.ts'
 import { runSeedSeries, type SeedOutcome, type SeedSeriesOptions, serveSeeds } from './seed-series.ts'
 
 const USAGE = `usage: sim:consensus [options]
@@ -19,7 +20,7 @@ const USAGE = `usage: sim:consensus [options]
   --plant NAME      plants one of these bugs first: ${Object.keys(PLANTED_BUGS).join(', ')}
   --mutants         plants each bug in turn, and fails unless a seed breaks one of its invariants and passes without it
 
-A series goes on after a failure, groups the failures by invariant, and exits with 1.`
+A series goes on after a failure, and groups the failures by invariant. It exits with 1, unless known-failures.ts excuses them all.`
 
 const text = { type: 'string' } as const
 const flag = { type: 'boolean' } as const
@@ -86,15 +87,18 @@ function runOne(): boolean {
   plantBug()
   const { ensemble, failure } = runSchedule(Number(options.seed), { voterCount, print: console.log })
   console.log(`${describeSchedule(ensemble)}\n${failure?.stack ?? 'passed'}`)
+  const known = knownCauseOfSchedule({ ensemble, failure })
+  if (known !== null) console.log(describeKnownCause(known))
   return failure === null
 }
 
 function runInSeries(seed: number): SeedOutcome {
   const before = process.cpuUsage()
   const { ensemble, failure } = runSchedule(seed, { voterCount })
+  const known = knownCauseOfSchedule({ ensemble, failure })
   const { user, system } = process.cpuUsage(before)
   return {
-    failure: failure && { kind: failureKindOf(failure), report: `${failure.message}\n  ${describeSchedule(ensemble)}` },
+    failure: failure && { kind: failureKindOf(failure), report: `${failure.message}\n  ${describeSchedule(ensemble)}`, known },
     counts: { schedules: 1, epochs: ensemble.ledger.epochs.size, cpuMicros: user + system },
   }
 }

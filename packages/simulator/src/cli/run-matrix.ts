@@ -5,7 +5,8 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { asError } from '@tskeeper/protocol/basics'
 import { MATRIX_CELLS, sampleMatrixCells } from '../matrix/cells.ts'
-import { ACCEPTED_FAILURES, REGRESSION_CELLS } from '../matrix/known-failures.ts'
+import { KNOWN_CELL_FAILURES } from '../known/known-failures.ts'
+import { REGRESSION_CELLS } from '../matrix/regression-cells.ts'
 import { classifyCellResult, describeCellResult, summariseMatrixResults } from '../matrix/report.ts'
 import { type CellResult, type MatrixCellAndSeed, runCell } from '../matrix/run-cell.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
@@ -74,7 +75,7 @@ function keyOf(run: MatrixCellAndSeed): string {
 function selectRuns(): MatrixCellAndSeed[] {
   const runs = [
     ...REGRESSION_CELLS,
-    ...ACCEPTED_FAILURES.map(({ example }) => example),
+    ...KNOWN_CELL_FAILURES.map(({ example }) => example),
     ...sampleMatrixCells(seed, Number(options.pairs ?? MATRIX_CELLS.size)).map(({ name }) => ({ cell: name, seed })),
   ]
   const distinct = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
@@ -93,7 +94,7 @@ async function runPass(runs: readonly MatrixCellAndSeed[]): Promise<CellResult[]
   const results: CellResult[] = []
   const add = (result: CellResult): void => {
     results.push(result)
-    if (['failed', 'accepted'].includes(classifyCellResult(result).status)) console.log(describeCellResult(result))
+    if (['failed', 'known'].includes(classifyCellResult(result).status)) console.log(describeCellResult(result))
   }
   for (const result of runs.flatMap((run) => earlier.get(keyOf(run)) ?? [])) add(result)
   if (results.length > 0) console.log(`${results.length} results are from ${path}`)

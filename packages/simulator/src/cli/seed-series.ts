@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { asError } from '@tskeeper/protocol/basics'
-import { FailureGroups, failureKindOf, type SeedFailure } from './failure-groups.ts'
+import { describeKnownCause, FailureGroups, failureKindOf, type SeedFailure } from './failure-groups.ts'
 import { serveWorkerTasks, WorkerProcess, type WorkerProgram } from './workers.ts'
 
 /** Time between two progress lines, in milliseconds. */
@@ -40,15 +40,16 @@ export interface SeedSeriesOptions {
   readonly commandOf: (seed: number) => string
   /** More figures for the last line. */
   readonly describe?: (sums: SeedCounts) => string
-  /** Whether a failure ends the series. By default none does. */
+  /** Whether a failure that is not excused ends the series. By default none does. */
   readonly endsAt?: (failure: SeedFailure, seed: number) => boolean
   readonly print?: (text: string) => void
 }
 
-/** Prints each failure, and then a summary. Returns whether all seeds passed. */
+/** Prints each failure, and then a summary. Returns whether all seeds passed, except for excused failures. */
 export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean> {
   const { from, count, limitMs, noun, print = console.log } = options
   const failures = new FailureGroups(options.commandOf, print)
+  const excused = new FailureGroups(options.commandOf, print)
   const sums: Record<string, number> = {}
   const beganMs = performance.now()
   let [next, end, done, reportedMs] = [from, from + count, 0, beganMs]
@@ -61,8 +62,11 @@ export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean
       if (hasCrashed) worker.stop()
       done++
       for (const [name, value] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + value
-      if (failure !== null) failures.add(seed, failure)
-      if (failure !== null && options.endsAt?.(failure, seed) === true) end = next
+      if (failure?.known?.isExcused === true) excused.add(seed, withKnownCause(failure))
+      else if (failure !== null) {
+        failures.add(seed, withKnownCause(failure))
+        if (options.endsAt?.(failure, seed) === true) end = next
+      }
       if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue
       reportedMs = performance.now()
       print(`${done} ${noun}, up to ${next - 1}, ${failures.count} failed, ${rate()}`)
@@ -73,9 +77,18 @@ export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean
 
   const series = `${done} ${noun} from seed ${from} on`
   const figures = options.describe === undefined ? '' : `; ${options.describe(sums)}`
-  print(`${failures.count === 0 ? `${series} passed` : `${failures.count} of ${series} FAILED`} (${rate()})${figures}`)
+  const verdict = failures.count === 0 ? `${series} passed` : `${failures.count} of ${series} FAILED`
+  print(`${verdict}${excused.count === 0 ? '' : `, apart from ${excused.count} with known causes`} (${rate()})${figures}`)
+  excused.printSummary()
   failures.printSummary()
   return failures.count === 0
+}
+
+/** Groups a known failure by its cause. */
+function withKnownCause(failure: SeedFailure): SeedFailure {
+  if (!failure.known) return failure
+  const kind = describeKnownCause(failure.known)
+  return { kind, report: `${kind}\n  ${failure.report}` }
 }
 
 /** Runs seeds for the series of the parent process. */

@@ -3,7 +3,7 @@
 import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { runThreadRace } from '../race/thread-race.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'
-import { simulate } from '../run/simulation.ts'
+import { simulateAndRecognise } from '../known/recognise.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { failureKindOf } from './failure-groups.ts'
 import { formatRunSummary } from './run-summary.ts'
@@ -18,10 +18,10 @@ interface SeriesKind extends Pick<SeedSeriesOptions, 'describe'> {
 export const SERIES_KINDS: Readonly<Record<SeriesName, SeriesKind>> = {
   seeds: {
     async run(seed, scenarioOf) {
-      const outcome = await simulate(scenarioOf(seed))
-      const { failure, committedCount: commits, epochCount: epochs, virtualMs, calls } = outcome
+      const outcome = await simulateAndRecognise(scenarioOf(seed))
+      const { failure, known, committedCount: commits, epochCount: epochs, virtualMs, calls } = outcome
       return {
-        failure: failure && { kind: failureKindOf(failure), report: formatRunSummary(outcome) },
+        failure: failure && { kind: failureKindOf(failure), report: formatRunSummary(outcome), known },
         counts: { commits, epochs, virtualMs, ...calls },
       }
     },

@@ -57,12 +57,14 @@ export function fastCommitLimitMs({ syncMs, chunkMs }: ScheduleSettings): number
   return QUICK_MS + 20 * (syncMs + chunkMs)
 }
 
+export function commitsWithin(ensemble: ConsensusEnsemble, limitMs: number): boolean {
+  return runWithWrites(ensemble, limitMs, (write) => historyContains(ensemble.ledger.committed, write))
+}
+
 /** Fails unless a write commits within `limitMs`. At that point, `moreMs` may grant extra time. */
 export function expectCommit(ensemble: ConsensusEnsemble, limitMs: number, moreMs = (): number => 0): void {
-  const commitsWithin = (ms: number): boolean =>
-    runWithWrites(ensemble, ms, (write) => historyContains(ensemble.ledger.committed, write))
   check(
-    commitsWithin(limitMs) || commitsWithin(moreMs()),
+    commitsWithin(ensemble, limitMs) || commitsWithin(ensemble, moreMs()),
     'liveness',
     `a healthy quorum must commit a write within ${limitMs} ms`,
   )
@@ -138,7 +140,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: ConsensusEnsemble): void
   // Repair all stuck followers but one. Known limit: several stuck followers can make two servers win elections in turn, or never answer
   // within a single wait of the emptied server.
   if (stuck.length > 1) {
-    runWithWrites(ensemble, initLimit * tickTimeMs, (write) => historyContains(ledger.committed, write))
+    commitsWithin(ensemble, initLimit * tickTimeMs)
     for (const server of stuck.slice(1)) server.syncFailure = null
     return expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   }

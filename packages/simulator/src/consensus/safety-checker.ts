@@ -25,15 +25,28 @@ export class SafetyChecker {
   /** The disks that each server has had, because an acknowledgement may outlive its disk. */
   private readonly disks: [number, ModelDisk][] = []
   private readonly promisedEpochs = new Set<number>()
+  /** The epochs that each disk has accepted while it was empty. */
+  private readonly emptyAcceptances: [ModelDisk, number][] = []
 
   mounted(id: number, disk: ModelDisk): void {
     this.disks.push([id, disk])
     this.doubtful.add(id)
   }
 
+  diskCountOf(id: number): number {
+    return this.disks.filter(([owner]) => owner === id).length
+  }
+
   accept(disk: ModelDisk, epoch: number): void {
     check(epoch > disk.acceptedEpoch, 'I2', 'the accepted epoch must increase')
     disk.acceptedEpoch = epoch
+    if (disk.currentEpoch === 0) this.emptyAcceptances.push([disk, epoch])
+  }
+
+  /** The servers that have accepted this epoch with an empty disk. */
+  emptyAcceptorsOf(epoch: number): Set<number> {
+    const empty = this.emptyAcceptances.filter(([, accepted]) => accepted === epoch).map(([disk]) => disk)
+    return new Set(this.disks.filter(([, disk]) => empty.includes(disk)).map(([id]) => id))
   }
 
   adopt(disk: ModelDisk, epoch: number): void {

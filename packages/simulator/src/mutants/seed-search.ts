@@ -2,7 +2,7 @@
 
 import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { matrixCellByName, planMatrixCell } from '../matrix/cells.ts'
-import { REGRESSION_CELLS, type RegressionCell } from '../matrix/known-failures.ts'
+import { REGRESSION_CELLS, type RegressionCell } from '../matrix/regression-cells.ts'
 import { runThreadRace } from '../race/thread-race.ts'
 import { getForeignClusterDisks } from '../run/foreign-cluster-disks.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'

@@ -49,7 +49,7 @@ function loss(d: ScenarioDraft, { server, ...when }: ServerFaultTiming): Fault {
 }
 
 /**
- * Picks how a port is blocked. Avoids `mute` with short ticks because of a known server bug: if `initLimit` ends before twice
+ * Picks how a port is blocked. Avoids `mute` with short ticks because of a documented limit: if `initLimit` ends before twice
  * `leader.silenceLimitMs`, the voters never exclude a silent election winner.
  */
 function portBlock(d: ScenarioDraft): PortBlockMode {

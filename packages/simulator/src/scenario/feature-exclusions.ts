@@ -155,8 +155,6 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
     ['counting', 'queue', 'board', 'reaped', 'reaper', 'configuration', 'pipelines'],
     'a restore undoes writes whose effects these checks remember',
   ],
-
-  // Combinations that trigger known server bugs. See `portBlock` for another known bug, which does not depend on features.
   [FOREIGN, ['lasting'], 'a foreign disk keeps winning if it reaches too few voters to be outvoted'],
   [['standalone', 'growth'], ['longer-timeouts'], "a standalone server returns to a session's first timeout when it restarts"],
   [['hierarchy'], ['lasting'], 'a healthy quorum keeps electing a voter that cannot reach a quorum itself'],

@@ -89,6 +89,8 @@ export class VirtualNetwork {
   /** The lookups that wait for a name server that hangs; null if it does not hang. */
   private hungLookups: (() => void)[] | null = null
   /** The blocked ports, by "address:port". */
+  /** When each machine last sent a SYN to an address that nobody has. */
+  readonly freeAddressDialledMs: Map<Machine, number> = new Map()
   private readonly blocks = new Map<string, PortBlockMode>()
   /** By address: the bytes that its next connection receives before it breaks. */
   private readonly fragile = new Map<string, number>()
@@ -401,6 +403,7 @@ export class VirtualNetwork {
     const { network, machine: target } = pool.holderOf(address) ?? { network: this, machine: this.machines.get(address) }
     if (target === undefined) {
       if (!pool.has(address)) return systemError('ENOTFOUND')
+      this.freeAddressDialledMs.set(machine, this.world.nowMs)
       return pool.areFreeAddressesSilent ? 'dropped' : systemError('EHOSTUNREACH')
     }
     const block = network.blocks.get(`${target.address}:${port}`)

@@ -74,6 +74,15 @@ test('sim:consensus reports each failing schedule, and exits with 1', () => {
   expect(stdout).toContain(`${commands?.length} of 20 schedules from seed 1 on FAILED`)
 })
 
+test.each([
+  [8369, 0, /passed, apart from 1 with known causes.*\n +1 {2}known: with leader.silenceLimitMs=0/],
+  [130_001_549, 1, /1 of 1 .* FAILED.*\n +1 {2}known, but it breaks a safety rule: /],
+])('a series that meets the known failure of schedule %i exits with %i', (seed, expected, summary) => {
+  const { status, stdout } = runCommand('run-consensus', `--seeds 1 --from ${seed}`)
+  expect(stdout).toMatch(summary)
+  expect(status).toBe(expected)
+})
+
 test('sim passes its features to the workers, and sums up their results', () => {
   const { status, stdout } = runCommand('main', '--seeds 3 --from 5 --without all --with standalone')
   expect(stdout).toMatch(/3 seeds from seed 5 on passed .* [1-9]\d* transactions in 0 epochs/)

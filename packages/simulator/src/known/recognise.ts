@@ -1,0 +1,52 @@
+// Finds the entry of `known-failures.ts` that explains a failed schedule or scenario. For cells, see `matrix/report.ts`.
+
+import type { ConsensusEnsemble } from '../consensus/ensemble.ts'
+import { commitsWithin, LIVENESS_TIMEOUT_MS } from '../consensus/healing-phase.ts'
+import type { ScheduleOutcome } from '../consensus/schedule.ts'
+import { isAnyOf } from '../mutants/hunt.ts'
+import { type RunContext, type SimulationOptions, type SimulationOutcome, simulate } from '../run/simulation.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { KNOWN_FAILURES, type KnownFailure, OUTAGES, type ScheduleFailure } from './known-failures.ts'
+
+export interface KnownCause {
+  readonly cause: string
+  /** False if the failure counts although its cause is known, because it breaks a safety rule within the guarantees' premises. */
+  readonly isExcused: boolean
+}
+
+/** It may run the ensemble further, to see that the outage ends as the entry says. */
+export function knownCauseOfSchedule({ ensemble, failure }: ScheduleOutcome): KnownCause | null {
+  const entry = KNOWN_FAILURES.filter((each) => each.kind === 'schedule').find(
+    ({ invariants, sign }) => isAnyOf(invariants, failure) && sign(ensemble),
+  )
+  return entry !== undefined && endsAsListed(entry, ensemble) ? knownCauseOf(entry, failure) : null
+}
+
+function endsAsListed({ ends }: ScheduleFailure, ensemble: ConsensusEnsemble): boolean {
+  if (ends === undefined) return true
+  const { initLimit, tickTimeMs } = ensemble.settings.config
+  if (ends !== 'within initLimit') ends(ensemble)
+  try {
+    return commitsWithin(ensemble, ends === 'within initLimit' ? initLimit * tickTimeMs : LIVENESS_TIMEOUT_MS)
+  } catch {
+    // Another check has failed meanwhile, which the entry does not explain.
+    return false
+  }
+}
+
+export async function simulateAndRecognise(
+  scenario: Scenario,
+  options: Omit<SimulationOptions, 'onStart'> = {},
+): Promise<SimulationOutcome & { readonly known: KnownCause | null }> {
+  let context: RunContext | undefined
+  const outcome = await simulate(scenario, { ...options, onStart: (started) => (context = started) })
+  const end = context && { ...context, scenario }
+  const entry = KNOWN_FAILURES.find(
+    (each) => each.kind === 'scenario' && isAnyOf(each.invariants, outcome.failure) && end !== undefined && each.sign(end),
+  )
+  return { ...outcome, known: entry === undefined ? null : knownCauseOf(entry, outcome.failure) }
+}
+
+function knownCauseOf({ cause, leftPremise }: KnownFailure, failure: Error | null): KnownCause {
+  return { cause, isExcused: isAnyOf(OUTAGES, failure) || leftPremise !== undefined }
+}

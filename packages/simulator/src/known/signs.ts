@@ -1,0 +1,138 @@
+// Tests of a failed run's final state, each of which shows one cause from `known-failures.ts`. Keep them narrow: whatever else passes a test
+// goes unnoticed. The features of a run are no evidence, because a new bug can fail in any run.
+
+import type { ConsensusEnsemble, ConsensusServer } from '../consensus/ensemble.ts'
+import { isQuorumOf } from '../invariants/quorum.ts'
+import type { RunContext } from '../run/simulation.ts'
+import { SYNC_LIMIT } from '../scenario/base-settings.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+
+/** The wait of 5 s for an old address, and an election. */
+const OLD_ADDRESS_OUTAGE_MS = 6000
+
+/** The final state of a scenario. */
+export interface ScenarioEnd extends Pick<RunContext, 'network' | 'nodes'> {
+  readonly scenario: Scenario
+}
+
+/** The only leader's links are congested, and the congestion is too young for any write to have waited for `syncLimit`. */
+export function hasCongestedLeader({ scenario, network, nodes }: ScenarioEnd): boolean {
+  const [leader, rival] = nodes.filter(({ server }) => server?.mode === 'leader')
+  if (leader === undefined || rival !== undefined) return false
+  const syncLimitMs = (scenario.settings?.syncLimit ?? SYNC_LIMIT) * scenario.traits.tickMs
+  const isSlow = nodes.every((node) => node === leader || network.extraMs(leader.machine.address, node.machine.address) > 0)
+  const isYoung = (atMs: number): boolean => network.world.nowMs - atMs <= syncLimitMs
+  return isSlow && scenario.faults.some((fault) => fault.kind === 'congestion' && fault.server === leader.id && isYoung(fault.atMs))
+}
+
+/**
+ * A voter has just returned at a new address. Another one, which started during that absence and so has had no link to it, went on dialling
+ * a silent address.
+ */
+export function isOldAddressAwaited({ scenario, network, nodes }: ScenarioEnd): boolean {
+  const { pool, freeAddressDialledMs, world } = network
+  const voters = nodes.slice(0, scenario.voterCount).filter(({ machine }) => machine.isUp)
+  return scenario.faults.some((fault) => {
+    const moved = voters.find(({ id }) => fault.kind === 'relocate' && fault.staysDown === true && fault.server === id)
+    if (moved === undefined || !pool.areFreeAddressesSilent || world.nowMs - moved.startedMs > OLD_ADDRESS_OUTAGE_MS) return false
+    return voters.some(
+      ({ machine, startedMs }) =>
+        fault.atMs < startedMs && startedMs < moved.startedMs && (freeAddressDialledMs.get(machine) ?? 0) > moved.startedMs,
+    )
+  })
+}
+
+/** Without early failover, two winners are still waiting for their quorums. */
+export function hasTwoWinners({ servers, settings }: ConsensusEnsemble): boolean {
+  const winners = servers.filter(({ member }) => member?.leading && !member.isServing)
+  return settings.config.quorum.leaderSilenceLimitMs === 0 && winners.length === 2
+}
+
+/** With groups, a voter follows a candidate that has not won, and from which it is partitioned. */
+export function hasUnreachableCandidate(ensemble: ConsensusEnsemble): boolean {
+  const { servers, network } = ensemble
+  return servers.some((server) => {
+    const candidate = followedBy(ensemble, server)
+    if (candidate?.member?.lifecycle.phase !== 'looking' || server.committed.membership.hierarchy === null) return false
+    const [own, other] = [server.machine.address, candidate.machine.address]
+    return server.committed.voters.has(server.id) && (network.isCut(own, other) || network.isCut(other, own))
+  })
+}
+
+/** Some running servers have data, and all of them have an older member list than an empty one. */
+export function isListOnlyOnEmptyServers(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  const { version } = newestListOf(running)
+  const withData = running.filter(hasData)
+  return withData.length > 0 && withData.every(({ committed }) => committed.version < version)
+}
+
+/** What recovery.md asks of an operator in that state. */
+export function copyNewestList(ensemble: ConsensusEnsemble): void {
+  const running = runningServersOf(ensemble)
+  const list = newestListOf(running)
+  for (const server of running.filter(hasData)) {
+    server.crash()
+    server.committed = list
+    if (server.lastSeen.version < list.version) server.lastSeen = list
+    server.start()
+  }
+}
+
+/** A voter of only the proposed list has adopted a later epoch than all running voters of the committed list, and one of those is absent. */
+export function isNewVoterAhead(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  return running.some(({ id, committed, lastSeen, disk }) => {
+    if (committed.voters.has(id) || !lastSeen.voters.has(id)) return false
+    const peers = ensemble.servers.filter((peer) => committed.voters.has(peer.id) && peer.disk.currentEpoch >= disk.currentEpoch)
+    return peers.length > 0 && peers.every((peer) => !running.includes(peer))
+  })
+}
+
+export function startAbsentServers({ servers }: ConsensusEnsemble): void {
+  for (const server of servers) server.start()
+}
+
+/** A majority of the disks is lost, and a voter with data follows an empty server whose port is blocked. */
+export function isDataBehindEmptyWinner(ensemble: ConsensusEnsemble): boolean {
+  const { servers, ledger, network } = ensemble
+  return (
+    ledger.isVoid &&
+    servers.some((server) => {
+      const followed = followedBy(ensemble, server)
+      return hasData(server) && followed !== undefined && !hasData(followed) && network.hasBlockedPort(followed.machine.address)
+    })
+  )
+}
+
+/** The end of a replacement is not committed, and another voter has lost its disk. */
+export function isReplacementUnfinished({ replacement, ledger, settings }: ConsensusEnsemble): boolean {
+  if (replacement === null) return false
+  const { id } = replacement.successor
+  const hasOtherLostDisk = [...settings.members.voters].some((other) => other !== id && ledger.diskCountOf(other) > 1)
+  return replacement.recordIn(ledger.committed, id).zxid === 0 && hasOtherLostDisk
+}
+
+/** A winner has adopted an epoch that it never established, and which a majority of the voters has accepted with empty disks. */
+export function hasWinnerSeenEmptyMajority({ servers, ledger }: ConsensusEnsemble): boolean {
+  return servers.some(({ member, committed, disk: { currentEpoch } }) => {
+    if (!member?.leading || ledger.epochs.has(currentEpoch)) return false
+    return isQuorumOf(committed.membership, ledger.emptyAcceptorsOf(currentEpoch))
+  })
+}
+
+function followedBy({ servers }: ConsensusEnsemble, { member }: ConsensusServer): ConsensusServer | undefined {
+  return member?.role && !member.leading ? servers.find(({ id }) => id === member.lifecycle.leaderId) : undefined
+}
+
+function runningServersOf({ servers }: ConsensusEnsemble): ConsensusServer[] {
+  return servers.filter(({ member, machine }) => member !== null && !machine.isHeldUp)
+}
+
+function newestListOf(servers: readonly ConsensusServer[]): ConsensusServer['committed'] {
+  return servers.map(({ committed }) => committed).reduce((best, list) => (list.version > best.version ? list : best))
+}
+
+function hasData({ disk }: ConsensusServer): boolean {
+  return disk.last.zxid > 0
+}
