@@ -1,9 +1,9 @@
 import { FastLeaderElection } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
 import { Violation } from '../src/invariants/violation.ts'
+import { KNOWN_CELL_FAILURES } from '../src/known/known-failures.ts'
 import { MATRIX_CELLS, planMatrixCell, sampleMatrixCells } from '../src/matrix/cells.ts'
 import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
-import { KNOWN_CELL_FAILURES } from '../src/known/known-failures.ts'
 import { REGRESSION_CELLS } from '../src/matrix/regression-cells.ts'
 import { classifyCellResult, summariseMatrixResults } from '../src/matrix/report.ts'
 import { runCell } from '../src/matrix/run-cell.ts'
@@ -77,21 +77,18 @@ test.each([
   expect(summariseMatrixResults([result])).toMatch(/0 passed, 0 failed, 0 known, 1 untested\n0 had to serve/)
 })
 
-test.each(KNOWN_CELL_FAILURES)(
-  '"$cause" is known only as it is listed',
-  async ({ cells, example, outageMs }) => {
-    expect(cells.filter((cell) => !MATRIX_CELLS.has(cell))).toEqual([])
-    const result = await runCell(example)
-    expect(classifyCellResult(result).status).toBe('known')
-    const changes = [
-      { violations: {} },
-      { violations: { ...result.violations, agreement: 'a write is lost' } },
-      { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
-      { cell: 'kill@leader+no-dns' },
-    ]
-    for (const change of changes) expect(classifyCellResult({ ...result, ...change }).status).toBe('failed')
-  },
-)
+test.each(KNOWN_CELL_FAILURES)('"$cause" is known only as it is listed', async ({ cells, example, outageMs }) => {
+  expect(cells.filter((cell) => !MATRIX_CELLS.has(cell))).toEqual([])
+  const result = await runCell(example)
+  expect(classifyCellResult(result).status).toBe('known')
+  const changes = [
+    { violations: {} },
+    { violations: { ...result.violations, agreement: 'a write is lost' } },
+    { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
+    { cell: 'kill@leader+no-dns' },
+  ]
+  for (const change of changes) expect(classifyCellResult({ ...result, ...change }).status).toBe('failed')
+})
 
 test('a throttled process runs only in its share of each period', async () => {
   const world = new World(1)

@@ -4,12 +4,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
 import { simulateAndRecognise } from '../known/recognise.ts'
-import { describeKnownCause } from './failure-groups.ts'
 import { simulate } from '../run/simulation.ts'
 import { SCENARIO_FEATURE_NAMES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrinkScenario } from '../scenario/shrink.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
+import { describeKnownCause } from './failure-groups.ts'
 import {
   EXTRA_FEATURES,
   featureConflictsIn,
@@ -114,7 +114,10 @@ function scenarioOf(seed: number): Scenario {
 }
 
 async function runOne(scenario: Scenario): Promise<number> {
-  const outcome = await simulateAndRecognise(scenario, { isTranscriptKept: options.transcript || options.logs, areLogsKept: options.logs })
+  const outcome = await simulateAndRecognise(scenario, {
+    isTranscriptKept: options.transcript || options.logs,
+    areLogsKept: options.logs,
+  })
   for (const line of outcome.transcript) console.log(line)
   console.log(formatRunSummary(outcome))
   if (outcome.known !== null) console.log(describeKnownCause(outcome.known))

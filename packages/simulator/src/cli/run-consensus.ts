@@ -3,9 +3,9 @@
 import { fileURLToPath } from 'node:url'
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
+import { knownCauseOfSchedule } from '../known/recognise.ts'
 import { isAnyOf, type PlantedBug } from '../mutants/hunt.ts'
 import { exitWithUsageError, parseOptions, validateIntegerOptions, validateNumberOptions } from './command-options.ts'
-import { knownCauseOfSchedule } from '../known/recognise.ts'
 import { describeKnownCause, failureKindOf } from './failure-groups.ts'
 import { runSeedSeries, type SeedOutcome, type SeedSeriesOptions, serveSeeds } from './seed-series.ts'
 

@@ -40,7 +40,7 @@ export interface SeedSeriesOptions {
   readonly commandOf: (seed: number) => string
   /** More figures for the last line. */
   readonly describe?: (sums: SeedCounts) => string
-  /** Whether a failure that is not excused ends the series. By default none does. */
+  /** Whether a failure ends the series. By default none does. */
   readonly endsAt?: (failure: SeedFailure, seed: number) => boolean
   readonly print?: (text: string) => void
 }
@@ -62,9 +62,9 @@ export async function runSeedSeries(options: SeedSeriesOptions): Promise<boolean
       if (hasCrashed) worker.stop()
       done++
       for (const [name, value] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + value
-      if (failure?.known?.isExcused === true) excused.add(seed, withKnownCause(failure))
-      else if (failure !== null) {
-        failures.add(seed, withKnownCause(failure))
+      if (failure !== null) {
+        const groups = failure.known?.isExcused === true ? excused : failures
+        groups.add(seed, withKnownCause(failure))
         if (options.endsAt?.(failure, seed) === true) end = next
       }
       if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue

@@ -1,9 +1,9 @@
 // The series of `npm run sim`, by the option that gives their length.
 
 import { runDisasterRecovery } from '../disaster/disaster.ts'
+import { simulateAndRecognise } from '../known/recognise.ts'
 import { runThreadRace } from '../race/thread-race.ts'
 import { runReconnectStorm } from '../run/reconnect-storm.ts'
-import { simulateAndRecognise } from '../known/recognise.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { failureKindOf } from './failure-groups.ts'
 import { formatRunSummary } from './run-summary.ts'

@@ -9,6 +9,7 @@ import {
   hasCongestedLeader,
   hasTwoWinners,
   hasUnreachableCandidate,
+  hasUnusedClusterId,
   hasWinnerSeenEmptyMajority,
   isDataBehindEmptyWinner,
   isListOnlyOnEmptyServers,
@@ -154,6 +155,15 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     ends: startAbsentServers,
     manual: 'a new voter can adopt an epoch that only absent voters of the old list have',
     example: { seed: 14_606 },
+  },
+  {
+    kind: 'schedule',
+    cause: 'the quorum needs a voter that has only the cluster ID of a failed first leader',
+    invariants: [NO_COMMIT],
+    sign: hasUnusedClusterId,
+    ends: startAbsentServers,
+    manual: 'a follower may have stored a cluster ID that the next leader does not use',
+    example: { seed: 14_450 },
   },
   {
     kind: 'schedule',

@@ -22,7 +22,9 @@ export function hasCongestedLeader({ scenario, network, nodes }: ScenarioEnd): b
   const syncLimitMs = (scenario.settings?.syncLimit ?? SYNC_LIMIT) * scenario.traits.tickMs
   const isSlow = nodes.every((node) => node === leader || network.extraMs(leader.machine.address, node.machine.address) > 0)
   const isYoung = (atMs: number): boolean => network.world.nowMs - atMs <= syncLimitMs
-  return isSlow && scenario.faults.some((fault) => fault.kind === 'congestion' && fault.server === leader.id && isYoung(fault.atMs))
+  return (
+    isSlow && scenario.faults.some((fault) => fault.kind === 'congestion' && fault.server === leader.id && isYoung(fault.atMs))
+  )
 }
 
 /**
@@ -86,6 +88,17 @@ export function isNewVoterAhead(ensemble: ConsensusEnsemble): boolean {
     if (committed.voters.has(id) || !lastSeen.voters.has(id)) return false
     const peers = ensemble.servers.filter((peer) => committed.voters.has(peer.id) && peer.disk.currentEpoch >= disk.currentEpoch)
     return peers.length > 0 && peers.every((peer) => !running.includes(peer))
+  })
+}
+
+/** A voter without transactions has another cluster ID than a winner, which has no quorum without it. */
+export function hasUnusedClusterId(ensemble: ConsensusEnsemble): boolean {
+  const running = runningServersOf(ensemble)
+  return running.some((winner) => {
+    const isOdd = (server: ConsensusServer): boolean =>
+      !hasData(server) && ![0, winner.disk.clusterId].includes(server.disk.clusterId)
+    const others = new Set(running.filter((server) => !isOdd(server)).map(({ id }) => id))
+    return Boolean(winner.member?.leading) && running.some(isOdd) && !isQuorumOf(winner.committed.membership, others)
   })
 }
 

@@ -11,4 +11,3 @@ export function stored(name: string): Scenario {
   // A file lacks the traits that are newer than it.
   return { ...scenario, traits: { ...DEFAULT_BASE_SETTINGS, ...scenario.traits } }
 }
-
