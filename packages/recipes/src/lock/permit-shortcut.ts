@@ -12,7 +12,7 @@
 
 import { retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { expectingErrors, layouts } from '../argument-rules.ts'
-import { parentPathOf, rootClientOf } from '../nodes/directory.ts'
+import { parentPathOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { type ContenderNode, createContender, deleteContenderLater, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 
@@ -108,27 +108,4 @@ function fitWithinLimit(layout: SemaphoreLayout, nodes: readonly ContenderNode[]
   const isYounger = (name: string): boolean =>
     isOrdered && layouts.compareSequence(layouts.parseSequence(name, layouts.LEASE_MARKER) ?? own, own) > 0
   return names.filter((name) => layout.isPermit(name) && !isYounger(name)).length <= layout.permitsMax
-}
-
-/** A client remembers this many semaphores at which it had to wait. Forgetting one costs only a futile shortcut. */
-const CONTENDED_MAX = 1_000
-
-const contendedPaths = new WeakMap<ZooKeeper, Set<string>>()
-
-/**
- * Whether the client's last request at `path` had to wait. The next one then skips the shortcut, whose tentative permits would cost
- * requests and delay the first waiter. The client keeps this, because programs often create a `Semaphore` for each call.
- */
-export function isContended(zk: ZooKeeper, path: string): boolean {
-  return contendedPaths.get(rootClientOf(zk))?.has(zk.chroot + path) === true
-}
-
-/** Records the answer for `isContended`. */
-export function setContended(zk: ZooKeeper, path: string, hasWaited: boolean): void {
-  const paths = contendedPaths.get(rootClientOf(zk)) ?? new Set<string>()
-  contendedPaths.set(rootClientOf(zk), paths)
-  paths.delete(zk.chroot + path)
-  if (hasWaited) paths.add(zk.chroot + path)
-  const [oldest = ''] = paths
-  if (paths.size > CONTENDED_MAX) paths.delete(oldest)
 }

@@ -1,4 +1,4 @@
-import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type DataInput, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   acquireOptionsRule,
   checkRecipeArguments,
@@ -21,7 +21,7 @@ import {
   type WaitOptions,
   withRecipeTimeout,
 } from '../session/cancellation.ts'
-import { isQuotaOrMemoryError, untilConnected } from '../session/retry.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
   blockedByPredecessor,
@@ -38,14 +38,8 @@ import { parseSequence } from '../wait-queue/sequence.ts'
 import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { JointLease } from './joint-lease.ts'
 import { type Lease, NodeLease, releaseLeaseOnDispose, untilDoneOrAborted, withLease } from './lease.ts'
-import {
-  createPermits,
-  isContended,
-  type SemaphoreLayout,
-  setContended,
-  type TentativePermits,
-  tryShortcut,
-} from './permit-shortcut.ts'
+import { createPermits, type SemaphoreLayout, type TentativePermits, tryShortcut } from './permit-shortcut.ts'
+import { isContended, RequestOrder, setContended } from './semaphore-requests.ts'
 
 /** Options of a semaphore. */
 export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
@@ -60,6 +54,8 @@ const OPTIONS = rules.options<SemaphoreOptions>(
   { example: '{ permitsMax: 3 }' },
 )
 const NO_PERMITS: TentativePermits = { nodes: [], isGranted: false }
+/** How often a request tries a create that a hard quota refuses. The pauses add up to about two seconds. */
+const QUOTA_ATTEMPTS = 8
 const PERMITS = { permits: rules.neverIgnored(rules.withDefault(1, countRule)) }
 const PERMITS_ADVICE = rules.sameAdviceFor('count leases qty', 'permits')
 /** A bare number is meant as permits or as a time limit. Only 1 does what it says. */
@@ -67,14 +63,18 @@ const isPermitsOrLimit = (value: unknown): boolean => typeof value === 'number' 
 const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value === 0 || isPermitsOrLimit(value))
 
 /**
- * A fixed number of leases that clients share, granted in the order of the requests.
+ * A fixed number of leases that clients share.
  *
- * **Guarantees.** At most `permitsMax` permits are granted at a time. Waiting requests are served one after another and are not
- * overtaken, so small requests do not starve one for many permits. Only the request at the head of the wait queue watches the
- * leases: a release wakes one waiter. A lease dies with its session, and a cancelled request leaves no node.
+ * **Guarantees.** At most `permitsMax` permits are granted at a time. A lease dies with its session, and a cancelled request leaves
+ * no node. Only the request at the head of the wait queue watches the leases: a release wakes one waiter.
  *
- * **Cost.** Free permits take one round trip while no request waits. A client whose last request had to wait joins the wait queue
- * at once, until a request of it passes without waiting.
+ * **Order.** A request in the wait queue is not overtaken, so small requests do not starve one for many permits. A client's requests
+ * are served in the order of its calls, unless a lost connection or a hard quota makes it repeat one. Requests of different clients
+ * are served in the order in which they join the wait queue. Joining can take a few round trips, in which another client's later
+ * request may get ahead.
+ *
+ * **Cost.** Free permits take one round trip while no request waits. After a request that had to wait, a client's `acquire` goes
+ * straight to the wait queue, and its `tryAcquire` reads first, until a request passes without waiting.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
  * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS`
@@ -83,7 +83,8 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE, (value) => value ===
  * **Layout**, that of Curator's InterProcessSemaphoreV2: a lock at `<path>/locks` and one node per permit,
  * `<path>/leases/_c_<uuid>-lease-<number>` (`sole-lease-` if `permitsMax` is 1). With `{ layout: 'kazoo' }` that of kazoo's
  * Semaphore: the lock is at `<path>-__lock__`, and the leases are the children of `<path>`. A request may create its
- * permits' nodes before it knows that they are free, so for a moment there can be more nodes than holders.
+ * permits' nodes before it knows that they are free, so for a moment there can be more nodes than holders. These can fill a
+ * hard quota, so a request rejects with `QUOTA_EXCEEDED` only after it has tried for about two seconds.
  *
  * ```ts
  * const semaphore = new Semaphore(zk, '/printers', { permitsMax: 3 })
@@ -161,19 +162,23 @@ export class Semaphore {
     const permits = this.#checkPermits(options.permits ?? 1)
     return withRecipeTimeout(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       await untilConnected(this.#zk, signal)
-      const tentative = await this.#tryShortcut(permits, signal)
+      const isBehind = RequestOrder.isAnyQueued(this.#zk, this.path)
+      if (isContended(this.#zk, this.path)) {
+        // A server that lags could still show permits that were released before this call.
+        await retryAcrossSessions(this.#zk, signal, () => this.#zk.sync(this.path))
+        if (!(await this.#isAvailable(permits, signal))) return null
+      }
+      const tentative = await this.#tryShortcut(permits, isBehind, signal)
+      setContended(this.#zk, this.path, !tentative.isGranted)
       if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
-      // The permits may be free all the same: the shortcut also fails after a lost reply, or because of other tentative permits.
-      await unlessAborted(signal, Promise.all(tentative.nodes.map(deleteContender)))
-      const turn = await tryAcquireLease(this.#zk, this.#layout.requests, blockedByPredecessor, { signal })
-      if (turn === null) return null
-      await using _ = releaseLeaseOnDispose(turn, signal)
-      if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-      setContended(this.#zk, this.path, false)
-      return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
-        if (error instanceof PlaceLostError) return null
-        throw error
-      })
+      await unlessAborted(signal, Promise.all([isBehind, ...tentative.nodes.map(deleteContender)]))
+      // Concurrent calls can all fail because of each other's nodes. So a call gives up only on what it reads after it has deleted
+      // its own, and the last one finds the permits free.
+      while (await this.#isAvailable(permits, signal)) {
+        const lease = await this.#retryAtQuota(signal, () => this.#tryInTurn(permits, signal))
+        if (lease !== null) return lease
+      }
+      return null
     })
   }
 
@@ -196,16 +201,39 @@ export class Semaphore {
     return names.filter(this.#layout.isPermit).length
   }
 
-  /** Tries the shortcut, unless the client last had to wait. After a failure, it counts as having waited. */
-  async #tryShortcut(permits: number, signal: AbortSignal): Promise<TentativePermits> {
-    if (isContended(this.#zk, this.path)) return NO_PERMITS
+  /** Whether enough permits are free, and the wait queue is empty. */
+  async #isAvailable(permits: number, signal: AbortSignal): Promise<boolean> {
+    const { directory, kinds } = this.#layout.requests
+    const [names, taken] = await Promise.all([listDirectory(this.#zk, directory, signal), this.#countTaken(signal)])
+    return taken + permits <= this.permitsMax && layouts.parseWaitQueue(names, kinds).length === 0
+  }
+
+  /** The shortcut does not count if an earlier request of this client turns out to need the wait queue. */
+  async #tryShortcut(permits: number, isBehind: Promise<boolean>, signal: AbortSignal): Promise<TentativePermits> {
     const tentative = await tryShortcut(this.#zk, this.#layout, permits, signal).catch((error: unknown) => {
       // There may be space for the permits once their holders have released them.
       if (isQuotaOrMemoryError(error)) return NO_PERMITS
       throw error
     })
-    if (!tentative.isGranted) setContended(this.#zk, this.path, true)
-    return tentative
+    try {
+      return { ...tentative, isGranted: tentative.isGranted && !(await unlessAborted(signal, isBehind)) }
+    } catch (error) {
+      for (const node of tentative.nodes) deleteContenderLater(node)
+      throw error
+    }
+  }
+
+  /** Takes the permits through the wait queue, unless that means waiting. */
+  async #tryInTurn(permits: number, signal: AbortSignal): Promise<Lease | null> {
+    const turn = await tryAcquireLease(this.#zk, this.#layout.requests, blockedByPredecessor, { signal })
+    if (turn === null) return null
+    await using _ = releaseLeaseOnDispose(turn, signal)
+    if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
+    setContended(this.#zk, this.path, false)
+    return await this.#takeInTurn(permits, turn, signal).catch((error: unknown) => {
+      if (error instanceof PlaceLostError) return null
+      throw error
+    })
   }
 
   /** Takes the shortcut. Failing that, waits for its turn in the wait queue, and then until enough permits are free. */
@@ -213,24 +241,60 @@ export class Semaphore {
     const { signal } = cancellation
     cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
-    const tentative = await this.#tryShortcut(permits, signal)
+    using order = new RequestOrder(this.#zk, this.path)
+    const tentative = isContended(this.#zk, this.path) ? NO_PERMITS : await this.#tryShortcut(permits, order.isBehind, signal)
     if (tentative.isGranted) return this.#hold(tentative.nodes, signal, tentative.names)
-    // The tentative permits stay until the request is in the wait queue, so that no later shortcut overtakes it.
-    const placeholders = [...tentative.nodes]
+    const { turn, hasWaited: hasQueued } = await this.#untilTurn(tentative.nodes, order, signal)
+    await using _ = releaseLeaseOnDispose(turn, signal)
+    return await this.#retryAtQuota(signal, async () => {
+      const hasWaited = await this.#untilPermitsFree(permits, turn.signal, cancellation)
+      setContended(this.#zk, this.path, hasQueued || hasWaited)
+      return this.#takeInTurn(permits, turn, signal)
+    })
+  }
+
+  /** Joins the wait queue behind the client's earlier requests, deletes the tentative permits, and waits to be its head. */
+  async #untilTurn(
+    tentative: readonly ContenderNode[],
+    order: RequestOrder,
+    signal: AbortSignal,
+  ): Promise<{ turn: Lease; hasWaited: boolean }> {
+    // The client's first waiter keeps its tentative permits until it is in the wait queue, so that no later shortcut overtakes it.
+    const placeholders = [...tentative]
     const withdraw = (): void => {
       for (const node of placeholders.splice(0)) deleteContenderLater(node)
     }
+    if (isContended(this.#zk, this.path)) withdraw()
+    setContended(this.#zk, this.path, true)
     let hasWaited = false
     const onPredecessor = (): boolean => {
       withdraw()
+      order.markQueued()
       hasWaited = true
       return true
     }
-    const turn = await acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal }).finally(withdraw)
-    await using _ = releaseLeaseOnDispose(turn, signal)
-    if (await this.#untilPermitsFree(permits, turn.signal, cancellation)) hasWaited = true
-    setContended(this.#zk, this.path, hasWaited)
-    return await this.#takeInTurn(permits, turn, signal)
+    const join = async (): Promise<Lease> => {
+      const isBehind = await unlessAborted(signal, order.isBehind)
+      const joining = acquireLease(this.#zk, this.#layout.requests, onPredecessor, { signal })
+      // Creates keep their order once their directory exists, so only the first request makes the next one wait for its reply.
+      if (isBehind) order.markQueued()
+      return joining
+    }
+    const turn = await this.#retryAtQuota(signal, () => join().finally(withdraw))
+    order.markQueued()
+    return { turn, hasWaited }
+  }
+
+  /** Tentative permits of other requests can fill a hard quota for a moment, and nothing shows afterwards that they did. */
+  async #retryAtQuota<T>(signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
+    for (let failures = 1; ; failures += 1) {
+      try {
+        return await attempt()
+      } catch (error) {
+        if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || failures === QUOTA_ATTEMPTS) throw error
+        await backOffUntilConnected(this.#zk, signal, failures)
+      }
+    }
   }
 
   /** Returns whether it had to wait. */

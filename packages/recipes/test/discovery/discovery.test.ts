@@ -110,7 +110,7 @@ test('each built-in balancer follows its strategy', () => {
 
 test.each([
   ['alone', (balancer: LoadBalancer) => balancer],
-  ['below sticky', balancers.sticky],
+  ['below sticky', (balancer: LoadBalancer) => balancers.sticky(balancer)],
 ])('a custom balancer that modifies its list does not change the provider (%s)', async (_, wrap) => {
   await using world = await World.start()
   const zk = await world.client()

@@ -3,7 +3,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { type Layout, LeaderLatch, Lock, PriorityQueue, ReadWriteLock, Semaphore } from '../../src/index.ts'
-import { World } from '../support/test-world.ts'
+import { until, World } from '../support/test-world.ts'
 
 const EPHEMERAL = { mode: 'ephemeral-sequential', withParents: true } as const
 const KAZOO_MARK = '0123456789abcdef0123456789abcdef'
@@ -30,12 +30,15 @@ test('with the kazoo layout, nodes have the names that kazoo recognizes', async 
   await using latch = new LeaderLatch(zk, '/latch', options)
   await latch.whenLeading()
   const semaphore = new Semaphore(zk, '/semaphore', { permitsMax: 2, ...options })
-  await semaphore.acquire()
+  const held = await semaphore.acquire()
   expect(await namesIn(zk, '/lock', '/write', '/latch')).toEqual(Array(3).fill(expect.stringMatching(/__lock__0000000000$/)))
   expect(await namesIn(zk, '/read', '/semaphore')).toEqual([expect.stringMatching(/__rlock__0+$/), expect.any(String)])
-  // Only a request that finds too few permits uses the lock.
-  expect(await semaphore.tryAcquire({ permits: 2 })).toBe(null)
-  expect(await zk.exists('/semaphore-__lock__')).not.toBe(null)
+  // Only a request that has to wait uses the lock.
+  const waiting = semaphore.acquire({ permits: 2 })
+  await until(async () => (await zk.exists('/semaphore-__lock__'))?.numChildren === 1)
+  expect(await namesIn(zk, '/semaphore-__lock__')).toEqual([expect.stringMatching(/__lock__0000000000$/)])
+  await held.release()
+  await waiting
 })
 
 test.each(['kazoo', 'curator'] as const)(
