@@ -359,7 +359,7 @@ test.each(['--discard all', '--discard ID', '--requeue all', '--empty', '--cance
     const queue = new DelayQueue(stage.zk, '/app/mails')
     const isFailed = /discard|requeue/.test(action)
     const ids: string[] = []
-    for (const job of 'abc') ids.push(jobIdOf(await queue.put(job, { delayMs: isFailed ? 0 : 3_600_000 })))
+    for (const job of 'abc') ids.push(jobIdOf((await queue.put(job, { delayMs: isFailed ? 0 : 3_600_000 })) ?? ''))
     if (isFailed) await (await queue.take()).fail({ reason: 'before' })
     const to = await stage.mistake()
     if (isFailed) for (const _ of 'bc') await (await queue.take()).fail({ reason: 'after' })
