@@ -16,6 +16,8 @@ export { TxnLogScan } from '@tskeeper/storage/log/txn-log-reader'
 export { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 export { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 export { SyncJudge, type SyncReport } from './admin/member-sync-status.ts'
+// Preloaded for the same reason as `IoThreads`.
+export { AuditLog } from './audit/audit-log.ts'
 export { DynamicConfigFiles } from './config/dynamic-config-files.ts'
 export { ChildrenCache } from './connections/children-cache.ts'
 export { ClientConnection, ConnectionState } from './connections/listener/client-connection.ts'
@@ -72,8 +74,6 @@ export type { ServerView } from './status/server-view.ts'
 export type { ObservedReplica, ObservedRuntime, StateObserver } from './telemetry/state-observer.ts'
 // Preloaded for the same reason as `IoThreads`.
 export { Tracing } from './telemetry/tracing/tracing.ts'
-// Preloaded for the same reason as `IoThreads`.
-export { AuditLog } from './writes/audit/audit-log.ts'
 export { ContainerReaper } from './writes/container-reaper.ts'
 export { ForwardedRequests } from './writes/forwarded-requests.ts'
 export { LearnerPipeline } from './writes/learner-pipeline.ts'

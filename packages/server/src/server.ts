@@ -8,6 +8,7 @@ import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { RecentLogBuffer } from './admin/recent-log-buffer.ts'
+import type { AuditLog } from './audit/audit-log.ts'
 import { checkDataLocation, recordDataLocation } from './config/data-location.ts'
 import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
@@ -23,7 +24,6 @@ import type { RunningServer, ServerDeps } from './serving/running-server.ts'
 import { startStandaloneServer } from './standalone-server.ts'
 import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
 import type { Tracing } from './telemetry/tracing/tracing.ts'
-import type { AuditLog } from './writes/audit/audit-log.ts'
 
 /**
  * Starts a server and resolves when it listens for clients. Rejects with a `StartupError`, which carries the exit code for the
@@ -67,7 +67,7 @@ function withCleanup(server: RunningServer, cleanUp: () => Promise<void>): Runni
 
 async function auditLogOf({ isAuditEnabled, logDirectory }: ServerConfig, options: StartOptions): Promise<AuditLog | null> {
   if (!isAuditEnabled) return null
-  const { AuditLog } = await import('./writes/audit/audit-log.ts')
+  const { AuditLog } = await import('./audit/audit-log.ts')
   return new AuditLog(logDirectory, options)
 }
 

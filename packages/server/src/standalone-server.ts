@@ -84,7 +84,6 @@ class StandaloneServer extends ListeningServer implements RunningServer {
   private makeServingComponents(): ServingComponents {
     const { deps, replica, endpoints } = this
     const { metrics } = deps
-    const { clock, timers } = deps.runtime
     const { database } = replica
     metrics.stateObserver?.standaloneStarted(replica)
     const preparer = replica.newPreparer(endpoints.authentication)
@@ -93,15 +92,12 @@ class StandaloneServer extends ListeningServer implements RunningServer {
       member: null,
       isReadOnly: false,
       makeWritePath: (commits) =>
-        new ProposingPipeline({
+        new ProposingPipeline(deps, {
           database,
           preparer,
           commits,
           log: replica.log,
           replication: standaloneReplication(metrics.stateObserver, (zxid, nowMs) => stack.writes.commit(zxid, nowMs)),
-          clock,
-          timers,
-          metrics,
           onAppended: () => replica.snapshots.appended(),
           onCommitted: () => commits.sendReplies(),
           onFailure: (error) => this.fail(error),

@@ -5,9 +5,9 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { RollingFile } from '../src/audit/rolling-file.ts'
 import { DynamicConfigFiles } from '../src/config/dynamic-config-files.ts'
 import { nodeRuntime } from '../src/runtime/node/node-runtime.ts'
-import { RollingFile } from '../src/writes/audit/rolling-file.ts'
 
 const disk = new NodeDisk()
 let directory = ''

@@ -1,9 +1,9 @@
 import type { EventJournal } from '@tskeeper/history/event-journal'
 import type { Logger } from '@tskeeper/protocol/basics'
+import type { AuditLog } from '../audit/audit-log.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { AuditLog } from '../writes/audit/audit-log.ts'
 
 /** The objects that all parts of a server share, from its start to its stop. */
 export interface ServerContext {

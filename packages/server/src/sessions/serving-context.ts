@@ -1,6 +1,7 @@
 // The objects that the handlers of sessions and requests share. Each `ServingStack` creates one context.
 
 import type { Database, SessionIdleTimes, SessionTracker } from '@tskeeper/core'
+import type { AuditTrail } from '../audit/audit-trail.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
@@ -8,7 +9,6 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { ServerContext } from '../context/server-context.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
-import type { AuditTrail } from '../writes/audit/audit-trail.ts'
 import type { CommitStage } from '../writes/commit-stage.ts'
 import type { MemoryGuard } from '../writes/memory-guard.ts'
 import type { WritePath } from '../writes/write-path.ts'

@@ -16,11 +16,11 @@ import {
 } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, RESUMPTION_CXID, txnCxid } from '@tskeeper/protocol/server'
+import type { AuditTrail } from '../audit/audit-trail.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import { type Scheduler, type Task, TaskPriority, type TaskSliceHooks } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { AuditTrail } from './audit/audit-trail.ts'
 import { type ReplyContext, WriteReplies } from './write-replies.ts'
 import { recordMultiTraffic, recordWriteTraffic } from './write-traffic.ts'
 

@@ -9,6 +9,7 @@ import { asError, assert } from '@tskeeper/protocol/basics'
 import { DecodeError, txnTimeMs, txnType } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
+import type { ServerContext } from '../context/server-context.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
 import type { ForwardedRequest, ForwardedRequests } from './forwarded-requests.ts'
@@ -46,7 +47,6 @@ export interface LearnerPipelineDeps {
   readonly unapplied: ReceivedBatch
   /** The requests that this server has forwarded for its clients. */
   readonly requests: ForwardedRequests
-  readonly metrics: ServerMetrics
   readonly times: LearnerLatencyMetrics
   readonly flow: PacketFlowControl
   /** False for observers: the leader does not wait for their acknowledgements. */
@@ -61,6 +61,7 @@ export interface LearnerPipelineDeps {
 
 export class LearnerPipeline {
   private readonly deps: LearnerPipelineDeps
+  private readonly metrics: ServerMetrics
   /** Transactions that are not applied or not logged yet. New ones go into the last batch until it is sealed. */
   private readonly received: ReceivedBatch[] = []
   private isLastSealed = true
@@ -88,14 +89,15 @@ export class LearnerPipeline {
   private readonly inSteps = (applying: Steps): Steps =>
     this.resumeAfter(applying, this.toApply.batch, this.toApply.index - 1, this.answered, this.deps.times.commitMs())
 
-  constructor(deps: LearnerPipelineDeps) {
+  constructor({ metrics }: ServerContext, deps: LearnerPipelineDeps) {
     this.deps = deps
+    this.metrics = metrics
     this.received.push(deps.unapplied)
     this.receivedCount = deps.unapplied.count
     this.toLog.position = this.receivedCount
     this.syncs = new LogSyncScheduler({
       log: deps.log,
-      metrics: deps.metrics.log,
+      metrics: metrics.log,
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
@@ -107,7 +109,7 @@ export class LearnerPipeline {
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.isLastSealed) {
       const batch = this.syncs.takeSpare(this.spares) ?? new ReceivedBatch()
-      batch.receivedMs = this.deps.metrics.slowRequests?.clock.monotonicMs() ?? 0
+      batch.receivedMs = this.metrics.slowRequests?.clock.monotonicMs() ?? 0
       batch.position = this.receivedCount
       this.received.push(batch)
       this.isLastSealed = false
@@ -174,7 +176,7 @@ export class LearnerPipeline {
   private appendOf(batch: ReceivedBatch, from: number, to: number): void {
     const firstZxid = batch.zxids[from] as number
     const lastZxid = batch.zxids[to - 1] as number
-    const { flow } = this.deps.metrics
+    const { flow } = this.metrics
     for (let i = from; i < to; i++) {
       const length = (batch.ends[i] as number) - (batch.starts[i] as number)
       flow.loggedBytes += length
@@ -321,7 +323,8 @@ export class LearnerPipeline {
   }
 
   private recordApplied(batch: ReceivedBatch, index: number, request: ForwardedRequest | null, nowMs: number): void {
-    const { metrics, times } = this.deps
+    const { metrics } = this
+    const { times } = this.deps
     times.applied(batch.entries.view, batch.starts[index] as number, request?.arrivedMs ?? null)
     if (request === null) return
     const latencyMs = nowMs - request.arrivedMs

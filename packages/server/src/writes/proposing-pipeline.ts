@@ -14,6 +14,7 @@ import { ErrorCode, Op, RESUMPTION_CXID } from '@tskeeper/protocol/server'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
+import type { ServerContext } from '../context/server-context.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { OutstandingRequestView } from '../status/server-view.ts'
@@ -37,9 +38,6 @@ export interface ProposingPipelineDeps {
   readonly commits: CommitStage
   readonly log: TxnLog
   readonly replication: Replication
-  readonly clock: Clock
-  readonly timers: Timers
-  readonly metrics: ServerMetrics
   /** Called after each append to the log, so that the owner can check whether a snapshot is due. */
   readonly onAppended: () => void
   /** Called after committed transactions are applied. The owner must call `CommitStage.sendReplies`. */
@@ -50,6 +48,9 @@ export interface ProposingPipelineDeps {
 
 export class ProposingPipeline implements WritePath {
   private readonly deps: ProposingPipelineDeps
+  private readonly clock: Clock
+  private readonly timers: Timers
+  private readonly metrics: ServerMetrics
   private readonly replication: Replication
   private readonly prepare: PrepareStage
   /** Complete batches that wait to be proposed. A reconfiguration has a batch of its own. */
@@ -81,26 +82,31 @@ export class ProposingPipeline implements WritePath {
   }
   private readonly inSteps = (applying: Steps): Steps => this.resumeAfter(applying)
 
-  constructor(deps: ProposingPipelineDeps) {
+  constructor({ runtime, metrics }: ServerContext, deps: ProposingPipelineDeps) {
     this.deps = deps
+    this.clock = runtime.clock
+    this.timers = runtime.timers
+    this.metrics = metrics
     this.replication = deps.replication
     this.appliedZxid = deps.preparer.lastZxid
     this.committedZxid = this.appliedZxid
     this.proposedZxid = this.appliedZxid
     this.prepare = new PrepareStage({
-      ...deps,
-      scheduler: Scheduler.of(deps),
+      preparer: deps.preparer,
+      clock: runtime.clock,
+      scheduler: Scheduler.of(runtime),
+      metrics,
       loadMax: deps.commits.loadMax,
       onAdded: () => this.scheduleFlush(),
       seal: () => this.seal(),
     })
     this.syncs = new LogSyncScheduler({
       log: deps.log,
-      metrics: deps.metrics.log,
+      metrics: metrics.log,
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
-    this.times = new ProposalMetrics(deps.metrics, deps.clock, !deps.replication.isAlone)
+    this.times = new ProposalMetrics(metrics, runtime.clock, !deps.replication.isAlone)
   }
 
   /** The zxid that the last submitted write has, or will have. */
@@ -132,7 +138,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   *outstanding(): Generator<OutstandingRequestView> {
-    const nowMs = this.deps.clock.monotonicMs()
+    const nowMs = this.clock.monotonicMs()
     for (const batch of [...this.proposed, ...this.sealed, this.prepare.gathering]) yield* outstandingRequestsOf(batch, nowMs)
     yield* this.prepare.queue.outstanding(nowMs)
   }
@@ -178,7 +184,7 @@ export class ProposingPipeline implements WritePath {
 
   /** Logs another createSession, which records that a client has resumed the session. */
   submitResumption(session: NewSessionInfo): void {
-    const { clock } = this.deps
+    const { clock } = this
     if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }
 
@@ -244,7 +250,7 @@ export class ProposingPipeline implements WritePath {
   private scheduleFlush(): void {
     if (this.isFlushScheduled || !this.mayFlush()) return
     this.isFlushScheduled = true
-    this.deps.timers.soon(this.flushSoon)
+    this.timers.soon(this.flushSoon)
   }
 
   private mayFlush(): boolean {
@@ -288,7 +294,7 @@ export class ProposingPipeline implements WritePath {
       this.fail(error)
       return false
     }
-    this.deps.metrics.flow.loggedBytes += entries.position
+    this.metrics.flow.loggedBytes += entries.position
     this.syncs.appended(lastZxid, count)
     return true
   }
@@ -296,8 +302,7 @@ export class ProposingPipeline implements WritePath {
   /** True if the server has nothing to do but wait for this batch's sync. */
   private isSerialWrite(batch: WriteBatch): boolean {
     return (
-      this.serialWriterDetector.isSerialWrite(batch.count, this.deps.metrics.connections.packetsReceived) &&
-      this.proposed.length === 1
+      this.serialWriterDetector.isSerialWrite(batch.count, this.metrics.connections.packetsReceived) && this.proposed.length === 1
     )
   }
 
@@ -306,7 +311,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   private synced(zxid: number): void {
-    const nowMs = this.deps.clock.monotonicMs()
+    const nowMs = this.clock.monotonicMs()
     this.times.synced(this.proposed, zxid, nowMs)
     // The disk works on the next batch while the server applies this one.
     if (this.replication.isAlone) this.flush(false)
@@ -319,7 +324,7 @@ export class ProposingPipeline implements WritePath {
   // --- committing ------------------------------------------------------------------------------
 
   /** Applies and answers all transactions up to `zxid`, which a quorum has synced. */
-  commit(zxid: number, nowMs: number = this.deps.clock.monotonicMs()): void {
+  commit(zxid: number, nowMs: number = this.clock.monotonicMs()): void {
     assert(this.committedZxid < zxid && zxid <= this.proposedZxid, 'commits must follow the order of the proposals')
     this.committedZxid = zxid
     this.committedMs = nowMs

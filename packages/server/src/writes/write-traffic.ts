@@ -1,4 +1,5 @@
 import type { Steps } from '@tskeeper/core'
+import { isSinglePathTxnType } from '@tskeeper/protocol/opcode-table'
 import { Op, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 
@@ -31,7 +32,7 @@ function recordOps(traffic: NamespaceTraffic, view: DataView, start: number, cou
   return at
 }
 
-// The record begins with the path. Creates and setData continue with the data.
+// The record of a node's transaction begins with the path. Creates and setData continue with the data.
 function recordOp(traffic: NamespaceTraffic, type: number, view: DataView, at: number): void {
   switch (type) {
     case Op.setData:
@@ -44,11 +45,13 @@ function recordOp(traffic: NamespaceTraffic, type: number, view: DataView, at: n
       traffic.record(view, at + 4, length, length + (dataLength > 0 ? dataLength : 0))
       return
     }
-    case Op.delete:
-    case Op.deleteContainer: {
+    case Op.setACL:
+      // Apache's server does not count it.
+      return
+    default: {
+      if (!isSinglePathTxnType(type)) return
       const length = view.getInt32(at)
       traffic.record(view, at + 4, length, length)
-      return
     }
   }
 }

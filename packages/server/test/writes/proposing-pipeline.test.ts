@@ -18,6 +18,7 @@ import { FixedRandom, ManualClock, ManualTimers } from '../../../protocol/test/b
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
+import type { ServerContext } from '../../src/context/server-context.ts'
 import { LearnerRequestHandler } from '../../src/ensemble/leader/learner-requests.ts'
 import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
@@ -100,15 +101,13 @@ class Workbench {
       onSessionResumed: () => {},
       onSessionClosed: () => {},
     })
-    this.pipeline = new ProposingPipeline({
+    const context = { runtime: { clock, timers: this.timers }, metrics } as unknown as ServerContext
+    this.pipeline = new ProposingPipeline(context, {
       database: this.database,
       preparer: this.preparer,
       commits: this.commits,
       log,
       replication: isLeader ? this.replication() : standaloneReplication(null, (zxid) => this.pipeline.commit(zxid)),
-      clock,
-      timers: this.timers,
-      metrics,
       onAppended: () => {},
       onCommitted: () => this.events.push('committed'),
       onFailure: (error) => this.events.push(`failed: ${error.message}`),
@@ -306,8 +305,8 @@ test.each(['leader', 'learner'])('a new %s sets the time before it answers a syn
   if (role === 'leader') applyLogTail(unapplied, commits, requests, 1500, () => {})
   else {
     const idle = { window: { commit() {} }, times: { applied() {} }, flow: { mayPause: false } }
-    const deps = { ...idle, database, commits, metrics, requests, unapplied } as unknown as LearnerPipelineDeps
-    new LearnerPipeline(deps).apply(EPOCH_START + 1, 1500)
+    const deps = { ...idle, database, commits, requests, unapplied } as unknown as LearnerPipelineDeps
+    new LearnerPipeline({ metrics } as ServerContext, deps).apply(EPOCH_START + 1, 1500)
   }
 
   expect(answeredMs).toEqual([1500])

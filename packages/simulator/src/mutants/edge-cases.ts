@@ -25,7 +25,7 @@ interface ReaperFields {
 interface AloneFields {
   readonly replication: { readonly isAlone: boolean }
   readonly syncs: { deps: { readonly log: { readonly maySync: boolean; sync(done: (error: null) => void): void } } }
-  readonly deps: { readonly timers: { soon(callback: () => void): void } }
+  readonly timers: { soon(callback: () => void): void }
 }
 
 interface SyncOfLog {
@@ -115,7 +115,7 @@ export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
       function (this: object & AloneFields): void {
         const { syncs, replication } = this
         const { deps } = syncs
-        const sync = (done: (error: null) => void): void => this.deps.timers.soon(() => done(null))
+        const sync = (done: (error: null) => void): void => this.timers.soon(() => done(null))
         if (replication.isAlone) syncs.deps = { ...deps, log: { maySync: deps.log.maySync, sync } }
         original.call(this)
         syncs.deps = deps

@@ -91,15 +91,12 @@ export class ActiveLeader {
     this.stack = stack
     this.isVouching = stack.idleTimes.isVouchedFor
     this.checkMembers()
-    const pipeline = new ProposingPipeline({
+    const pipeline = new ProposingPipeline(deps, {
       database: replica.database,
       preparer,
       commits: stack.commits,
       log: replica.log,
       replication: this.makeReplication(zxid, propose),
-      clock: runtime.clock,
-      timers: runtime.timers,
-      metrics,
       onAppended: () => replica.snapshots.appended(),
       onCommitted: () => {
         stack.writes.unanswered.replyToReleased()

@@ -26,14 +26,13 @@ export class ActiveLearner {
     this.times = new LearnerLatencyMetrics(metrics, runtime.clock)
     this.flow = new LinkFlow(link, runtime.timers)
     this.stack = deps.clients.stack
-    this.pipeline = new LearnerPipeline({
+    this.pipeline = new LearnerPipeline(deps, {
       database: replica.database,
       commits: this.stack.commits,
       requests: this.stack.writes,
       log: replica.log,
       window: replica.window,
       unapplied: replica.takeUnapplied(),
-      metrics,
       times: this.times,
       flow: this.flow,
       isAcknowledging: !isObserver,

@@ -1,6 +1,6 @@
 import { ByteWriter, Op, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { bareRequest, createRequest, setDataRequest, VirtualServer } from '../../requests/virtual-server.ts'
+import { bareRequest, createRequest, setDataRequest, VirtualServer } from '../requests/virtual-server.ts'
 
 const PATH = '/logs/zookeeper_audit.log'
 

@@ -81,16 +81,16 @@ function changeOf(op: number, input: ByteReader): AuditedChange | null {
       return opOf(op, readCreateRequest(input))
     case Op.createTTL:
       return opOf(op, readCreateTtlRequest(input))
-    case Op.delete:
-    case Op.setData:
-      // Only the path is logged, so the data, which may be large, is not read.
-      return opOf(op, { path: input.readString() })
     case Op.setACL: {
       const { path, acl } = readSetAclRequest(input)
       return { operation: 'setAcl', znode: path, znodeType: null, acl: acl === null ? null : aclText(acl) }
     }
-    default:
-      return opOf(op, { path: null })
+    default: {
+      // Only the path is logged, so the data, which may be large, is not read.
+      const info = OP_INFO.get(op)
+      if (info === undefined || info.audit === null) return null
+      return opOf(op, { path: info.request === 'path' ? input.readString() : null })
+    }
   }
 }
 

@@ -1,8 +1,8 @@
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { ManualTimers } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
-import { RollingFile } from '../../../src/writes/audit/rolling-file.ts'
+import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { RollingFile } from '../../src/audit/rolling-file.ts'
 
 const PATH = '/logs/some.log'
 

@@ -10,7 +10,7 @@ import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, nullOnError, runBlocking } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
+import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 
 export interface RollingFileOptions {
   /** A missing directory is created. */

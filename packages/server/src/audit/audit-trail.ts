@@ -13,9 +13,9 @@ import {
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnSessionId, txnType, utf8Read } from '@tskeeper/protocol/server'
-import type { ClientConnection } from '../../connections/listener/client-connection.ts'
-import type { RequestCursor } from '../../connections/listener/request-cursor.ts'
-import { redactSecretUserNames } from '../../security/auth/digest-provider.ts'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { RequestCursor } from '../connections/listener/request-cursor.ts'
+import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
 import { type AuditedChange, type AuditedOperation, auditedChangesOf, isAudited } from './audited-request.ts'
 
 const EPHEMERAL_DELETION: AuditedOperation = {
