@@ -25,6 +25,7 @@ import type { Connection } from '../session/connection.ts'
 import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { AddressResolver } from './address-resolver.ts'
+import { ATTEMPT_MS_MIN, type AttemptStage, attemptTimeoutMs } from './attempt-timeout.ts'
 import { HostList, isSameServer } from './host-list.ts'
 import { DnsLookupRace, type LookupCallback, ReattachableSocket } from './pending-connects.ts'
 import type { ServerList } from './reachability-probe.ts'
@@ -101,15 +102,15 @@ export class ServerSelector {
   #lookups: { readonly server: HostPort; readonly lookup: DnsLookupRace<TransportTarget> }[] = []
   /** Set if the server list comes from SRV records. They are looked up before each round of attempts. */
   #service: ServiceLookup | null = null
-  /** Whether the last attempt was an SRV lookup. If so, the next one tries a known server even if the lookup failed. */
+  /** Whether the last attempt was an SRV lookup. Lookups alternate with rounds, so that a DNS outage cannot stop the search. */
   #wasLookup = false
   /** How long the application waits for the first connection, or null for no limit. */
   #deadlineMs: number | null = null
   /** The requested session timeout, or the granted one once there is a session. */
   #sessionTimeoutMs: number
-  /** Servers in this search that accepted a connection, but did not answer in time. One is probably paused; two suggest that all are slow. */
+  /** Servers in this search that accepted a connection, but did not answer in time. */
   #silent = new ServerPair()
-  /** Servers in this search that turned the client away. Two suggest an election, after which they will answer quickly. */
+  /** Servers in this search that turned the client away. */
   #turningAway = new ServerPair()
   /** How many of the next attempts begin without a pause. */
   #hurriedCount = 0
@@ -310,10 +311,8 @@ export class ServerSelector {
 
   /** The time that a deferred attempt has left for its lookup or socket. */
   #remainingMs(attempt: Attempt): number {
-    const limitMs = this.#limitMs(attempt)
-    // A socket that connected late delays the regular attempts, so subtract its handshake time from its timeout.
     if (attempt.socket?.isReady === true)
-      return Math.max(limitMs - attempt.socket.handshakeMs, Math.min(limitMs, FIRST_ATTEMPT_MS))
+      return this.#timeoutMs(attempt, { name: 'opened late', handshakeMs: attempt.socket.handshakeMs })
     const { isPending } = attempt.socket ?? this.#lookupOf(attempt.server)
     return isPending ? attempt.endMs - this.#nowMs : 0
   }
@@ -370,7 +369,9 @@ export class ServerSelector {
   #newSocket(target: TransportTarget, attempt: Attempt): ReattachableSocket {
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
     const onLateOpen = (): void => this.#useLateResult({ ...restOf(attempt, []), socket })
-    const socket = new ReattachableSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
+    // A handshake may last for its server's share of the session timeout.
+    const lifetimeMs = this.#usesLateResults ? this.#sessionTimeoutMs / this.#hosts.size : 0
+    const socket = new ReattachableSocket(this.#settings.runtime, target, lifetimeMs, onLateOpen)
     this.#sockets.push(socket)
     return socket
   }
@@ -385,18 +386,9 @@ export class ServerSelector {
     connection.open(socket.target, socket)
     socket.attach({
       handler: connection,
-      onHandshake: (durationMs) => {
-        this.handshakeMs = durationMs
-        // After a slow TLS handshake, allow more time for the connect response. A slow TCP handshake only shows that SYNs were lost.
-        const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
-        // It doubles with each round, because repeating a wait that was too short would use up the session.
-        const allowedMs = isSlow ? 2 * durationMs * 2 ** this.#hosts.roundsBefore : 0
-        // The first round stays quick, because an untried server may answer at once.
-        const getsFullShare = this.#silent.isComplete && !this.#turningAway.isComplete && this.#hosts.roundsBefore > 0
-        const shareMs = this.#shareMs / attempt.addressCount
-        // Leave time for another attempt: a proxy may never answer a connection that it accepted during an outage.
-        const predictedMs = Math.min(shareMs, Math.max(allowedMs, getsFullShare ? this.#owner.leaseLeftMs / 2 : 0))
-        const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
+      onHandshake: (handshakeMs) => {
+        this.handshakeMs = handshakeMs
+        const replyMs = this.#timeoutMs(attempt, { name: 'asking', handshakeMs, isTls: socket.target.tls !== null })
         const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)
       },
@@ -413,7 +405,7 @@ export class ServerSelector {
     return connection
   }
 
-  #limit(attempt: Attempt, connection: Connection, limitMs = this.#limitMs(attempt)): void {
+  #limit(attempt: Attempt, connection: Connection, limitMs = this.#timeoutMs(attempt, { name: 'dialling' })): void {
     attempt.endMs = this.#nowMs + limitMs
     connection.limit(limitMs)
   }
@@ -427,21 +419,18 @@ export class ServerSelector {
     return this.#settings.connectTimeoutMs === null
   }
 
-  /** Each server's share of the session timeout. Apache's Java client uses it as its connect timeout, excluding DNS. */
-  get #shareMs(): number {
-    return this.#sessionTimeoutMs / this.#hosts.size
-  }
-
-  /** The timeout of one attempt. */
-  #limitMs({ addressCount }: Attempt): number {
-    const { connectTimeoutMs } = this.#settings
-    if (connectTimeoutMs !== null) return connectTimeoutMs
-    return attemptTimeoutMs({
-      addressCount: this.#hosts.size * addressCount,
+  #timeoutMs({ addressCount }: Attempt, stage: AttemptStage): number {
+    const history = {
       sessionTimeoutMs: this.#sessionTimeoutMs,
-      roundsFailed: this.#hosts.roundsBefore,
       deadlineMs: this.#deadlineMs,
-    })
+      leaseLeftMs: this.#owner.leaseLeftMs,
+      serverCount: this.#hosts.size,
+      addressCount,
+      roundsFailed: this.#hosts.roundsBefore,
+      areTwoSilent: this.#silent.isComplete,
+      areTwoTurningAway: this.#turningAway.isComplete,
+    }
+    return this.#settings.connectTimeoutMs ?? attemptTimeoutMs(history, stage)
   }
 }
 
@@ -459,42 +448,6 @@ function attemptPauseMs(roundsFailed: number, wasEstablished: boolean, sessionTi
   const longestMs = Math.max(100, Math.min(1_000, sessionTimeoutMs / 20))
   const pauseMs = Math.min(longestMs, ROUND_PAUSE_MS * 2 ** Math.min(roundsFailed - 1, 10))
   return pauseMs / 2 + (random.next() * pauseMs) / 2
-}
-
-/** The timeout of an attempt in the first round, if there are several servers. */
-const FIRST_ATTEMPT_MS = 1_000
-const ATTEMPT_MS_MIN = 50
-
-/** The inputs of an attempt's timeout. */
-interface AttemptConditions {
-  /** The number of server addresses to try. */
-  readonly addressCount: number
-  readonly sessionTimeoutMs: number
-  /** The number of failed passes through all addresses. */
-  readonly roundsFailed: number
-  /** How long the application waits for a connection, or null for no limit. */
-  readonly deadlineMs: number | null
-}
-
-/**
- * Returns the timeout of one connection attempt. The first round uses short timeouts, so that a hung server cannot use up the
- * time needed to reach a healthy one. Each round doubles them, for servers that are merely slow. A whole round takes no longer
- * than the session timeout.
- */
-function attemptTimeoutMs({ addressCount, sessionTimeoutMs, roundsFailed, deadlineMs }: AttemptConditions): number {
-  const shareMs = Math.max(ATTEMPT_MS_MIN, sessionTimeoutMs / addressCount)
-  if (addressCount === 1) return shareMs
-  const firstMs = Math.max(ATTEMPT_MS_MIN, Math.min(FIRST_ATTEMPT_MS, (deadlineMs ?? Number.POSITIVE_INFINITY) / addressCount))
-  return Math.min(shareMs, firstMs * 2 ** Math.min(roundsFailed, 20))
-}
-
-/**
- * Returns the minimum wait for a connect response, even if DNS and the handshake have used up the attempt's timeout. Once that timeout has
- * grown to `shareMs` (one server's share of the session timeout), DNS time does not shorten the wait.
- */
-function replyTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number, predictedMs: number): number {
-  const restMs = shareMs - handshakeMs
-  return Math.max(attemptMs / 2, attemptMs < shareMs ? Math.min(predictedMs, restMs) : restMs)
 }
 
 /** Resolves a `dns-srv://name` connect string to its servers. */
