@@ -1,4 +1,4 @@
-// Finds out why a server refuses the client. `session-loss-detector.ts` draws the conclusions.
+// Finds out why a server refuses the client. `session-loss-rules.ts` draws the conclusions.
 //
 // A server closes the connection of a client that has seen a newer zxid, so that the client tries another server. After a
 // rollback (a restore or a wipe) every server does so, and the client would search forever. So the probe opens a second

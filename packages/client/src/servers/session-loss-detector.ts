@@ -1,15 +1,4 @@
-// Decides whether a disconnected client's session is lost: expired, or rolled back with the ensemble's data.
-//
-// One server's answer proves neither, because a server of another ensemble may have got a listed address. Such a neighbour says
-// "expired" if its zxid is higher than the client's, and looks like a restored server if it is lower.
-//
-//   expired       one server says so, and the client's clock agrees
-//                 or two servers say so
-//                 or one says so, and every other address says so too, or is behind
-//                 or one with local sessions says so, and the session has no ephemeral node: it was probably local, and cannot move
-//   rolled back   a majority of the listed servers is behind
-//                 or one has been behind for a session timeout
-//                 or one that was behind grants the session, or has it while another grants it
+// Collects the evidence that a disconnected client's session is lost, and tells the session when `session-loss-rules.ts` finds it proven.
 //
 // The session's own attempts supply the refusals. Probes (`refusal-probe.ts`) add what a refusal omits: the server's zxid, its id,
 // whether it has local sessions, and whether it accepts the ensemble's name. Each probe costs a session, so they wait until every server
@@ -27,6 +16,15 @@ import type { SessionSettings } from '../session/session-settings.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { type ProbeResult, RefusalProbe } from './refusal-probe.ts'
 import type { ServerSelector } from './server-selector.ts'
+import {
+  type BehindProof,
+  type Expiry,
+  provenExpiry,
+  provenRollback,
+  type Rollback,
+  rollbackShownByGrant,
+  type ServerEvidence,
+} from './session-loss-rules.ts'
 
 const PROBE_PAUSE_MS_MIN = 1_000
 /** How often a server is checked for local sessions. A write at the wrong moment hides them from one probe. */
@@ -45,26 +43,17 @@ export interface SessionLossOwner {
   onRolledBack(cause: ZooKeeperError): void
 }
 
-/** A probe's proof that a server lacks transactions that the client has seen. Later writes there do not undo it. */
-interface BehindProof {
-  readonly zxid: bigint
-  readonly serverId: number | null
-  /** Runs for one session timeout from the proof, and is null afterwards. */
-  timer: TimerHandle | null
-  /** Null until the server has answered. If false, it can never grant the session, so a grant at its address is another server's. */
-  hasSession: boolean | null
-}
-
-/** What the client has learnt at one address since it was last connected. */
-class Evidence {
+/** The evidence at one address, and the state of its probes. */
+class Evidence implements ServerEvidence {
   readonly target: TransportTarget
   /** The latest attempt here, if its answer was "expired". */
   expiredOn: Connection | null = null
   /** The latest attempt here, if its server does not know the scheme `ensemble`. */
   schemeRefusedOn: Connection | null = null
-  /** The result of the latest probe since the address began to answer "expired". */
   probed: ProbeResult | null = null
   behind: BehindProof | null = null
+  /** Sets `behind.hasLasted`. */
+  behindTimer: TimerHandle | null = null
   probe: RefusalProbe | null = null
   /** How many probes have followed an answer of "expired". */
   probeCount = 0
@@ -80,8 +69,12 @@ class Evidence {
     this.target = target
   }
 
+  get saysExpired(): boolean {
+    return this.expiredOn !== null
+  }
+
   get hasAnswer(): boolean {
-    return this.expiredOn !== null || this.schemeRefusedOn !== null || this.behind !== null
+    return this.saysExpired || this.schemeRefusedOn !== null || this.behind !== null
   }
 }
 
@@ -104,13 +97,11 @@ export class SessionLossDetector {
 
   /** Whether a new answer of "expired" awaits its probe. */
   get isCheckingExpiry(): boolean {
-    return [...this.#evidence.values()].some(
-      ({ expiredOn, probe, probed }) => expiredOn !== null && probe !== null && probed === null,
-    )
+    return [...this.#evidence.values()].some(({ saysExpired, probe, probed }) => saysExpired && probe !== null && probed === null)
   }
 
   get hasHeardExpired(): boolean {
-    return [...this.#evidence.values()].some(({ expiredOn }) => expiredOn !== null)
+    return [...this.#evidence.values()].some(({ saysExpired }) => saysExpired)
   }
 
   /** Records that the server has answered "expired". Returns whether that settles it. */
@@ -118,7 +109,7 @@ export class SessionLossDetector {
     const evidence = this.#evidenceAt(connection.target as TransportTarget)
     if (evidence.expiredOn === null) evidence.probed = null
     evidence.expiredOn = connection
-    if (this.#provenExpiry() !== undefined) return true
+    if (this.#provenExpiry() !== null) return true
     this.#askOthers(evidence)
     return false
   }
@@ -131,18 +122,15 @@ export class SessionLossDetector {
     this.#evidenceAt(connection.target as TransportTarget).schemeRefusedOn = connection
     const listed = this.#listed()
     const count = listed.filter((evidence) => evidence?.schemeRefusedOn).length
-    // A session proves that its own servers know the scheme.
+    // A majority is enough only before the first session, because a session proves that its own servers know the scheme.
     return count === listed.length || (this.#isListTried && this.#owner.negotiatedTimeoutMs === 0 && 2 * count > listed.length)
   }
 
   /** Called when the server has granted a session. Returns the error if that shows a rollback. */
   rollbackShownBy(connection: Connection): ZooKeeperError | null {
-    // A server that has the session is no neighbour, so its proof holds for the whole ensemble.
-    const restored = [...this.#evidence.values()].find((evidence) => evidence.behind?.hasSession === true)
-    const { target, behind } = restored ?? this.#evidenceAt(connection.target as TransportTarget)
-    return behind === null || behind.hasSession === false || this.#owner.resumable === null
-      ? null
-      : this.#rollbackError(target, behind)
+    const granting = this.#evidenceAt(connection.target as TransportTarget)
+    const rollback = rollbackShownByGrant(granting, [...this.#evidence.values()])
+    return rollback === null || this.#owner.resumable === null ? null : this.#rollbackError(rollback)
   }
 
   onAttemptFailed(connection: Connection): void {
@@ -162,41 +150,30 @@ export class SessionLossDetector {
 
   /** Tells the owner if the session is lost. Otherwise starts the probes that may show it. */
   review(): void {
-    const listed = this.#listed()
-    const behind = listed.flatMap((evidence) => (evidence?.behind ? [{ target: evidence.target, ...evidence.behind }] : []))
-    const isMajority = serverCount(behind) > listed.length - behind.length
-    const proof = behind.find(({ timer }) => isMajority || timer === null)
-    if (proof !== undefined) return this.#owner.onRolledBack(this.#rollbackError(proof.target, proof))
+    const rollback = provenRollback(this.#listed())
+    if (rollback !== null) return this.#owner.onRolledBack(this.#rollbackError(rollback))
     const expiry = this.#provenExpiry()
-    if (expiry === undefined) this.#startProbes()
-    else this.#owner.onExpired(expiredError(expiry.target))
+    if (expiry === null) this.#startProbes()
+    else this.#owner.onExpired(expiredError(expiry.server))
   }
 
   /** Forgets all answers, and cancels the probes: their zxids may be older than a new connection's replies. */
   reset(): void {
-    for (const { probe, behind } of this.#evidence.values()) {
+    for (const { probe, behindTimer } of this.#evidence.values()) {
       probe?.stop()
-      behind?.timer?.cancel()
+      behindTimer?.cancel()
     }
     this.#evidence.clear()
     this.#isListTried = false
   }
 
-  #provenExpiry(): Evidence | undefined {
-    // The clock says nothing about a session that another client has begun, so each server gets one chance to resume it.
-    const isOverdue = this.#owner.negotiatedTimeoutMs === 0 ? this.#isListTried : this.#owner.isSuspect
-    const saysExpired = (evidence: Evidence | undefined): evidence is Evidence => {
-      if (!evidence?.expiredOn) return false
-      if (this.#auth.ensembleNames.length === 0) return true
-      const { probed } = evidence
-      // A server that gives probes no session must not keep the client suspended for ever.
-      return probed !== null && (isOverdue ? !probed.isNameRejected : probed.serverId !== null)
-    }
-    const listed = this.#listed()
-    const refusing = listed.filter(saysExpired)
-    const isUnanimous = listed.every((evidence) => evidence?.behind || saysExpired(evidence))
-    if (isOverdue || isUnanimous || serverCount(refusing.map(({ probed }) => probed)) >= 2) return refusing[0]
-    return this.#owner.mayOwnEphemerals ? undefined : refusing.find(({ probed }) => probed?.hasLocalSessions)
+  #provenExpiry(): Expiry | null {
+    return provenExpiry(this.#listed(), {
+      // The clock says nothing about a session that another client has begun, so each server gets one chance to resume it.
+      isOverdue: this.#owner.negotiatedTimeoutMs === 0 ? this.#isListTried : this.#owner.isSuspect,
+      namesEnsemble: this.#auth.ensembleNames.length > 0,
+      mayOwnEphemerals: this.#owner.mayOwnEphemerals,
+    })
   }
 
   /**
@@ -239,7 +216,7 @@ export class SessionLossDetector {
         ? this.#isListTried && this.#mayAskForZxid
         : behind.hasSession === null && this.#owner.resumable !== null
     if (this.#isListTried && !this.#owner.mayOwnEphemerals && probeCount < LOCAL_SESSION_PROBES_MAX) return true
-    if (serverCount([probed]) > 0) return false
+    if (probed !== null && probed.serverId !== null) return false
     if (this.#auth.ensembleNames.length > 0) return true
     return this.#isListTried && this.#listed().filter((evidence) => evidence?.expiredOn).length >= 2
   }
@@ -286,17 +263,17 @@ export class SessionLossDetector {
       evidence.nextProbeMs = runtime.clock.monotonicMs() + evidence.pauseMs
     }
     if (zxid === null || zxid >= this.#owner.lastZxid || evidence.behind !== null) return
-    const timer = afterDeadline(runtime, this.#owner.negotiatedTimeoutMs || sessionTimeoutMs, () => {
-      proof.timer = null
+    const proof: BehindProof = { zxid, serverId, hasLasted: false, hasSession: null }
+    evidence.behind = proof
+    evidence.behindTimer = afterDeadline(runtime, this.#owner.negotiatedTimeoutMs || sessionTimeoutMs, () => {
+      proof.hasLasted = true
       this.review()
     })
-    const proof: BehindProof = { zxid, serverId, timer, hasSession: null }
-    evidence.behind = proof
     evidence.isProbeDue = true
     this.#askOthers(evidence)
   }
 
-  #rollbackError(server: HostPort, { zxid }: BehindProof): ZooKeeperError {
+  #rollbackError({ server, zxid }: Rollback): ZooKeeperError {
     const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(this.#owner.lastZxid)})`
     return expiredError(server, `the session is over: ${reason}; they were restored from a backup or deleted`)
   }
@@ -304,9 +281,4 @@ export class SessionLossDetector {
 
 export function expiredError(server: HostPort, reason = 'the session has expired'): ZooKeeperError {
   return new ZooKeeperError('SESSION_EXPIRED', `${formatHost(server)}: ${reason}`, { wireCode: -112 })
-}
-
-/** How many different servers the probes have identified. */
-function serverCount(results: readonly (Pick<ProbeResult, 'serverId'> | null)[]): number {
-  return new Set(results.flatMap((result) => result?.serverId ?? [])).size
 }
