@@ -1,9 +1,12 @@
 // A client's session: its state, its connections one after the other, and its end. `servers/` finds the servers.
 //
-//   attempt -> connection -> grant -> [name, SASL] -> auth, watches, requests ---> connected
-//      ^                        |                                                     |
-//      |                        +-> confirmed loss: expired (final, or a new session) |
-//      +---- pause, next server <------------- connection lost: suspended <-----------+
+// One connection passes through these phases:
+//
+//   none -> dialling --grant--> naming --name accepted--> adopted --SASL--> ready: credentials, watches, requests -> connected
+//    ^         |                  |                          |                |
+//    +---------+------------------+----- closed: pause, next server ----------+  (suspended)
+//
+// A proven loss of the session ends it as expired, or starts a new one.
 //
 // Requests that were sent before a connection was lost continue on the next one: see `request-recovery.ts`. Without `retryWrites` they
 // fail with CONNECTION_LOSS. Requests made without a connection wait for the next one, for about one session timeout.
@@ -79,6 +82,31 @@ const FINAL_CODES = { expired: 'SESSION_EXPIRED', 'auth-failed': 'AUTH_FAILED', 
 
 const NO_LIMITS: OperationOptions = {}
 
+/** How far the current connection has got. Until its grant is adopted, it neither changes the session nor extends the lease. */
+type Phase =
+  | { readonly name: 'none'; readonly connection: null }
+  /**
+   * A dialling connection awaits its grant. A naming one has it, but its server has yet to accept the ensemble's name. `confirmedMs`
+   * extends the lease when the grant is adopted.
+   */
+  | { readonly name: 'dialling' | 'naming'; readonly connection: Connection; confirmedMs: number }
+  /** The session is on this server. Requests wait for the SASL login. */
+  | { readonly name: 'adopted'; readonly connection: Connection }
+  | ReadyPhase
+
+/** The connection accepts requests. */
+interface ReadyPhase {
+  readonly name: 'ready'
+  readonly connection: Connection
+  readonly fence: ReadFence
+  readonly guards: WriteGuards
+  readonly restorer: WatchRestorer
+  /** Whether the attempt has reset the backoff. It does so once calls can be sent, after any query for the outcomes of lost writes. */
+  hasSucceeded: boolean
+}
+
+const NO_CONNECTION: Phase = { name: 'none', connection: null }
+
 export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLossOwner {
   readonly stateEmitter: StateEmitter
   readonly watches: WatchDispatcher
@@ -110,23 +138,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** Whether the ensemble knows the session. False for a session granted by a read-only server. */
   #isGlobal: boolean
   #negotiatedTimeoutMs = 0
-  /** The current connection or connection attempt. */
-  #connection: Connection | null = null
-  /** How far the current connection's grant has got. Only an adopted one changes the session or extends a lease. */
-  #grantStage: 'none' | 'naming' | 'adopted' = 'none'
-  /** The confirmation that takes effect when the grant is adopted. */
-  #grantConfirmedMs = 0
-  /** The current connection once it accepts requests, else null. */
-  #ready: Connection | null = null
-  /**
-   * Whether `#ready` counts as a successful connection attempt. If the client first asks for the outcomes of writes whose replies were
-   * lost, the attempt succeeds only once that query is answered.
-   */
-  #hasSucceeded = false
-  /** The fences of the ready connection. */
-  #fence: ReadFence | null = null
-  #guards: WriteGuards | null = null
-  #renewal: WatchRestorer | null = null
+  #phase: Phase = NO_CONNECTION
   #isStarted = false
   /** Whether the client is reconnecting silently, without a state change, after an unsupported operation. */
   #isReconnecting = false
@@ -215,7 +227,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   get server(): string | null {
-    return this.#connection === null || !isConnectedState(this.#state) ? null : formatHost(this.#connection.server)
+    const { connection } = this.#phase
+    return connection === null || !isConnectedState(this.#state) ? null : formatHost(connection.server)
   }
 
   get isSuspect(): boolean {
@@ -234,6 +247,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
 
   get #isOver(): boolean {
     return isFinalState(this.#state)
+  }
+
+  get #ready(): ReadyPhase | null {
+    return this.#phase.name === 'ready' ? this.#phase : null
   }
 
   /** The last error of each server since the last connection, as text for users; empty if there was none. */
@@ -272,7 +289,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.endsWithConnection !== true
       if (operation.isWrite) request.guard = options[WRITE_GUARD_OPTION] ?? null
-      if (request.guard?.isTrusted === true) this.#guards?.pass(request)
+      if (request.guard?.isTrusted === true) this.#ready?.guards.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
       if (operation.isWrite) this.deletions.submitted(request)
@@ -292,20 +309,21 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    * Returns false if the request must wait: for a connection, for the outcomes of unanswered writes, or for `ReadFence` or `WriteGuards`.
    */
   #trySend(request: AnyRequest): boolean {
-    if (this.#ready === null || !this.#trySendCredentials(request.credentialCount)) return false
-    if (!this.#requestRecovery.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
-    if (this.#guards?.admit(request) !== true) return false
+    const ready = this.#ready
+    if (ready === null || !this.#trySendCredentials(request.credentialCount)) return false
+    const { connection, fence, guards } = ready
+    if (!this.#requestRecovery.admit(connection, request) || !fence.admit(request) || !guards.admit(request)) return false
     if (request.operation.isWrite) this.mayOwnEphemerals ||= createsEphemeral(request.operation.op, request.body)
-    this.#ready.send(request)
+    connection.send(request)
     return true
   }
 
   /** Returns whether the first `count` credentials have been sent. They wait while any earlier call may be held back. */
   #trySendCredentials(count: number): boolean {
     if (count <= this.#auth.sentCount) return true
-    if (this.#ready === null || this.#requestRecovery.isQuerying || this.#fence?.isProbing || this.#guards?.isChecking)
-      return false
-    this.#auth.sendUpTo(this.#ready, count)
+    const ready = this.#ready
+    if (ready === null || this.#requestRecovery.isQuerying || ready.fence.isProbing || ready.guards.isChecking) return false
+    this.#auth.sendUpTo(ready.connection, count)
     return true
   }
 
@@ -313,7 +331,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (this.#isOver) return
     this.#waiting.send(
       (request) => this.#trySend(request),
-      () => this.#guards?.isBatchOpen === true,
+      () => this.#ready?.guards.isBatchOpen === true,
     )
     this.#trySendCredentials(this.#auth.count)
     this.#trySendClose()
@@ -322,9 +340,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #trySendClose(): void {
     const request = this.#closeRequest
     if (request === null || this.#ready === null || this.#isOver) return
-    this.#ready.isLast = true
+    this.#ready.connection.isLast = true
     if (this.#closeHoldCount > 0 || this.#waiting.oldest !== undefined) return
-    if (this.#ready.mayNeedPin && !this.#isCloseOverdue) return
+    if (this.#ready.connection.mayNeedPin && !this.#isCloseOverdue) return
     if (this.#trySend(request)) this.#closeRequest = null
   }
 
@@ -354,7 +372,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    */
   canRemoveWatches(serverPath: string): boolean {
     if (this.#hasOldServers || this.#ready === null || this.watches.table.has(serverPath)) return false
-    return ![this.#ready, this.#requestRecovery, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
+    return ![this.#ready.connection, this.#requestRecovery, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
   }
 
   /** Adds an identity. It keeps its position among the calls. */
@@ -417,7 +435,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   // ---- attempts
 
   get connection(): Connection | null {
-    return this.#connection
+    return this.#phase.connection
   }
 
   newConnection(server: HostPort): Connection {
@@ -428,27 +446,22 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       password: this.#isGlobal ? this.#password : EMPTY_SESSION_PASSWORD,
       acceptsReadOnly: this.settings.readOnly,
     })
-    this.#connection = connection
-    this.#grantStage = 'none'
-    this.#grantConfirmedMs = 0
+    this.#phase = { name: 'dialling', connection, confirmedMs: 0 }
     return connection
   }
 
   onClosed(connection: Connection, cause: Error): void {
-    if (this.#connection !== connection) return
-    const error = this.#grantStage === 'naming' ? nameNotAcceptedError(cause) : cause
-    this.#connection = null
-    const wasEstablished = this.#ready === connection
-    const hadSucceeded = this.#hasSucceeded
-    this.#hasSucceeded = false
-    this.#ready = null
-    this.#fence = null
-    this.#guards = null
+    const phase = this.#phase
+    if (phase.connection !== connection) return
+    this.#phase = NO_CONNECTION
+    const error = phase.name === 'naming' ? nameNotAcceptedError(cause) : cause
+    const wasEstablished = phase.name === 'ready'
+    const wasAdopted = wasEstablished || phase.name === 'adopted'
+    const hadSucceeded = wasEstablished && phase.hasSucceeded
     this.#login?.stop()
     if (wasEstablished) this.#selector.lost(hadSucceeded)
     if (hadSucceeded) this.#startedMs = this.#runtime.clock.monotonicMs()
-    this.#renewal?.stop()
-    this.#renewal = null
+    if (wasEstablished) phase.restorer.stop()
     this.watches.hold(this.lastZxid)
     if (this.#isOver) return
     this.#lastError = error
@@ -469,10 +482,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (this.#closing !== null) {
       // A partitioned member releases a client whose `closeSession` still waits behind a write.
       const isCloseUnsent = wasEstablished && this.#closeRequest !== null
-      if (this.#movedEarlyMs === null || (this.#grantStage === 'adopted' && !isCloseUnsent)) return this.#finish('closed', error)
+      if (this.#movedEarlyMs === null || (wasAdopted && !isCloseUnsent)) return this.#finish('closed', error)
       if (isCloseUnsent) this.#endUnlessConnectedAfter(EARLY_MOVE_CLOSE_MS)
     }
-    if (this.#grantStage !== 'adopted') {
+    if (!wasAdopted) {
       this.#lossDetector.onAttemptFailed(connection)
       this.#requestRecovery.onAttemptFailed(connection, error)
       // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
@@ -495,10 +508,10 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #hasWaitedTooLong(): boolean {
     const waitedMs = this.#runtime.clock.monotonicMs() - this.#startedMs
     if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
-    // Limit the wait by elapsed time, too: while logins fail, each handshake renews the session, so it never becomes suspect.
+    // Calls wait for one session timeout at most. Suspicion alone would not end the wait: while logins fail, each handshake renews the session.
     if (waitedMs >= this.#negotiatedTimeoutMs) return true
-    // With `retryWrites`, keep waiting even if the session may have expired. It is often still alive, because just detecting a silent
-    // server takes two thirds of the session timeout.
+    // Without `retryWrites` they fail sooner, once the session is suspect. With it they wait on: such a session is often still alive,
+    // because just detecting a silent server takes two thirds of its timeout.
     return this.#liveness.isSuspect && !this.settings.retryWrites
   }
 
@@ -506,18 +519,20 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
 
   onGrant(connection: Connection, grant: HandshakeReply): void {
     if (grant.timeoutMs <= 0) return this.#refused(connection)
-    this.#grantStage = 'naming'
-    this.#auth.presentNames(connection, () => this.#adopt(connection, grant))
+    if (this.#phase.name !== 'dialling') return
+    const naming: Phase = { ...this.#phase, name: 'naming' }
+    this.#phase = naming
+    this.#auth.presentNames(connection, () => this.#adopt(connection, grant, naming.confirmedMs))
   }
 
-  #adopt(connection: Connection, grant: HandshakeReply): void {
-    // A read-only server cannot know that the session has ended, and its grant would discard the others' answers.
+  #adopt(connection: Connection, grant: HandshakeReply, confirmedMs: number): void {
+    // Adopting a grant discards the answers of "expired". Only a server with a quorum knows enough to overrule them.
     if (grant.isReadOnly && this.#lossDetector.hasHeardExpired) return connection.fail('the server is read-only', null)
     const rollback = this.#lossDetector.rollbackShownBy(connection)
     if (rollback !== null) return this.onRolledBack(rollback)
     this.#lossDetector.reset()
-    this.#grantStage = 'adopted'
-    this.#liveness.confirm(this.#grantConfirmedMs)
+    this.#phase = { name: 'adopted', connection }
+    this.#liveness.confirm(confirmedMs)
     this.#sessionId = grant.sessionId
     this.#password = grant.password
     this.#negotiatedTimeoutMs = grant.timeoutMs
@@ -551,23 +566,28 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
    * Requests are pipelined behind the credentials. The client counts as connected once the server has accepted the credentials.
    */
   #becomeReady(connection: Connection, grant: HandshakeReply): void {
-    if (this.#connection !== connection) return
+    if (this.#phase.connection !== connection) return
     this.#connectErrors.end()
-    this.#ready = connection
-    this.#fence = new ReadFence(connection, () => this.#sendWaiting())
-    this.#guards = new WriteGuards(connection, () => this.#sendWaiting())
+    const ready: ReadyPhase = {
+      name: 'ready',
+      connection,
+      fence: new ReadFence(connection, () => this.#sendWaiting()),
+      guards: new WriteGuards(connection, () => this.#sendWaiting()),
+      restorer: new WatchRestorer(this.watches, this.settings, grant.isReadOnly),
+      hasSucceeded: false,
+    }
+    this.#phase = ready
     let isQueueSent = false
     let isAccepted = false
     const proceed = (): void => {
-      if (isQueueSent && isAccepted && this.#ready === connection) this.#becomeConnected(connection, grant)
+      if (isQueueSent && isAccepted && this.#phase === ready) this.#becomeConnected(connection, grant)
     }
     const oldest = this.#requestRecovery.oldestLost ?? this.#waiting.oldest
     this.#auth.present(connection, oldest?.credentialCount ?? this.#auth.count, () => {
       isAccepted = true
       proceed()
     })
-    this.#renewal = new WatchRestorer(this.watches, this.settings, grant.isReadOnly)
-    this.#renewal.start(connection)
+    ready.restorer.start(connection)
     this.#requestRecovery.recover(connection)
     this.#sendWaiting()
     if (!this.#requestRecovery.isQuerying) this.#succeed()
@@ -576,8 +596,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #succeed(): void {
-    if (this.#hasSucceeded || this.#ready === null) return
-    this.#hasSucceeded = true
+    if (this.#ready === null || this.#ready.hasSucceeded) return
+    this.#ready.hasSucceeded = true
     this.#selector.succeeded()
   }
 
@@ -614,13 +634,14 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   onConfirmed(monotonicMs: number): void {
-    if (this.#grantStage === 'adopted') this.#liveness.confirm(monotonicMs)
-    else this.#grantConfirmedMs = monotonicMs
+    const phase = this.#phase
+    if (phase.name === 'dialling' || phase.name === 'naming') phase.confirmedMs = monotonicMs
+    else this.#liveness.confirm(monotonicMs)
   }
 
   onAuthReply(connection: Connection, wireCode: number): void {
     if (this.#auth.onReply(wireCode)) return
-    if (this.#grantStage === 'naming' && !this.#lossDetector.confirmsUnknownScheme(connection))
+    if (this.#phase.name === 'naming' && !this.#lossDetector.confirmsUnknownScheme(connection))
       return connection.fail('the server has no provider for the scheme "ensemble"', null)
     this.#failAuth(new ZooKeeperError('AUTH_FAILED', 'the server refused the credentials', { wireCode }))
   }
@@ -654,8 +675,9 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   onExpired(cause: ZooKeeperError, pauseMs = 0): void {
-    const attempt = this.#connection
-    this.#connection = null
+    // Leave the phase first, so that `onClosed` schedules no attempt for the old session.
+    const attempt = this.#phase.connection
+    this.#phase = NO_CONNECTION
     attempt?.close(cause)
     this.#expire(cause)
     if (!this.#isOver) this.#selector.tryNextAfter(pauseMs)
@@ -699,7 +721,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #finish(state: FinalState, cause: Error | null): void {
-    const connection = this.#connection
+    const { connection } = this.#phase
     if (!this.#isOver) {
       this.#finalCause = cause
       this.#selector.stop()
