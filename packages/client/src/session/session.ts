@@ -1,6 +1,5 @@
-// A client's session: its state, its connections one after the other, and its end. `servers/` finds the servers.
-//
-// One connection passes through these phases:
+// A client's session: its state, its connections one after the other, and its end. `servers/` finds the servers, and
+// `session-closer.ts` carries out `close`. One connection passes through these phases:
 //
 //   none -> dialling --grant--> naming --name accepted--> adopted --SASL--> ready: credentials, watches, requests -> connected
 //    ^         |                  |                          |                |
@@ -13,17 +12,14 @@
 
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
-import { whenAborted } from '../abort-listeners.ts'
 import { callAndLogFailure } from '../callback-errors.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { normalizeDeadlineMs } from '../operations/arguments.ts'
 import { createsEphemeral } from '../operations/multi-operations.ts'
-import { closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions, SessionCredentials } from '../options.ts'
-import { afterDeadline } from '../runtime/deadline.ts'
-import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
+import type { ClientRuntime, TracedRequest } from '../runtime/runtime.ts'
 import { ConnectErrorReporter, isRefusedByHost, nameNotAcceptedError } from '../servers/connect-errors.ts'
 import { type ConnectStringServers, ServerSelector, type ServerSelectorOwner } from '../servers/server-selector.ts'
 import { expiredError, SessionLossDetector, type SessionLossOwner } from '../servers/session-loss-detector.ts'
@@ -43,7 +39,6 @@ import {
   type AnyRequest,
   applySignalAndDeadline,
   EXPIRY_REMEDY,
-  internalRequest,
   type Operation,
   PRECEDES_CLOSE_OPTION,
   Request,
@@ -53,6 +48,7 @@ import {
 } from './request.ts'
 import { isRefusal, RequestRecovery } from './request-recovery.ts'
 import { SaslLogin } from './sasl-login.ts'
+import { SessionCloser, type SessionCloserOwner } from './session-closer.ts'
 import { SessionLiveness } from './session-liveness.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { StateEmitter } from './state-emitter.ts'
@@ -63,18 +59,6 @@ import { deletedPathsOf, pathsOf, WriteTracker } from './write-tracker.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
-
-/** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
-const ABORTED_CLOSE_MS = 250
-
-/**
- * How long after an early move `close` waits for a server. A client that stayed with its partitioned member would be disconnected this
- * much later, and could until then have ended its session once the partition healed.
- */
-const EARLY_MOVE_CLOSE_MS = 8_000
-
-/** How long `close` waits for a reply that may ask for a pin, before it sends `closeSession` all the same. */
-const CLOSE_SILENCE_MS = 1_000
 
 type FinalState = 'expired' | 'auth-failed' | 'closed'
 
@@ -107,7 +91,7 @@ interface ReadyPhase {
 
 const NO_CONNECTION: Phase = { name: 'none', connection: null }
 
-export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLossOwner {
+export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLossOwner, SessionCloserOwner {
   readonly stateEmitter: StateEmitter
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
@@ -129,6 +113,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
+  readonly #closer: SessionCloser
   readonly #waiting: UnsentRequestQueue
   readonly #requestRecovery: RequestRecovery
   readonly #connectErrors: ConnectErrorReporter
@@ -146,15 +131,6 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #hasOldServers = false
   /** When the client began to look for a session, or lost its connection. Queued requests wait for one session timeout from then. */
   #startedMs = 0
-  /** When the connection ended in what may have been an early move from a live server. Null once a server refuses to connect: it has stopped. */
-  #movedEarlyMs: number | null = null
-  #closing: Promise<void> | null = null
-  /** The request that ends the session, until it is sent. It follows all other requests. */
-  #closeRequest: AnyRequest | null = null
-  #closeHoldCount = 0
-  #isCloseOverdue = false
-  #resolveClosed: (() => void) | null = null
-  readonly #closeLimits: TimerHandle[] = []
   #finalCause: Error | null = null
   /** Why the last attempt or connection ended. */
   #lastError: Error | null = null
@@ -180,6 +156,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.stateEmitter.emitSuspect(isSuspect)
       if (isSuspect) this.#lossDetector.review()
     })
+    this.#closer = new SessionCloser(this, settings.runtime, this.#liveness)
     this.#context = {
       runtime: settings.runtime,
       requestBytesMax: settings.maxPacketBytes,
@@ -299,7 +276,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
         if (request.status === RequestStatus.settled) return
       }
       if (this.#hasOldServers && operation.substitute !== undefined) return this.#substitute(request)
-      const isTooLate = this.#closing !== null && options[PRECEDES_CLOSE_OPTION] !== true
+      const isTooLate = this.#closer.isClosing && options[PRECEDES_CLOSE_OPTION] !== true
       if (isTooLate || this.#isOver) request.abandon(this.#terminalCode, false, this.#finalCause, true)
       else if (!this.#trySend(request)) this.#enqueueWaiting(request)
     })
@@ -334,37 +311,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       () => this.#ready?.guards.isBatchOpen === true,
     )
     this.#trySendCredentials(this.#auth.count)
-    this.#trySendClose()
-  }
-
-  #trySendClose(): void {
-    const request = this.#closeRequest
-    if (request === null || this.#ready === null || this.#isOver) return
-    this.#ready.connection.isLast = true
-    if (this.#closeHoldCount > 0 || this.#waiting.oldest !== undefined) return
-    if (this.#ready.connection.mayNeedPin && !this.#isCloseOverdue) return
-    if (this.#trySend(request)) this.#closeRequest = null
-  }
-
-  /** Few writes need a pin, so a silent server gets `closeSession` without their replies. It then releases the locks when it wakes. */
-  #closeIfSilentFor(silenceMs: number): void {
-    const { lastZxid } = this
-    const timer = this.#runtime.timers.after(silenceMs, () => {
-      if (this.#closeRequest === null) return
-      if (this.lastZxid !== lastZxid) return this.#closeIfSilentFor(silenceMs)
-      this.#isCloseOverdue = true
-      this.#trySendClose()
-    })
-    this.#closeLimits.push(timer)
-  }
-
-  /** Makes `close` wait for a call that needs further requests, until the returned function is called. */
-  holdClose(): () => void {
-    this.#closeHoldCount++
-    return () => {
-      this.#closeHoldCount--
-      this.#trySendClose()
-    }
+    this.#closer.trySend()
   }
 
   /**
@@ -378,7 +325,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   /** Adds an identity. It keeps its position among the calls. */
   addAuth(credentials: AuthCredentials): Promise<void> {
     this.deferred.drain()
-    if (this.#isOver || this.#closing !== null) return Promise.reject(this.#terminalError('addAuth'))
+    if (this.#isOver || this.#closer.isClosing) return Promise.reject(this.#terminalError('addAuth'))
     this.start()
     const accepted = this.#auth.add(credentials)
     this.#trySendCredentials(this.#auth.count)
@@ -390,46 +337,33 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#selector.update(servers)
   }
 
+  // ---- closing
+
   /** Closes the session after the replies to earlier requests, or when the earliest deadline of all `close` calls passes. */
   close(deadlineMs: number | null, signal?: AbortSignal): Promise<void> {
     this.deferred.drain()
-    if (this.#closing === null) {
+    if (!this.#closer.isClosing) {
       this.deletions.closing()
-      this.#closing = new Promise((resolve) => {
-        this.#resolveClosed = resolve
-      })
-      const end = (): void => this.#finish('closed', null)
-      const waitMs = this.#ready === null ? this.#closeWaitMs() : null
-      if (this.#isOver || waitMs === 0) end()
-      else {
-        this.#endUnlessConnectedAfter(waitMs)
-        this.#closeRequest = internalRequest(closeSession, undefined, end, end)
-        this.#closeRequest.credentialCount = this.#auth.count
-        this.#trySendClose()
-        // The server may release our locks before the reply to `close` arrives.
-        this.#liveness.beginClose()
-      }
+      this.#closer.begin(this.#auth.count)
     }
-    const limit = this.#isOver ? null : afterDeadline(this.#runtime, deadlineMs, () => this.#finish('closed', null))
-    if (limit !== null) this.#closeLimits.push(limit)
-    if (this.#closeRequest !== null && !this.#isOver)
-      this.#closeIfSilentFor(Math.min(CLOSE_SILENCE_MS, (deadlineMs ?? Number.POSITIVE_INFINITY) / 2))
-    const hurry = (): void => void this.close(ABORTED_CLOSE_MS)
-    if (signal?.aborted === true) hurry()
-    else if (!this.#isOver) this.#closeLimits.push({ cancel: whenAborted(signal, hurry) })
-    return this.#closing
+    return this.#closer.wait(deadlineMs, signal)
   }
 
-  #endUnlessConnectedAfter(waitMs: number | null): void {
-    const wait = afterDeadline(this.#runtime, waitMs, () => this.#ready === null && this.#finish('closed', null))
-    if (wait !== null) this.#closeLimits.push(wait)
+  /** Makes `close` wait for a call that needs further requests, until the returned function is called. */
+  holdClose(): () => void {
+    return this.#closer.hold()
   }
 
-  /** How long `close` may wait without a connection. Giving up after a short stall would keep the session's locks for its whole timeout. */
-  #closeWaitMs(): number {
-    if (this.#movedEarlyMs === null || this.#state !== 'suspended' || this.isSuspect) return 0
-    const leftMs = this.#movedEarlyMs + EARLY_MOVE_CLOSE_MS - this.#runtime.clock.monotonicMs()
-    return Math.max(0, Math.min(leftMs, this.leaseLeftMs))
+  get readyConnection(): Connection | null {
+    return this.#ready?.connection ?? null
+  }
+
+  trySendLast(request: AnyRequest): boolean {
+    return this.#waiting.oldest === undefined && this.#trySend(request)
+  }
+
+  finishClose(): void {
+    this.#finish('closed', null)
   }
 
   // ---- attempts
@@ -456,7 +390,6 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     this.#phase = NO_CONNECTION
     const error = phase.name === 'naming' ? nameNotAcceptedError(cause) : cause
     const wasEstablished = phase.name === 'ready'
-    const wasAdopted = wasEstablished || phase.name === 'adopted'
     const hadSucceeded = wasEstablished && phase.hasSucceeded
     this.#login?.stop()
     if (wasEstablished) this.#selector.lost(hadSucceeded)
@@ -468,24 +401,18 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
     if (!wasEstablished) this.#connectErrors.record(connection.server, error)
     this.#logger[wasEstablished ? 'info' : 'debug']('connection closed', { server: formatHost(connection.server), error })
     if (wasEstablished) {
-      // If the client disconnected only because of an unsupported operation, it reconnects at once without reporting a state
-      // change.
+      // A lost connection suspends the client. One that it closed itself, after an unsupported operation, does so only if the next
+      // attempt fails.
       this.#isReconnecting = connection.unknown !== null
       if (!this.#isReconnecting) this.#suspend(error)
     } else if (this.#isReconnecting) this.#suspend(error)
-    if (wasEstablished && this.#requestRecovery.movesEarly && connection.isAwaitingReply)
-      this.#movedEarlyMs = this.#runtime.clock.monotonicMs()
-    else if (wasEstablished || isRefusedByHost(error)) this.#movedEarlyMs = null
+    if (wasEstablished && this.#requestRecovery.movesEarly && connection.isAwaitingReply) this.#closer.noteEarlyMove()
+    else if (wasEstablished || isRefusedByHost(error)) this.#closer.forgetEarlyMove()
     this.#requestRecovery.takeFrom(connection, error)
     // A listener of the state may have closed the client.
     if (this.#isOver) this.#requestRecovery.abandon()
-    if (this.#closing !== null) {
-      // A partitioned member releases a client whose `closeSession` still waits behind a write.
-      const isCloseUnsent = wasEstablished && this.#closeRequest !== null
-      if (this.#movedEarlyMs === null || (wasAdopted && !isCloseUnsent)) return this.#finish('closed', error)
-      if (isCloseUnsent) this.#endUnlessConnectedAfter(EARLY_MOVE_CLOSE_MS)
-    }
-    if (!wasAdopted) {
+    if (this.#closer.isClosing && !this.#closer.continuesAfter(phase.name)) return this.#finish('closed', error)
+    if (phase.name === 'dialling' || phase.name === 'naming') {
       this.#lossDetector.onAttemptFailed(connection)
       this.#requestRecovery.onAttemptFailed(connection, error)
       // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
@@ -508,7 +435,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   #hasWaitedTooLong(): boolean {
     const waitedMs = this.#runtime.clock.monotonicMs() - this.#startedMs
     if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
-    // Calls wait for one session timeout at most. Suspicion alone would not end the wait: while logins fail, each handshake renews the session.
+    // Calls wait for one session timeout at most. Suspicion alone would not end the wait: while logins fail, each handshake renews
+    // the session.
     if (waitedMs >= this.#negotiatedTimeoutMs) return true
     // Without `retryWrites` they fail sooner, once the session is suspect. With it they wait on: such a session is often still alive,
     // because just detecting a silent server takes two thirds of its timeout.
@@ -618,8 +546,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   onWriteReply(request: AnyRequest, wireCode: number, body: ByteReader): void {
     if (request.operation.op !== Op.setData && !isRefusal(request, wireCode, body)) this.deletedPaths.record(request)
     // Wait until the reply is decoded, which may hold the close.
-    if (this.#closeRequest !== null && request.operation.mayNeedPin === true)
-      this.#runtime.timers.soon(() => this.#trySendClose())
+    if (this.#closer.isUnsent && request.operation.mayNeedPin === true) this.#runtime.timers.soon(() => this.#closer.trySend())
   }
 
   onPing(zxid: bigint): void {
@@ -690,7 +617,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
   }
 
   #expire(cause: ZooKeeperError): void {
-    if (this.#closing !== null) return this.#finish('expired', cause)
+    if (this.#closer.isClosing) return this.#finish('expired', cause)
     if (!this.settings.renewSession) return this.#expireForGood(cause)
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
     this.#liveness.end()
@@ -736,8 +663,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner, SessionLos
       this.watches.endAll()
       connection?.close(cause ?? new Error('the client is closed'))
     }
-    for (const limit of this.#closeLimits.splice(0)) limit.cancel()
-    this.#resolveClosed?.()
+    this.#closer.end()
   }
 
   #setState(state: ClientState, cause: Error | null): void {
