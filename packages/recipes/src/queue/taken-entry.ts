@@ -93,8 +93,8 @@ const RELEASE: Rule = {
  *
  * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
  * quota does not allow the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
- * holds the claim for the delay. An exhausted entry that cannot be moved stays claimed until the session ends. At a limit, consumers
- * release such entries instead if others need the space, and skip them for a while.
+ * holds the claim for the delay. Near a count quota or with a `runningMax`, other jobs need that claim, so it releases the entry and skips
+ * it instead. Other consumers may then take it before its delay is over. An exhausted entry that cannot be moved is always skipped.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
  * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions
@@ -379,9 +379,14 @@ export class TakenEntry implements AsyncDisposable {
     const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentPathOf(successor.path) === parentPathOf(this.path)
     if (ownReason !== null && !staysInQueue) operations.push({ type: 'delete', path: ownReason })
+    const alone = (once: OperationOptions): Promise<unknown> => expectingErrors(() => this.#zk.multi(operations, once))
+    const repeat = async (): Promise<unknown> => (await claim.attempt(alone)) || this.#throwLoss()
     const commit = (once: OperationOptions): Promise<unknown> =>
-      mayShare ? this.#queue.acknowledgements.commit(operations, once) : expectingErrors(() => this.#zk.multi(operations, once))
-    if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once))))) return
+      mayShare ? this.#queue.acknowledgements.commit(operations, once, repeat) : alone(once)
+    if (!(await claim.attempt((once) => changes.track(this.#claim.deletedBy(commit(once)))))) this.#throwLoss()
+  }
+
+  #throwLoss(): never {
     this.#checkClaim()
     throw new ZooKeeperError('NO_NODE', `${this.#claim.node.path} was deleted`, { path: this.#claim.node.path })
   }

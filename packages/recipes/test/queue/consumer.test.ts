@@ -3,7 +3,16 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
 import { expect, expectTypeOf, test, vi } from 'vitest'
 import { z } from 'zod'
-import { FifoQueue, GiveBackError, type JobContext, jobIdOf, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
+import {
+  FifoQueue,
+  GiveBackError,
+  type JobContext,
+  jobIdOf,
+  PriorityQueue,
+  schemaCodec,
+  type TakenEntry,
+  textCodec,
+} from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
 import { latch, Opcode, until, World } from '../support/test-world.ts'
 
@@ -474,6 +483,31 @@ test.each([false, true])('an acknowledgement does not fail with another claim, a
   expect((await outcomes).map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
   expect((await other.children(`${PATH}/entries`)).map(jobIdOf)).toEqual([entries[1]?.id])
 })
+
+test.each([false, true])(
+  'a repeated acknowledgement spares the claim of a successor, also before a close: %s',
+  async (closes) => {
+    await using world = await World.start()
+    const [zk, other] = [await world.client(), await world.client()]
+    const [queue, rival] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
+    for (const job of 'abc') await queue.put(job)
+    const entries = [await queue.take(), await queue.take(), await queue.take()]
+    const multi = zk.multi.bind(zk)
+    let successor: Promise<TakenEntry> | undefined
+    // The rival claims the entry while the refusal of the shared transaction is on its way.
+    vi.spyOn(zk, 'multi').mockImplementationOnce((...args) =>
+      multi(...args).finally(async () => {
+        await (successor = rival.take())
+        if (closes) await zk.close()
+      }),
+    )
+    const deleting = zk.delete(entries[1]?.path.replace('/entries/', '/taken/') ?? '')
+    const [outcomes] = await Promise.all([Promise.allSettled(entries.map((entry) => entry.acknowledge())), deleting])
+    expect(outcomes).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'SESSION_EXPIRED' } }, { status: 'fulfilled' }])
+    await (await successor)?.acknowledge()
+    expect(await rival.size()).toBe(0)
+  },
+)
 
 test.each(
   [false, true].flatMap((retryWrites) => (['loseReplyTo', 'loseRequest'] as const).map((loss) => ({ retryWrites, loss }))),
